@@ -89,9 +89,10 @@ def lab(whole_lab: Lab) -> Lab:
     status = whole_lab.cluster.status()
     if status.find("./nodes/node[@standby='true']") is not None:
         whole_lab.cluster.pcs("node", "unstandby", "--all")
+        whole_lab.wait_idle()
     if status.find("./failures/failure") is not None:
         whole_lab.cluster.pcs("resource", "cleanup")
-    whole_lab.wait_idle()
+        whole_lab.wait_idle()
     for guest in GUESTS:
         whole_lab.cluster.wait_running(guest)
     return whole_lab

@@ -1,23 +1,23 @@
-"""The packages on bare systems of both suites: its dependencies are complete."""
+"""The packages on bare systems of both suites: their dependencies are complete.
+
+A bare system is debootstrap's smallest, with what the packages say they depend on. It
+is kept between runs, and made again when they name something else.
+"""
 
 from __future__ import annotations
 
-import os
-import shutil
-import subprocess
+import re
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from lab.images import sources
+from lab import Progress
+from lab.commands import run
+from lab.images import root as roots
+from packages.conftest import install
+from packages.overlay import OverlayRoot
 
-LIMIT_S = 600
-PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-INSTALL = """
-mount -t proc proc /proc
-apt-get update -qq
-apt-get install -qq -y --no-install-recommends -o Dpkg::Use-Pty=0 /vmha*.deb
-"""
 USE = """
 /usr/lib/ocf/resource.d/vmha/VirtualMachine meta-data
 fence_vmha_ipmi -o metadata
@@ -33,53 +33,27 @@ import vmha.fence.redfish.channel, vmha.fence.redfish.power
 
 @pytest.fixture(params=["bookworm", "trixie"])
 def bare_system(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Path]:
-    """A Debian without anything that its installer would not force on a container."""
-    suite = request.param
-    root = tmp_path_factory.mktemp(suite) / "root"
-    archive = sources.machine(suite).archive
-    where = [archive] if archive else []
-    _in_own_mounts("debootstrap", "--variant=minbase", suite, str(root), *where)
-    shutil.copy("/etc/resolv.conf", root / "etc/resolv.conf")
-    policy = root / "usr/sbin/policy-rc.d"
-    policy.write_text("#!/bin/sh\nexit 101\n")
-    policy.chmod(0o755)
+    request: pytest.FixtureRequest, debs: dict[str, Path], tmp_path: Path
+) -> Iterator[OverlayRoot]:
+    named = {name for deb in debs.values() for name in _dependencies(deb)}
+    wanted = sorted(named - set(debs))
+    below = roots.base(request.param, Progress(sys.stderr), wanted=wanted)
+    root = OverlayRoot(tmp_path, below)
     yield root
-    shutil.rmtree(root)
+    root.close()
 
 
-@pytest.mark.timeout(LIMIT_S)
 def test_it_installs_and_answers_on_a_bare_system(
-    bare_system: Path, debs: dict[str, Path]
+    bare_system: OverlayRoot, debs: dict[str, Path]
 ) -> None:
-    for deb in debs.values():
-        shutil.copy(deb, bare_system)
-    _in_own_mounts("chroot", str(bare_system), "sh", "-euc", INSTALL)
-    shown = _in_own_mounts("chroot", str(bare_system), "sh", "-euc", USE)
+    install(bare_system, list(debs.values()))
+    shown = bare_system.output(["sh", "-euc", USE])
     assert '<resource-agent name="VirtualMachine"' in shown
     assert '<resource-agent name="fence_vmha_ipmi"' in shown
     assert '<resource-agent name="fence_vmha_redfish"' in shown
 
 
-def _in_own_mounts(*argv: str) -> str:
-    """Run a command whose mounts, and whatever it leaves running, end with it."""
-    namespaces = ("--mount", "--pid", "--fork", "--kill-child")
-    result = subprocess.run(
-        ["unshare", *namespaces, *argv],
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        timeout=LIMIT_S,
-        check=False,
-        # The caller's own environment: it may hold the proxy that apt needs.
-        env={
-            **os.environ,
-            "DEBIAN_FRONTEND": "noninteractive",
-            "LC_ALL": "C.UTF-8",
-            "PATH": PATH,
-        },
-    )
-    assert result.returncode == 0, result.stdout
-    return result.stdout
+def _dependencies(deb: Path) -> list[str]:
+    """Return the first choice of each; dpkg checks the versions when it installs."""
+    field = run(["dpkg-deb", "--field", str(deb), "Depends"], 30).stdout
+    return re.findall(r"(?:^|,)\s*([a-z0-9.+-]+)", field)

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from .node import Node
 
 FORM_S = 120.0
+SHORT_S = 2.0
 
 
 class Cluster:
@@ -115,7 +116,7 @@ class Cluster:
         What a node reads there is the load of the whole machine, which all nodes share
         with their guests' emulators: it says nothing about the node.
         """
-        self.pcs("property", "set", "load-threshold=1000%")
+        self.run(["crm_attribute", "--name", "load-threshold", "--update", "1000%"])
 
     def hear_all_first(self) -> None:
         """Let Pacemaker wait for related news, as docs/timing.md recommends.
@@ -201,7 +202,9 @@ class Cluster:
 
 
 def _wait(done: Callable[[], bool], timeout_s: float, what: str) -> None:
-    ends = time.monotonic() + timeout_s
+    """Ask until it is done; less often in a long wait, for each answer costs 0.1 s."""
+    began = time.monotonic()
+    ends = began + timeout_s
     while True:
         try:
             if done():
@@ -211,4 +214,4 @@ def _wait(done: Callable[[], bool], timeout_s: float, what: str) -> None:
             seen = f"; last seen: {error}"
         if time.monotonic() > ends:
             raise TimedOut(f"waited {timeout_s:g} s for {what}{seen}")
-        time.sleep(0.2)
+        time.sleep(0.2 if time.monotonic() - began < SHORT_S else 0.4)

@@ -12,7 +12,7 @@ from lab.hosts import guests
 from lab.hosts.host import Host
 from lab.images.guest import Guest
 
-AHEAD = 3
+AHEAD = 1  # a guest that waits costs a twentieth of a processor
 
 
 class Pool:

@@ -39,11 +39,16 @@ TICK = re.compile(
     re.M,
 )
 TICK_S = 0.1
-# Without these the kernel tests its ciphers, moves itself and patches itself: a
-# third of its start under emulation.
+# Without these the kernel tests its ciphers, moves itself, patches itself and prepares
+# to be traced: half of its start under emulation.
+NOT_NEEDED = (
+    *("ftrace_check_for_weak_functions", "trace_eval_init", "tracer_init_tracefs"),
+    *("init_kprobe_trace", "crypto_kdf108_init", "slab_sysfs_init"),
+)
 FAST_START = (
     *("cryptomgr.notests", "nokaslr", "mitigations=off", "noreplace-smp"),
-    *("apparmor=0", "audit=0", "lsm="),
+    *("apparmor=0", "audit=0", "lsm=", "no_timer_check", "rodata=off"),
+    f"initcall_blacklist={','.join(NOT_NEEDED)}",
 )
 STOPS = "error_policy='stop' rerror_policy='stop'"
 

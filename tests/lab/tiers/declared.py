@@ -90,7 +90,8 @@ class Tier(NamedTuple):
 
 TIERS = (
     Tier("static", "static + unit"),
-    Tier("unit", "static + unit", workers=2),
+    # One process: handing a test to a worker takes longer than most of these do.
+    Tier("unit", "static + unit"),
     Tier(
         "contract",
         "contract + libvirt",
@@ -117,7 +118,7 @@ TIERS = (
             *CLONES,
         ),
         verbose=True,
-        workers=2,
+        workers=3,
     ),
     Tier(
         "bmc",
@@ -148,7 +149,7 @@ TIERS = (
         "cluster",
         (*BUILD, *LAB, GUEST_AGENT, "busybox-static", "iputils-ping"),
         verbose=True,
-        workers=2,
+        workers=3,
         by_file=True,
     ),
     Tier(
@@ -184,5 +185,7 @@ LEFT_OUT_BY_FAST = ("cluster",)
 BESIDE = "cluster"
 GIVES_WAY = ("nice", "-n", "10")
 # Their agents have real timeouts, which they would miss with the tenth of a processor
-# that two labs leave. So these come last, and give way to nobody.
+# that the labs leave. So these come last, and give way to nobody.
 TIMED = ("libvirt", "bmc")
+# Its guests need the processors that the labs' guests have had.
+FOLLOWS_BESIDE = "libvirt"

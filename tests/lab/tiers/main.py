@@ -17,6 +17,7 @@ from .child import Console, run, run_quietly
 from .declared import (
     BESIDE,
     EVERYWHERE,
+    FOLLOWS_BESIDE,
     GIVES_WAY,
     LEFT_OUT_BY_FAST,
     ONE_TEST_S,
@@ -155,13 +156,7 @@ def _run(options: argparse.Namespace, console: Console) -> int:
 
 
 def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
-    """Run the tier that mostly waits beside all others; return outcomes in order.
-
-    When it has ended, the next of the others begins beside the one that runs.
-    """
-    beside = [tier for tier in plan.tiers if tier.name == BESIDE]
-    others = [tier for tier in plan.tiers if tier.name != BESIDE]
-    others.sort(key=lambda tier: tier.name in TIMED)
+    """Run the tier that mostly waits beside all others; return outcomes in order."""
     ended: list[Outcome] = []
 
     def work(tier: Tier) -> None:
@@ -171,17 +166,31 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
             for name in failures(BUILD / f"{part.name}.xml"):
                 console.line(f"   failed: {name}")
 
-    with ThreadPoolExecutor(1 + len(beside)) as pool:
-        running = [pool.submit(work, tier) for tier in (*beside, *others)]
+    with ThreadPoolExecutor(1) as one_lane, ThreadPoolExecutor(1) as other_lane:
+        pools = (one_lane, other_lane)
+        running = [
+            pool.submit(work, tier)
+            for pool, lane in zip(pools, _lanes(plan.tiers))
+            for tier in lane
+        ]
         try:
             for one in running:
                 one.result()
         except BaseException:
-            console.interrupted.set()  # the pool waits for what then ends
-            pool.shutdown(wait=False, cancel_futures=True)
+            console.interrupted.set()  # the pools wait for what then ends
+            for pool in pools:
+                pool.shutdown(wait=False, cancel_futures=True)
             raise
     order = [tier.name for tier in plan.tiers]
     return sorted(ended, key=lambda outcome: order.index(outcome.name))
+
+
+def _lanes(tiers: Sequence[Tier]) -> tuple[list[Tier], list[Tier]]:
+    """Divide the tiers into two queues that run at the same time."""
+    ordered = sorted(tiers, key=lambda tier: tier.name in TIMED)
+    has_labs = any(tier.name == BESIDE for tier in tiers)
+    apart = [t for t in ordered if has_labs and t.name in (BESIDE, FOLLOWS_BESIDE)]
+    return apart, [tier for tier in ordered if tier not in apart]
 
 
 def _chosen(options: argparse.Namespace) -> tuple[Tier, ...]:

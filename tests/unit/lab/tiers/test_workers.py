@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from lab.tiers.declared import TIERS, Tier
-from lab.tiers.main import _parts
+from lab.tiers.main import _lanes, _parts
 
 CONFTEST = Path(__file__).resolve().parents[3] / "conftest.py"
 MEASURING = """
@@ -59,6 +59,12 @@ def test_a_tier_with_one_worker_is_run_at_once() -> None:
 
 def test_a_tier_in_which_nothing_wants_quiet_has_no_second_part() -> None:
     assert [part.name for part in _parts(named("heartbeat"))] == ["heartbeat"]
+
+
+def test_each_tier_runs_once_and_the_two_with_many_guests_never_together() -> None:
+    apart, others = _lanes(TIERS)
+    assert [tier.name for tier in apart] == ["cluster", "libvirt"]
+    assert sorted(apart + others) == sorted(TIERS)
 
 
 def named(name: str) -> Tier:
