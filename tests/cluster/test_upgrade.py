@@ -84,6 +84,10 @@ def test_the_packages_stay_while_the_cluster_needs_them(
 def unneeded(lab: Lab, debs: list[Path]) -> Iterator[Node]:
     """A node of a cluster that uses nothing of vmha, with a guest that is not its."""
     node = lab.nodes[0]
+    # The guests go first: without a fence device Pacemaker stops nothing any more.
+    for guest in GUESTS:
+        lab.cluster.run(["crm_resource", "--delete", "-t", "primitive", "-r", guest])
+    lab.wait_idle()
     empty = ["--replace", "--scope", "resources", "--xml-text", "<resources/>"]
     lab.cluster.run(["cibadmin", *empty])
     lab.wait_idle()

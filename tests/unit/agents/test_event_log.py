@@ -13,6 +13,7 @@ import pytest
 from vmha.agents.protocol import children, events, exitcodes
 from vmha.agents.protocol.agent import Action, Agent, Outcome, run
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.events import PATIENCE_S
 from vmha.agents.vm.presence.record import Claim, Record
 from vmha.agents.watch import lives
 from vmha.heartbeat.records import event as kinds
@@ -61,11 +62,14 @@ def test_a_disk_that_hangs_holds_no_agent(tmp_path: Path) -> None:
     path = tmp_path / "events"
     os.mkfifo(path)  # an open() that hangs until somebody reads
     tasks = len(os.listdir("/proc/self/task"))
-    assert not events.add("stop", "db1", str(path))
-    writers = children.pids()
+    others = children.pids()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(events, "PATIENCE_S", PATIENCE_S)
+        assert not events.add("stop", "db1", str(path))
+    writers = children.pids() - others
     assert len(writers) == 1
     assert not events.add("stop", "db2", str(path))
-    assert children.pids() == writers
+    assert children.pids() - others == writers
     assert len(os.listdir("/proc/self/task")) == tasks
     os.close(os.open(path, os.O_RDONLY))
     for writer in writers:
