@@ -24,6 +24,7 @@ from lab.showcase.timeline import Comparison, Failover, compare
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILD_S = 900.0
+TOKEN_MS = 550  # what `vmha timing --load --seconds 3600` has recommended in this lab
 PLAY = "sudo tests/lab/lab up --guests 2 --deb dist/*.deb"
 DESCRIPTION = """\
 Shows on a real cluster what vmha does. Three nodes with Corosync, Pacemaker, libvirt
@@ -93,7 +94,13 @@ def _tell(options: argparse.Namespace, progress: Progress) -> int:
         "IPMI controllers. They need a minute or two to start, at first longer.\n"
     )
     debs = _packages()
-    lab = Lab(options.name, suite=options.suite, debs=debs, progress=progress)
+    lab = Lab(
+        options.name,
+        suite=options.suite,
+        debs=debs,
+        token_ms=TOKEN_MS,
+        progress=progress,
+    )
     if lab.directory.exists():  # from a run that was killed
         lab.down()
     try:
