@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from lab import Lab, LabError, Progress
-from lab.commands import run
+from lab.checkout.builds import built_once
 from lab.errors import TimedOut
 from lab.images.cache import CACHE, hold
 
@@ -25,16 +25,14 @@ if TYPE_CHECKING:
 ROOT = Path(__file__).resolve().parent.parent.parent
 GUESTS = ("web1", "web2")
 KEPT = ROOT / "build/tests/logs"
-BUILD_S = 900.0
 LABS = 9
 TOKEN_MS = 1000  # a busy machine may stop a node for more than half a second
 
 
 @pytest.fixture(scope="session")
-def debs() -> list[Path]:
+def debs(tmp_path_factory: pytest.TempPathFactory) -> list[Path]:
     """Return the suite's packages, built from this tree."""
-    built = run([sys.executable, "-I", str(ROOT / "packaging/build-deb")], BUILD_S)
-    return [Path(line) for line in built.stdout.splitlines()]
+    return list(built_once(tmp_path_factory.getbasetemp()).values())
 
 
 @pytest.fixture(scope="session")

@@ -51,11 +51,9 @@ def agent(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="session")
-def pool(pair: Pair) -> Iterator[Pool]:
-    """Guests that boot ahead on alpha."""
-    ahead = Pool(pair.alpha, pair.beta)
-    yield ahead
-    ahead.drain()
+def pool(pair: Pair) -> Pool:
+    """Guests that have booted on alpha."""
+    return Pool(pair.alpha, pair.beta)
 
 
 @pytest.fixture

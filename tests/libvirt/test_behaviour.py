@@ -12,7 +12,6 @@ from lab.behaviour.play import play
 from lab.behaviour.scenarios import SITUATIONS, Situation
 from lab.hosts.operation import PEER
 from lab.hosts.pair import Pair
-from lab.hosts.pool import Pool
 
 ALWAYS = (
     "paused by an I/O error",
@@ -40,12 +39,10 @@ def test_the_short_table_is_a_part_of_the_whole() -> None:
 def test_every_answer_is_one_that_ocf_allows(
     situation: Situation,
     pair: Pair,
-    pool: Pool,
     agent: Path,
     is_long: bool,
     figures: list[str],
 ) -> None:
-    pool.drain()  # what runs here without a record may be anybody's
     cells = play(pair, agent, situation)
     if is_long:
         theirs = [cell for cell in play(pair, PEER, situation) if cell.mark]

@@ -17,7 +17,6 @@ import pytest
 from lab.hosts import cluster, guests
 from lab.hosts.host import PATH, Host
 from lab.hosts.operation import Resource
-from lab.hosts.pool import Pool
 from lab.images.guest import Guest
 from lab.waiting import until
 
@@ -87,9 +86,8 @@ class Node:
 
 
 @pytest.fixture
-def node(alpha: Host, agent: Path, tmp_path: Path, pool: Pool) -> Iterator[Node]:
+def node(alpha: Host, agent: Path, tmp_path: Path) -> Iterator[Node]:
     # A guest without a record may be any: with a file gone, nothing could be told.
-    pool.drain()
     until(20, lambda: not _ended(alpha), "guests of earlier tests cannot be ended")
     until(20, alpha.has_forgotten_the_dead, "libvirt lists guests that have ended")
     cluster.keep_attributes(alpha)

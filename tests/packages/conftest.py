@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from lab import Progress
-from lab.checkout.builds import BUILD, NAMES, ROOT, built
+from lab.checkout.builds import BUILD, NAMES, ROOT, built_once
 from lab.images import root as roots
 from packages.overlay import OverlayRoot
 
@@ -24,7 +24,7 @@ OTHERS = ("drbd-utils", "fence-agents-apc-snmp", "man-db")
 @pytest.fixture(scope="session")
 def debs(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     """Return the packages by name."""
-    return built(ROOT, tmp_path_factory.mktemp("debs"))
+    return built_once(tmp_path_factory.getbasetemp())
 
 
 @pytest.fixture(scope="session")

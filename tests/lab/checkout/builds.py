@@ -5,10 +5,12 @@ Called by the tests of upgrades, here and in the embedded cluster.
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
 
+from lab.images.cache import hold
 from vmha.agents.protocol.version import VERSION
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -32,6 +34,19 @@ def built(tree: Path, folder: Path) -> dict[str, Path]:
     )
     paths = [Path(line) for line in shown.stdout.splitlines()]
     return {path.name.partition("_")[0]: path for path in paths}
+
+
+def built_once(own: Path) -> dict[str, Path]:
+    """Return this tree's packages; all workers of a pytest run share one build.
+
+    ``own`` is the temporary folder of the caller's process.
+    """
+    run = own.parent if "PYTEST_XDIST_WORKER" in os.environ else own
+    with hold(run / "debs.lock", 600):
+        if not (run / "debs").exists():
+            built(ROOT, run / "building")
+            (run / "building").rename(run / "debs")
+    return {deb.name.partition("_")[0]: deb for deb in sorted(run.glob("debs/*.deb"))}
 
 
 def marked(tree: Path, build: str) -> list[Path]:

@@ -144,11 +144,14 @@ class Cluster:
 
     def is_idle(self) -> bool:
         """Whether the DC has nothing to do and nothing under way."""
-        dc = self.dc()
+        return self._is_idle(self.dc())
+
+    def _is_idle(self, dc: str) -> bool:
+        """A node that is the DC no longer answers S_NOT_DC, or not at all."""
         if not dc:
             return False
-        said = self.speaker().run(["crmadmin", "--status", dc], 20, check=False)
-        return "S_IDLE" in said.stdout
+        asked = ["crmadmin", "--status", dc]
+        return "S_IDLE" in self.speaker().run(asked, 20, check=False).stdout
 
     def wait_online(
         self,
@@ -168,11 +171,13 @@ class Cluster:
 
     def wait_idle(self, timeout_s: float = 120.0) -> None:
         """Wait until the DC is idle, seen three times so a short pause is not it."""
-        calm = 0
+        calm, dc = 0, ""
 
         def done() -> bool:
-            nonlocal calm
-            calm = calm + 1 if self.is_idle() else 0
+            nonlocal calm, dc
+            before, calm = calm, 0
+            dc = dc if before else self.dc()
+            calm = before + 1 if self._is_idle(dc) else 0
             return calm >= 3
 
         try:

@@ -59,18 +59,23 @@ def build_for_guests(plan: Plan, bridge: str, client: str) -> None:
 def cut(plan: Plan, name: str) -> None:
     """Pull a node's cable."""
     _ip(plan.hub, "link set", name, "down")
+    _pulled(plan, name).touch()
 
 
 def heal(plan: Plan, name: str) -> None:
     """Plug a node's cable in."""
     _ip(plan.hub, "link set", name, "up")
+    _pulled(plan, name).unlink(missing_ok=True)
 
 
 def is_cut(plan: Plan, name: str) -> bool:
     """Whether a node's cable is pulled."""
-    said = _ip(plan.hub, "-o link show", name).stdout
-    flags = said.partition("<")[2].partition(">")[0].split(",")
-    return "UP" not in flags
+    return _pulled(plan, name).exists()
+
+
+def _pulled(plan: Plan, name: str) -> Path:
+    """The file that says so: ip(8) would be asked before each of a test's commands."""
+    return plan.directory / f"{name}.cut"
 
 
 def part(plan: Plan) -> None:

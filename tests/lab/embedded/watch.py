@@ -14,6 +14,7 @@ import os
 import threading
 import time
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from lab.errors import Crashed, TimedOut
@@ -316,7 +317,8 @@ class Watch:
             for console in _serials(directory):
                 after_s = self._looked_s.get(console, 0.0)
                 self._looked_s[console] = time.monotonic()
-                text = self._news(console)
+                if not (text := self._news(console)):
+                    continue
                 if has_crashed(text):
                     self._crashed.add(console.stem)
                 now = time.monotonic()
@@ -389,4 +391,12 @@ def is_exiting(thread: str) -> bool:
 
 
 def _serials(directory: Path) -> list[Path]:
-    return sorted(directory.glob("*.serial"))
+    try:
+        return _among(directory, tuple(os.listdir(directory)))
+    except OSError:
+        return []
+
+
+@lru_cache
+def _among(directory: Path, names: tuple[str, ...]) -> list[Path]:
+    return [directory / name for name in sorted(names) if name.endswith(".serial")]

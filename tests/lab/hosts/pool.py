@@ -1,28 +1,28 @@
-"""Guests that boot ahead of the tests that want a running one.
+"""Guests for the tests that want a running one.
 
-A boot is two seconds of CPU; while one test waits for a deadline, the guests of the
-next ones boot. They are created behind the agent's back: its start finds them running.
+A boot is two seconds of processor time. So one guest boots and is saved, and the others
+are restored from it under their own names. That happens behind the agent's back: its
+start finds them running.
 """
 
 from __future__ import annotations
-
-import subprocess
 
 from lab.hosts import guests
 from lab.hosts.host import Host
 from lab.images.guest import Guest
 
-AHEAD = 1  # a guest that waits costs a twentieth of a processor
+SAVED = "/run/booted.save"
+HEAD_BYTES = 65536  # libvirt's header and the definition are in these
 
 
 class Pool:
-    """Booted guests on one host; numbers the guests of a run, pooled or not."""
+    """Booted guests on one host; numbers the guests of a run, booted or not."""
 
     def __init__(self, host: Host, *others: Host) -> None:
         self._host = host
         self._hosts = (host, *others)
-        self._count = 0
-        self._booting: list[tuple[Guest, subprocess.Popen[bytes]]] = []
+        self._count = 10_000  # all names are equally long
+        self._saved: Guest | None = None
 
     def defined(
         self, deaf: bool = False, dirty_mib: int = 0, append: str = ""
@@ -36,36 +36,22 @@ class Pool:
 
     def running(self) -> Guest:
         """Return a guest that counts on the host."""
-        while True:
-            self._fill(1)
-            guest, creating = self._booting.pop(0)
-            creating.wait(30)
-            if self._is_known(guest):
-                guests.await_tick(self._host, guest)
-                self._fill(AHEAD)
-                return guest
-            guests.end(self._host, guest)
+        former = self._saved or self._boot_and_save()
+        guest = self._saved = self.defined()
+        # libvirt itself changes neither the name nor the UUID of a saved guest.
+        with self._host.path(SAVED).open("r+b") as file:
+            head = file.read(HEAD_BYTES)
+            for old, new in ((former.name, guest.name), (former.uuid, guest.uuid)):
+                head = head.replace(old.encode(), new.encode())
+            file.seek(0)
+            file.write(head)
+        self._host.virsh("restore", SAVED, "--running")
+        guests.await_tick(self._host, guest)
+        return guest
 
-    def drain(self) -> None:
-        """End all guests that nobody has taken."""
-        for guest, creating in self._booting:
-            creating.wait(30)
-            guests.end(self._host, guest)
-        self._booting.clear()
-
-    def _fill(self, number: int) -> None:
-        while len(self._booting) < number:
-            guest = self.defined()
-            argv = ["virsh", "-q", "-c", "qemu:///system", "create"]
-            creating = subprocess.Popen(
-                self._host.inside([*argv, guests.config_path(guest)]),
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-            )
-            self._booting.append((guest, creating))
-
-    def _is_known(self, guest: Guest) -> bool:
-        """A test may have restarted the daemon without its memory."""
-        state = self._host.virsh("domstate", guest.name, check=False)
-        return state == "running"
+    def _boot_and_save(self) -> Guest:
+        guest = self.defined()
+        self._host.virsh("create", guests.config_path(guest))
+        guests.await_tick(self._host, guest)
+        self._host.virsh("save", guest.name, SAVED)
+        return guest

@@ -183,8 +183,8 @@ LEFT_OUT_BY_FAST = ("cluster",)
 # It mostly waits, so it runs beside the others, which give way to it: its nodes must
 # hear from each other in time.
 BESIDE = "cluster"
-GIVES_WAY = ("nice", "-n", "10")
-# Their agents have real timeouts, which they would miss with the tenth of a processor
+GIVES_WAY = ("nice", "-n", "5")
+# Their agents have real timeouts, which they would miss with the part of a processor
 # that the labs leave. So these come last, and give way to nobody.
 TIMED = ("libvirt", "bmc")
 # Its guests need the processors that the labs' guests have had.
