@@ -6,8 +6,10 @@ Pure texts first, then ``install`` which writes them to the disk of a node that 
 from __future__ import annotations
 
 import hashlib
+import os
 import shutil
 import uuid
+from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -150,3 +152,16 @@ def _directory(plan: Plan, disk: Path, directory: Path) -> None:
                 found = below.stat()
                 shutil.chown(own, found.st_uid, found.st_gid)
                 break
+
+
+def consoles(directory: Path) -> list[Path]:
+    """The guests' console files in a node's SERIALS; cheap enough for each sample."""
+    try:
+        return _consoles(directory, tuple(os.listdir(directory)))
+    except OSError:
+        return []
+
+
+@lru_cache
+def _consoles(directory: Path, names: tuple[str, ...]) -> list[Path]:
+    return [directory / name for name in sorted(names) if name.endswith(".serial")]

@@ -14,14 +14,13 @@ import os
 import threading
 import time
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from lab.errors import Crashed, TimedOut
 from lab.images.guest import guest_name, has_crashed, ticks
 from lab.processes import identity
 
-from .files import SERIALS
+from .files import SERIALS, consoles
 from .sightings import Sighting, breaks, by_counter, together
 
 if TYPE_CHECKING:
@@ -118,7 +117,7 @@ class Watch:
     def start(self) -> None:
         """Start to watch; what the consoles hold already is not seen."""
         for directory in self._consoles.values():
-            for console in _serials(directory):
+            for console in consoles(directory):
                 self._read[console] = console.stat().st_size
         self._thread.start()
 
@@ -314,7 +313,7 @@ class Watch:
 
     def _listen(self) -> None:
         for node, directory in self._consoles.items():
-            for console in _serials(directory):
+            for console in consoles(directory):
                 after_s = self._looked_s.get(console, 0.0)
                 self._looked_s[console] = time.monotonic()
                 if not (text := self._news(console)):
@@ -388,15 +387,3 @@ def is_exiting(thread: str) -> bool:
     with open(f"{thread}/stat", encoding="utf-8", errors="replace") as stat:
         flags = stat.read().rpartition(")")[2].split()[FLAGS]
     return bool(int(flags) & EXITING)
-
-
-def _serials(directory: Path) -> list[Path]:
-    try:
-        return _among(directory, tuple(os.listdir(directory)))
-    except OSError:
-        return []
-
-
-@lru_cache
-def _among(directory: Path, names: tuple[str, ...]) -> list[Path]:
-    return [directory / name for name in sorted(names) if name.endswith(".serial")]
