@@ -6,6 +6,7 @@ the workers are given the seed and hand back what they have measured.
 
 from __future__ import annotations
 
+import gc
 import random
 from typing import Any, Protocol
 
@@ -58,6 +59,11 @@ def pytest_collection_modifyitems(
     left_out = [item for item in items if item.get_closest_marker("long")]
     items[:] = [item for item in items if item not in left_out]
     config.hook.pytest_deselected(items=left_out)
+
+
+def pytest_collection_finish() -> None:
+    """Spare the garbage collector the thousands of tests: they live to the end."""
+    gc.freeze()
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:

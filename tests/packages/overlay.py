@@ -19,6 +19,7 @@ mkdir "$1/upper" "$1/work" "$1/root"
 mount -t overlay -o "lowerdir=$2,upperdir=$1/upper,workdir=$1/work" overlay "$1/root"
 for name in proc sys dev; do mount --rbind "/$name" "$1/root/$name"; done
 mount -t tmpfs -o mode=1777 vmha-packages "$1/root/tmp"
+rm -f "$1/root/var/lib/man-db/auto-update"  # no new index after each call of dpkg
 exec chroot "$1/root" sh -c 'echo ready; exec cat'
 """
 

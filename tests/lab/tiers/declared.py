@@ -136,6 +136,7 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
+        by_file=True,
     ),
     Tier(
         "heartbeat",
@@ -175,6 +176,7 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
+        by_file=True,
     ),
 )
 
@@ -185,7 +187,6 @@ LEFT_OUT_BY_FAST = ("cluster",)
 BESIDE = "cluster"
 GIVES_WAY = ("nice", "-n", "5")
 # Their agents have real timeouts, which they would miss with the part of a processor
-# that the labs leave. So these come last, and give way to nobody.
+# that the labs leave. So these begin when the labs are gone, and
+# give way to nobody.
 TIMED = ("libvirt", "bmc")
-# Its guests need the processors that the labs' guests have had.
-FOLLOWS_BESIDE = "libvirt"

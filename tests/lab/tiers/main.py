@@ -8,7 +8,7 @@ import random
 import signal
 import time
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,7 +17,6 @@ from .child import Console, run, run_quietly
 from .declared import (
     BESIDE,
     EVERYWHERE,
-    FOLLOWS_BESIDE,
     GIVES_WAY,
     LEFT_OUT_BY_FAST,
     ONE_TEST_S,
@@ -159,38 +158,39 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
     """Run the tier that mostly waits beside all others; return outcomes in order."""
     ended: list[Outcome] = []
 
-    def work(tier: Tier) -> None:
+    def work(tier: Tier, before: Future[None] | None) -> None:
+        if before:
+            before.result()
+        if console.interrupted.is_set():
+            return
         ended.append(_tier(tier, plan, console))
         console.line(report.tier_line(ended, tier.name))
         for part in _parts(tier):
             for name in failures(BUILD / f"{part.name}.xml"):
                 console.line(f"   failed: {name}")
 
-    with ThreadPoolExecutor(1) as one_lane, ThreadPoolExecutor(1) as other_lane:
-        pools = (one_lane, other_lane)
-        running = [
-            pool.submit(work, tier)
-            for pool, lane in zip(pools, _lanes(plan.tiers))
-            for tier in lane
-        ]
+    with ThreadPoolExecutor(len(plan.tiers)) as pool:
+        running: dict[Tier | None, Future[None]] = {}
         try:
-            for one in running:
+            for tier, before in _predecessors(plan.tiers).items():
+                running[tier] = pool.submit(work, tier, running.get(before))
+            for one in running.values():
                 one.result()
         except BaseException:
-            console.interrupted.set()  # the pools wait for what then ends
-            for pool in pools:
-                pool.shutdown(wait=False, cancel_futures=True)
+            console.interrupted.set()  # the pool waits for what then ends
             raise
     order = [tier.name for tier in plan.tiers]
     return sorted(ended, key=lambda outcome: order.index(outcome.name))
 
 
-def _lanes(tiers: Sequence[Tier]) -> tuple[list[Tier], list[Tier]]:
-    """Divide the tiers into two queues that run at the same time."""
-    ordered = sorted(tiers, key=lambda tier: tier.name in TIMED)
-    has_labs = any(tier.name == BESIDE for tier in tiers)
-    apart = [t for t in ordered if has_labs and t.name in (BESIDE, FOLLOWS_BESIDE)]
-    return apart, [tier for tier in ordered if tier not in apart]
+def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
+    """Return the tier that each one waits for; that one is earlier in the result."""
+    labs = next((tier for tier in tiers if tier.name == BESIDE), None)
+    apart: dict[Tier, Tier | None] = {}
+    if labs:
+        apart = {labs: None, **{tier: labs for tier in tiers if tier.name in TIMED}}
+    queue = [tier for tier in tiers if tier not in apart]
+    return {**apart, **dict(zip(queue, [None, *queue]))}
 
 
 def _chosen(options: argparse.Namespace) -> tuple[Tier, ...]:

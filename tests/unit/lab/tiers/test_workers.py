@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from lab.tiers.declared import TIERS, Tier
-from lab.tiers.main import _lanes, _parts
+from lab.tiers.main import _parts, _predecessors
 
 CONFTEST = Path(__file__).resolve().parents[3] / "conftest.py"
 MEASURING = """
@@ -62,9 +62,14 @@ def test_a_tier_in_which_nothing_wants_quiet_has_no_second_part() -> None:
 
 
 def test_each_tier_runs_once_and_the_two_with_many_guests_never_together() -> None:
-    apart, others = _lanes(TIERS)
-    assert [tier.name for tier in apart] == ["cluster", "libvirt"]
-    assert sorted(apart + others) == sorted(TIERS)
+    before = _predecessors(TIERS)
+    assert before[named("libvirt")] == named("cluster")
+    assert [tier.name for tier in TIERS if not before[tier]] == ["static", "cluster"]
+
+
+def test_without_the_cluster_one_tier_follows_the_other() -> None:
+    first, second = named("libvirt"), named("bmc")
+    assert _predecessors([first, second]) == {first: None, second: first}
 
 
 def named(name: str) -> Tier:
