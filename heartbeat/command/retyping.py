@@ -168,7 +168,8 @@ def forget_discovery(resource: Resource) -> None:
 
     Pacemaker keeps it beside the probe itself, as if it were a failure, and without
     what tells a reloadable parameter from others: the next change of any parameter
-    would restart the guest (seen with 2.1.5).
+    would restart the guest (seen with 2.1.5). The next election of a DC brings the
+    record back, and Pacemaker 3.0 holds one at once. Only a migration helps for good.
     """
     record = f"lrm_rsc_op[@id='{resource.name}_last_failure_0'][@rc-code='0']"
     path = f"status//lrm_resource[@id='{resource.name}']/{record}"

@@ -86,6 +86,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     except Afterwards as trouble:
         return answer(arguments, streams, 1, "switched", str(trouble))
     done = [f"{r}: {r.agent} -> {agent}" for r, agent in wanted]
+    if any(agent.startswith("ocf:vmha:") for _, agent in wanted):
+        done.append(
+            "migrate a guest once before you change its parameters, or Pacemaker can "
+            "restart it"
+        )
     word = "would be switched" if arguments.dry_run else "switched"
     return answer(arguments, streams, 0, word, "; ".join(done) or "nothing to do")
 

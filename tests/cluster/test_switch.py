@@ -55,6 +55,7 @@ def test_running_resources_go_to_the_predecessors_and_come_back(
         assert (dry.code, agents(lab) == set(kinds)) == (0, False), dry.stdout
         done = switch(node, *words)
         assert (done.code, agents(lab)) == (0, set(kinds)), done.stdout + done.stderr
+        assert ("migrate a guest once" in done.stdout) == (kinds == OURS)
         assert switch(node, *words).code == 0, "a second time changes nothing"
         lab.wait_idle()
         assert lab.cluster.where(GUEST) == [home]
@@ -94,24 +95,43 @@ def in_maintenance(lab: Lab) -> bool:
     return options.get("maintenance-mode") == "true"
 
 
+def migrate_where_needed(lab: Lab, watch: Watch, suite: str) -> int:
+    """Follow the advice of ``vmha switch``; return the guest's emulators so far.
+
+    Pacemaker 2.1.5 needs no migration until its next election.
+    """
+    if suite == "bookworm":
+        return 1
+    home = lab.cluster.wait_running(GUEST)
+    other = next(node.name for node in lab.nodes if node.name != home)
+    lab.cluster.run(["crm_resource", "--move", "-r", GUEST, "--node", other])
+    watch.wait_tick(GUEST, time.monotonic(), SETTLES_S, other)
+    lab.wait_idle()
+    lab.cluster.run(["crm_resource", "--clear", "-r", GUEST])
+    lab.wait_idle()
+    return 2
+
+
 @pytest.mark.long
 def test_a_parameter_changes_after_a_switch_without_a_restart(
-    lab: Lab, watch: Watch
+    lab: Lab, watch: Watch, suite: str
 ) -> None:
     home = lab.cluster.wait_running(GUEST)
     for words in (["--back"], []):
         done = switch(lab.node(home), *words)
         assert done.code == 0, done.stdout
+    emulators = migrate_where_needed(lab, watch, suite)
     for value in ("ignore", ""):
         lab.cluster.pcs("resource", "update", GUEST, f"guest_agent={value}")
         lab.wait_idle()
-    assert len(watch.copies(GUEST)) == 1
+    assert len(watch.copies(GUEST)) == emulators
     assert watch.breaks(GUEST) == []
 
 
 def test_a_resource_that_would_lose_its_meaning_is_refused_untouched(
-    lab: Lab, watch: Watch
+    lab: Lab, watch: Watch, suite: str
 ) -> None:
+    emulators = migrate_where_needed(lab, watch, suite)
     home = lab.cluster.wait_running(GUEST)
     lab.cluster.pcs("resource", "update", GUEST, "guest_agent=ignore")
     lab.wait_idle()
@@ -122,5 +142,5 @@ def test_a_resource_that_would_lose_its_meaning_is_refused_untouched(
     assert refused.code == 2, refused.stdout
     assert "guest_agent" in json.loads(refused.stdout)["text"]
     assert agents(lab) == set(OURS)
-    assert len(watch.copies(GUEST)) == 1
+    assert len(watch.copies(GUEST)) == emulators
     assert watch.breaks(GUEST) == []
