@@ -244,7 +244,9 @@ def _configured(
         ["env", f"CIB_file={CIB}", "sh", "-euc", body], timeout_s=TIME_S
     )
     assert said.returncode == 0, said.stdout + said.stderr
-    assert "ERROR" not in said.stdout + said.stderr
+    # pcs 0.12 asks the agent itself, and the tests' kernel need not have DRBD.
+    no_module = "modinfo: ERROR: Module drbd not found."
+    assert "ERROR" not in (said.stdout + said.stderr).replace(no_module, "")
     return ET.fromstring(installed.output(["cat", CIB]))  # noqa: S314
 
 
