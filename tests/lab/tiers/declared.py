@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 BUDGET_S: Mapping[str, int] = {
     "static + unit": 120,
-    "contract + libvirt": 480,
+    "contract + libvirt": 720,
     "bmc": 300,
     "heartbeat": 180,
-    "cluster": 900,
+    "cluster": 1200,
     "packages": 180,
 }
 

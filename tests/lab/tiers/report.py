@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
-from .declared import BESIDE, BUDGET_S, Tier
+from .declared import BESIDE, BUDGET_S, TIMED, Tier
 from .outcome import Counts, Outcome
 
 
@@ -26,11 +26,12 @@ def minutes(seconds: float) -> str:
 def expected(tiers: Sequence[Tier]) -> str:
     """Say how long these tiers take: their stages' budgets, on a quiet machine.
 
-    One tier runs beside the others, so the longer way counts.
+    One tier runs beside the others and before the timed ones: the longer way counts.
     """
     stages = {tier.stage for tier in tiers}
     others_s = sum(BUDGET_S[stage] for stage in stages if stage != BESIDE)
-    most_s = max(others_s, BUDGET_S[BESIDE] if BESIDE in stages else 0)
+    timed_s = max((BUDGET_S[t.stage] for t in tiers if t.name in TIMED), default=0)
+    most_s = max(others_s, BUDGET_S[BESIDE] + timed_s if BESIDE in stages else 0)
     return (
         f"up to {round(most_s / 60)} minutes on two processors that are free, "
         "longer on busy ones"
