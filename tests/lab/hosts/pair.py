@@ -34,6 +34,7 @@ def bring_up(folder: Path) -> Pair:
     alpha = Host("alpha", folder / "alpha", HOSTS_FILE)
     beta = Host("beta", folder / "beta", HOSTS_FILE)
     alpha.link_to(beta, NET)
-    alpha.start_libvirtd()
-    beta.start_libvirtd()
+    for host in (alpha, beta):
+        host.start_libvirtd()
+        host.virsh("version")  # a new libvirtd examines QEMU first, for seconds
     return Pair(alpha, beta)
