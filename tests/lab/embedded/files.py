@@ -158,7 +158,7 @@ def consoles(directory: Path) -> list[Path]:
     """The guests' console files in a node's SERIALS; cheap enough for each sample."""
     try:
         return _consoles(directory, tuple(os.listdir(directory)))
-    except OSError:
+    except FileNotFoundError:  # a bare node; any other error must break the watch
         return []
 
 
