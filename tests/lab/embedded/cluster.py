@@ -147,7 +147,7 @@ class Cluster:
         return self._is_idle(self.dc())
 
     def _is_idle(self, dc: str) -> bool:
-        """A node that is the DC no longer answers S_NOT_DC, or not at all."""
+        """A former DC answers S_NOT_DC, or not at all."""
         if not dc:
             return False
         asked = ["crmadmin", "--status", dc]
@@ -207,7 +207,7 @@ class Cluster:
 
 
 def _wait(done: Callable[[], bool], timeout_s: float, what: str) -> None:
-    """Ask until it is done; less often in a long wait, for each answer costs 0.1 s."""
+    """Ask until it is done; less often in a long wait, for each answer costs time."""
     began = time.monotonic()
     ends = began + timeout_s
     while True:

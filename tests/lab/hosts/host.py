@@ -20,8 +20,8 @@ PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 COMMAND_S = 40
 CERTIFICATES = "/run/pki"  # empty until a test fills it
 
-# With the filter libvirt asks a new QEMU for its processor's features at once, not in
-# 350 questions that cost half a second. The embedded cluster has no such filter.
+# With the filter libvirt asks a new QEMU for its processor's features at once, not one
+# by one, which costs half a second. The embedded cluster has no such filter.
 QEMU_CONF = f"""\
 capability_filters = ["cpu-unavailable-features"]
 security_driver = "none"

@@ -40,7 +40,7 @@ TICK = re.compile(
 )
 TICK_S = 0.1
 # Without these the kernel tests its ciphers, moves itself, patches itself and prepares
-# to be traced: half of its start under emulation.
+# to be traced: all of that is slow under emulation.
 NOT_NEEDED = (
     *("ftrace_check_for_weak_functions", "trace_eval_init", "tracer_init_tracefs"),
     *("init_kprobe_trace", "crypto_kdf108_init", "slab_sysfs_init"),

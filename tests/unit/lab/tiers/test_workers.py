@@ -61,7 +61,7 @@ def test_a_tier_in_which_nothing_wants_quiet_has_no_second_part() -> None:
     assert [part.name for part in _parts(named("heartbeat"))] == ["heartbeat"]
 
 
-def test_each_tier_runs_once_and_the_two_with_many_guests_never_together() -> None:
+def test_the_two_tiers_with_many_guests_never_run_together() -> None:
     before = _predecessors(TIERS)
     assert before[named("libvirt")] == named("cluster")
     assert [tier.name for tier in TIERS if not before[tier]] == ["static", "cluster"]
