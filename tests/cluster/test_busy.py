@@ -11,8 +11,6 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import pytest
-from lab.embedded.crash import crashes
-from lab.embedded.sightings import breaks
 from lab.embedded.watch import overlap_s
 
 if TYPE_CHECKING:
@@ -28,7 +26,6 @@ MIGRATE_TO_S = 22
 # migration_downtime_max; or far longer than all the time there is.
 SPEEDS = {BUSY: 30, HOPELESS: 1}
 READY_S = 60.0
-TRIES = 2
 NO_JOB = "Job type:         None"
 
 
@@ -50,27 +47,18 @@ def busy(lab: Lab) -> Iterator[dict[str, str]]:
 
 
 @pytest.mark.long
-def test_a_guest_that_outruns_its_migration_moves_by_the_ladder_or_stays_in_time(
+def test_a_guest_that_outruns_its_migration_moves_with_a_pause_or_stays_in_time(
     lab: Lab, watch: Watch, figures: list[str]
 ) -> None:
-    """Once more only where the guest's own kernel says that it crashed."""
-    for _ in range(TRIES):
-        crashed = crashes(lab.nodes, BUSY)
-        began_s = time.monotonic()
-        with busy(lab) as places:
-            ordered(lab, watch, places, began_s)
-            stayed(lab, watch, places[HOPELESS], began_s)
-            moved(lab, began_s)
-            assert lab.cluster.where(BUSY) != [places[BUSY]]
-            restarted_once(lab, watch, began_s, figures)
-            blackout_s = watch.blackout_s(BUSY, began_s)
-            broken = breaks(watch.sightings(BUSY, began_s))
-            if not broken:
-                figures.append(f"{BUSY}: blackout {blackout_s:.2f} s")
-                return
-        assert crashes(lab.nodes, BUSY) > crashed, broken
-        figures.append(f"{BUSY}: its kernel crashed under emulation; tried again")
-    pytest.fail(f"the kernel of {BUSY} crashed {TRIES} times after its migration")
+    began_s = time.monotonic()
+    with busy(lab) as places:
+        ordered(lab, watch, places, began_s)
+        stayed(lab, watch, places[HOPELESS], began_s)
+        moved(lab, began_s)
+        assert lab.cluster.where(BUSY) != [places[BUSY]]
+        restarted_once(lab, watch, began_s, figures)
+        assert watch.breaks(BUSY, began_s) == []
+        figures.append(f"{BUSY}: blackout {watch.blackout_s(BUSY, began_s):.2f} s")
 
 
 def ordered(lab: Lab, watch: Watch, places: dict[str, str], began_s: float) -> None:
@@ -125,8 +113,12 @@ def restarted_once(lab: Lab, watch: Watch, began_s: float, figures: list[str]) -
 def test_a_new_speed_limit_reaches_the_agent_and_not_the_guest(
     lab: Lab, watch: Watch
 ) -> None:
-    guest, began_s = "web1", time.monotonic()
-    source = lab.cluster.wait_running(guest)
+    """After a refresh, as of an earlier scenario, it migrates first: docs/limits.md."""
+    guest = "web1"
+    for how in ("--move", "--clear"):
+        lab.cluster.run(["crm_resource", how, "-r", guest])
+        lab.wait_idle()
+    source, began_s = lab.cluster.wait_running(guest), time.monotonic()
     lab.cluster.pcs("resource", "update", guest, "migration_speed=64")
     try:
         lab.wait_idle()

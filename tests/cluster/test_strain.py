@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING
 import pytest
 from cluster.conftest import GUESTS
 from cluster.test_doctor import add_ring, conf
-from lab.embedded.crash import crashes
 
 if TYPE_CHECKING:
     from lab import Lab
@@ -137,7 +136,6 @@ def _disturb(
     Fails if a node or a guest was lost, or an operation failed.
     """
     began_s = time.monotonic()
-    crashed = sum(crashes(lab.nodes, guest) for guest in guests)
     migrations = stops = 0
     while (
         migrations < least_migrations
@@ -152,12 +150,11 @@ def _disturb(
             migrations += len(guests)
         _check(lab, began_s)
     boots = {(s.tick.boot, g) for g in guests for s in watch.sightings(g, began_s)}
-    crashed = sum(crashes(lab.nodes, guest) for guest in guests) - crashed
-    assert len(boots) <= len(guests) + stops + crashed, "a guest began anew"
+    assert len(boots) <= len(guests) + stops, "a guest began anew"
     minutes = (time.monotonic() - began_s) / 60
     return (
         f"{migrations} migrations and {stops} stops in {minutes:.0f} min, no node "
-        f"lost, no guest reported; {crashed} guest kernels crashed under emulation"
+        "lost, no guest reported"
     )
 
 

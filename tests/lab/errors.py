@@ -43,10 +43,3 @@ class CommandFailed(LabError):
         last = output.strip().splitlines()[-4:]
         said = " / ".join(line.strip() for line in last) or "nothing"
         super().__init__(f"`{' '.join(argv)}` ended with {exit_code} and said: {said}")
-
-
-class Crashed(AssertionError):
-    """A guest's kernel has crashed, which may be a fault of the emulation.
-
-    ``lab.embedded.crash`` has the reason.
-    """

@@ -17,7 +17,6 @@ from pathlib import Path
 from typing import Callable
 
 import pytest
-from lab.errors import Crashed
 from lab.hosts import guests, killed
 from lab.hosts.host import Host
 from lab.hosts.killed import NEVER, KillPoint, Mortal
@@ -237,8 +236,6 @@ def test_an_action_killed_at_any_call_ends_with_the_copies_that_were_asked_for(
         one = trial(random.Random(chance.random()))
         try:
             one.run(action, point)
-        except Crashed:  # a repetition of the test would forget the faults so far
-            one.ways.append("crashed under emulation")
         except Fault as fault:
             names = f"{calls[point.number - 1].name}, then {' '.join(one.ways)}"
             faults.append(f"{fault} (trial {number}, {point}, {names}; seed {seed})")

@@ -13,6 +13,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from lab.images import emulator
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
 
 GUESTS = "/etc/vmha-lab/guests"
 SERIALS = "/var/log/vmha-lab"
+PROGRAMS = "/usr/local/bin"
 
 QEMU_CONF = """\
 security_driver = "none"
@@ -122,7 +125,7 @@ def texts(plan: Plan, name: str) -> dict[str, str]:
         "/etc/hosts": hosts(plan),
         "/etc/corosync/corosync.conf": corosync_conf(plan),
         "/etc/corosync/authkey": hashlib.sha512(plan.name.encode()).hexdigest(),
-        "/etc/libvirt/qemu.conf": QEMU_CONF,
+        "/etc/libvirt/qemu.conf": QEMU_CONF + plan.qemu_conf,
         "/etc/libvirt/libvirtd.conf": LIBVIRTD_CONF.format(uuid=own),
         "/etc/libvirt/libvirt.conf": CLIENT_CONF,
     }
@@ -134,8 +137,11 @@ def install(plan: Plan, name: str) -> None:
     for path, text in texts(plan, name).items():
         _directory(plan, disk, Path(path).parent)
         (disk / path.lstrip("/")).write_text(text)
-    for place in () if plan.bare else (GUESTS, SERIALS):
+    if plan.bare:
+        return
+    for place in (GUESTS, SERIALS, PROGRAMS):
         _directory(plan, disk, Path(place))
+    emulator.install(disk / PROGRAMS[1:])
 
 
 def _directory(plan: Plan, disk: Path, directory: Path) -> None:

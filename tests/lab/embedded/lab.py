@@ -48,7 +48,7 @@ class Lab:
     ``debs`` are the suite's packages, installed in every node. ``boot_delay_s`` is the
     self-test of a node that is switched on; ``token_ms`` is Corosync's token. ``bare``
     machines have systemd and sshd, no cluster and no hypervisor, and the addresses of
-    the guides.
+    the guides. ``qemu_conf`` are further lines for libvirt's file of that name.
     """
 
     def __init__(
@@ -61,6 +61,7 @@ class Lab:
         token_ms: int = 500,
         progress: Progress | None = None,
         bare: bool = False,
+        qemu_conf: str = "",
     ) -> None:
         plans.check(name, nodes, bare)
         self.progress = progress or Progress(None)
@@ -72,6 +73,7 @@ class Lab:
             token_ms=token_ms,
             debs=[str(Path(deb).resolve()) for deb in debs],
             bare=bare,
+            qemu_conf=qemu_conf,
         )
         self._use(self._plan)
 

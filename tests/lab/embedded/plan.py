@@ -38,6 +38,7 @@ class Plan:
 
     ``token_ms`` is the shortest that a cluster file may ask for.
     ``bare``: its nodes are fresh Debian machines with systemd, and no cluster.
+    ``qemu_conf`` are further lines for libvirt's file of that name.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Plan:
     token_ms: int = 500
     debs: list[str] = field(default_factory=list)
     bare: bool = False
+    qemu_conf: str = ""
 
     @property
     def directory(self) -> Path:

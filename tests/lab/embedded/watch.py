@@ -16,8 +16,8 @@ import time
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from lab.errors import Crashed, TimedOut
-from lab.images.guest import guest_name, has_crashed, ticks
+from lab.errors import TimedOut
+from lab.images.guest import guest_name, ticks
 from lab.processes import identity
 
 from .files import SERIALS, consoles
@@ -96,7 +96,6 @@ class Watch:
         self._copies: dict[tuple[int, str], _Seen] = {}
         self._strangers: dict[str, float] = {}  # since when each process is seen
         self._sightings: dict[str, list[Sighting]] = {}
-        self._crashed: set[str] = set()
         self._read: dict[Path, int] = {}
         self._looked_s: dict[Path, float] = {}
         self.worst_gap_s = 0.0
@@ -233,10 +232,7 @@ class Watch:
 
     def breaks(self, guest: str, since_s: float = 0.0) -> list[str]:
         """What shows that a guest did not simply count on, on whichever nodes."""
-        found = breaks(self.sightings(guest, since_s))
-        if found and guest in self._crashed and self.most_copies(guest) == 1:
-            raise Crashed(f"the kernel of {guest} has crashed: {found}")
-        return found
+        return breaks(self.sightings(guest, since_s))
 
     def _live(self) -> None:
         try:
@@ -318,8 +314,6 @@ class Watch:
                 self._looked_s[console] = time.monotonic()
                 if not (text := self._news(console)):
                     continue
-                if has_crashed(text):
-                    self._crashed.add(console.stem)
                 now = time.monotonic()
                 found = [Sighting(now, node, tick, after_s) for tick in ticks(text)]
                 if found:

@@ -7,14 +7,13 @@ import signal
 from dataclasses import replace
 from pathlib import Path
 
-from lab.errors import Crashed
 from lab.hosts.host import Host
 from lab.hosts.operation import Resource
 from lab.images import guest as tiny
 from lab.images.guest import Guest, Tick
 from lab.waiting import until
 
-BOOTS_S = 120  # two seconds on a machine with nothing else to do
+BOOTS_S = 30  # two seconds on a machine with nothing else to do
 
 
 def define(
@@ -63,17 +62,10 @@ def ticks(host: Host, guest: Guest) -> list[Tick]:
 
 
 def await_tick(host: Host, guest: Guest) -> None:
-    """Wait until the guest goes on counting on this host; raises Crashed."""
+    """Wait until the guest goes on counting on this host."""
     seen = len(ticks(host, guest))
     complaint = f"{guest.name} does not count on {host.name}"
-
-    def counts() -> bool:
-        said = console(host, guest)
-        if tiny.has_crashed(said):
-            raise Crashed(f"{complaint}: its kernel has crashed")
-        return len(list(tiny.ticks(said))) > seen
-
-    until(BOOTS_S, counts, complaint)
+    until(BOOTS_S, lambda: len(ticks(host, guest)) > seen, complaint)
 
 
 def end(host: Host, guest: Guest) -> None:

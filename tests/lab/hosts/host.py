@@ -13,6 +13,7 @@ import uuid
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from lab.images import emulator
 from lab.waiting import until
 
 KEEPER = Path(__file__).with_name("keeper.py")
@@ -20,10 +21,8 @@ PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 COMMAND_S = 40
 CERTIFICATES = "/run/pki"  # empty until a test fills it
 
-# With the filter libvirt asks a new QEMU for its processor's features at once, not one
-# by one, which costs half a second. The embedded cluster has no such filter.
 QEMU_CONF = f"""\
-capability_filters = ["cpu-unavailable-features"]
+{emulator.QUICK_START}
 security_driver = "none"
 user = "root"
 group = "root"
@@ -56,6 +55,7 @@ class Host:
         configuration = folder / "libvirt"
         configuration.mkdir(parents=True)
         (configuration / "qemu.conf").write_text(QEMU_CONF)
+        emulator.install(configuration)
         text = LIBVIRTD_CONF.format(uuid=uuid.uuid4())
         (configuration / "libvirtd.conf").write_text(text)
         (folder / "hosts").write_text(hosts_file)
@@ -124,7 +124,7 @@ class Host:
         log = self._log.open("ab")
         self._daemon = subprocess.Popen(
             self.inside(["/usr/sbin/libvirtd", "--listen"]),
-            env={"PATH": PATH, "LC_ALL": "C"},
+            env={"PATH": f"/etc/libvirt:{PATH}", "LC_ALL": "C"},
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,

@@ -2,12 +2,12 @@
 
 Every tenth of a second the guest writes one line to its serial console:
 
-    tick BOOT N UPTIME N
+    tick BOOT N N
 
-BOOT is a random id of this boot, N counts from 1, UPTIME is the guest's own clock in
-seconds. N stands there twice, because a migration tears a line in two: when the guest
-returns to a node, half a line is left there, and must not become a number with the next
-half. Two copies of a guest can therefore always be told apart, a restart shows as a
+BOOT is a random id of this boot, N counts from 1. N stands there twice, because a
+migration tears a line in two: when the guest returns to a node, half a line is left
+there, and must not become a number with the next half.
+Two copies of a guest can therefore always be told apart, a restart shows as a
 new BOOT, and a live migration must continue BOOT and N without a gap. The guest obeys
 the ACPI power button unless its kernel arguments say ``vmha.deaf``; with
 ``vmha.slow=SECONDS`` it needs so long for it. With ``vmha.dirty=MIB`` it writes that
@@ -34,10 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 NAMESPACE = uuid.UUID("6f1dbd4b-3f0a-4a53-9a0e-766d68610000")
-TICK = re.compile(
-    r"^tick (?P<boot>[0-9a-f]+) (?P<count>\d+) (?P<uptime>\d+\.\d+) (?P=count)\s*$",
-    re.M,
-)
+TICK = re.compile(r"^tick (?P<boot>[0-9a-f]+) (?P<count>\d+) (?P=count)\s*$", re.M)
 TICK_S = 0.1
 # Without these the kernel tests its ciphers, moves itself, patches itself and prepares
 # to be traced: all of that is slow under emulation.
@@ -63,11 +60,10 @@ class Image:
 
 @dataclass(frozen=True)
 class Tick:
-    """One line of a guest's counter: which boot, which number, the guest's clock."""
+    """One line of a guest's counter: which boot and which number."""
 
     boot: str
     count: int
-    uptime_s: float
 
 
 def image(cache: Path = CACHE, writes: bool = False) -> Image:
@@ -81,19 +77,11 @@ def image(cache: Path = CACHE, writes: bool = False) -> Image:
     return Image(directory / "vmlinuz", directory / "initrd.img")
 
 
-CRASH = ("Kernel panic - not syncing", "BUG: ", "Oops: ")
-
-
-def has_crashed(console: str) -> bool:
-    """Return whether the guest's kernel says that it has crashed."""
-    return any(sign in console for sign in CRASH)
-
-
 def ticks(text: str) -> Iterator[Tick]:
     """The ticks in a piece of serial console; a torn last line is left out."""
     complete = text[: text.rfind("\n") + 1]
     for found in TICK.finditer(complete):
-        yield Tick(found["boot"], int(found["count"]), float(found["uptime"]))
+        yield Tick(found["boot"], int(found["count"]))
 
 
 def guest_name(words: Sequence[str]) -> str:

@@ -71,8 +71,7 @@ done
 n=0
 while :; do
     n=$((n + 1))
-    read -r now rest < /proc/uptime
-    echo "tick $boot $n $now $n"
+    echo "tick $boot $n $n"
     read -r -t 0.1 nothing <&3
 done
 """

@@ -10,8 +10,6 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from lab.embedded import sightings
-from lab.embedded.crash import crashes
 from lab.showcase import suites
 from lab.showcase.timeline import Failover
 
@@ -26,7 +24,6 @@ RETURN_S = 120.0
 MOVE_S = 90.0
 TICKS_S = 30.0
 BREATH_S = 2.0
-TRIES = 2
 
 
 class Broken(Exception):
@@ -76,27 +73,13 @@ class Story:
         self.lab.wait_idle()
 
     def migrate(self) -> list[Move]:
-        """Put a guest's node into standby; every guest of it moves alive.
-
-        Once more only if a guest's own kernel says that it crashed: emulation can lose
-        its memory (lab.embedded.crash).
-        """
-        nodes = self.lab.nodes
-        for _ in range(TRIES):
-            before = {guest: crashes(nodes, guest) for guest in suites.GUESTS}
-            since_s = time.monotonic()
-            moves = self._migrate()
-            broken = {
-                move.guest: sightings.breaks(self.watch.sightings(move.guest, since_s))
-                for move in moves
-            }
-            if not any(broken.values()):
-                return moves
-            for guest, breaks in broken.items():
-                if breaks and crashes(nodes, guest) == before[guest]:
-                    shown = "; ".join(breaks)
-                    raise Broken(f"{guest} did not survive its migration: {shown}")
-        raise Broken(f"the emulated kernel of a guest crashed {TRIES} times")
+        """Put a guest's node into standby; every guest of it moves alive."""
+        since_s = time.monotonic()
+        moves = self._migrate()
+        for move in moves:
+            if breaks := "; ".join(self.watch.breaks(move.guest, since_s)):
+                raise Broken(f"{move.guest} did not survive its migration: {breaks}")
+        return moves
 
     def _migrate(self) -> list[Move]:
         source = self._node_of(suites.GUESTS[0])

@@ -12,7 +12,7 @@ from lab.images.guest import Tick
 
 def ticks(node: str, boot: str, first: int, last: int) -> list[Sighting]:
     return [
-        Sighting(float(count), node, Tick(boot, count, 0.0), count - 0.5)
+        Sighting(float(count), node, Tick(boot, count), count - 0.5)
         for count in range(first, last + 1)
     ]
 
@@ -48,8 +48,8 @@ def test_a_new_boot_and_a_repeated_number_break_the_count() -> None:
 
 def test_what_a_stalled_witness_reads_late_proves_no_second_copy() -> None:
     """node2's last tick was written before node1's first, and read after it."""
-    old = [*ticks("n2", "a", 1, 4), Sighting(9.2, "n2", Tick("a", 5, 0.0), 4.1)]
-    new = [Sighting(9.1, "n1", Tick("b", 1, 0.0), 4.0), *ticks("n1", "b", 10, 12)]
+    old = [*ticks("n2", "a", 1, 4), Sighting(9.2, "n2", Tick("a", 5), 4.1)]
+    new = [Sighting(9.1, "n1", Tick("b", 1), 4.0), *ticks("n1", "b", 10, 12)]
     assert by_counter(sorted(old + new, key=lambda seen: seen.time_s)) == 1
 
 

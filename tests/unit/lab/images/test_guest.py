@@ -12,13 +12,13 @@ IMAGE = Image(Path("/k"), Path("/i"))
 
 
 def test_ticks_are_read_and_a_torn_last_line_is_left() -> None:
-    text = "noise\ntick 0a1b 1 1.80 1\r\ntick 0a1b 2 1.90 2\r\ntick 0a1b 3 2."
-    assert list(ticks(text)) == [Tick("0a1b", 1, 1.8), Tick("0a1b", 2, 1.9)]
+    text = "noise\ntick 0a1b 1 1\r\ntick 0a1b 2 2\r\ntick 0a1b 3 3"
+    assert list(ticks(text)) == [Tick("0a1b", 1), Tick("0a1b", 2)]
 
 
 def test_halves_of_two_lines_are_no_tick() -> None:
-    left, came_back = "tick 0a1b 10", "45 9.90 145\ntick 0a1b 146 10.00 146\n"
-    assert list(ticks(left + came_back)) == [Tick("0a1b", 146, 10.0)]
+    left, came_back = "tick 0a1b 10", "45 145\ntick 0a1b 146 146\n"
+    assert list(ticks(left + came_back)) == [Tick("0a1b", 146)]
 
 
 def test_a_guests_uuid_is_fixed_by_its_name() -> None:
