@@ -12,10 +12,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from cluster.order import place
 from lab import Lab, LabError, Progress
 from lab.checkout.builds import built_once
 from lab.errors import TimedOut
 from lab.images.cache import CACHE, hold
+from lab.images.emulator import QUICK_START
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -27,6 +29,18 @@ GUESTS = ("web1", "web2")
 KEPT = ROOT / "build/tests/logs"
 LABS = 9
 TOKEN_MS = 1000  # a busy machine may stop a node for more than half a second
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(
+    config: pytest.Config, items: list[pytest.Item]
+) -> None:
+    """Give each worker one row of ``order``; without workers the order is as typed."""
+    if hasattr(config, "workerinput"):
+        items.sort(key=lambda item: place(item.path.stem))
+        for item in items:
+            row, _ = place(item.path.stem)
+            item.add_marker(pytest.mark.xdist_group(f"row{row + 1}"))
 
 
 @pytest.fixture(scope="session")
@@ -57,7 +71,14 @@ def whole_lab(debs: list[Path], suite: str) -> Iterator[Lab]:
 
 def _up(name: str, suite: str, debs: list[Path]) -> Iterator[Lab]:
     show = Progress(sys.stderr)
-    lab = Lab(name, suite=suite, debs=debs, token_ms=TOKEN_MS, progress=show)
+    lab = Lab(
+        name,
+        suite=suite,
+        debs=debs,
+        token_ms=TOKEN_MS,
+        progress=show,
+        qemu_conf=QUICK_START,
+    )
     lab.down()
     try:
         lab.up()

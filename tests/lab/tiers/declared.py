@@ -79,8 +79,9 @@ class Tier(NamedTuple):
     verbose: bool = False
     # Its tests run in this many processes; those marked "alone" follow by themselves.
     workers: int = 1
-    # One process runs all tests of a file: they share something large, such as a lab.
-    by_file: bool = False
+    # How pytest-xdist gives them out. worksteal: one by one. loadfile: whole files,
+    # whose tests share something large. loadgroup: as the tier's conftest says.
+    sharing: str = "worksteal"
 
     @property
     def folder(self) -> str:
@@ -136,7 +137,7 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
-        by_file=True,
+        sharing="loadfile",
     ),
     Tier(
         "heartbeat",
@@ -151,7 +152,7 @@ TIERS = (
         (*BUILD, *LAB, GUEST_AGENT, "busybox-static", "iputils-ping"),
         verbose=True,
         workers=3,
-        by_file=True,
+        sharing="loadgroup",
     ),
     Tier(
         "packages",
@@ -176,7 +177,7 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
-        by_file=True,
+        sharing="loadfile",
     ),
 )
 

@@ -146,6 +146,8 @@ def _run(options: argparse.Namespace, console: Console) -> int:
     console.line()
     for line in report.table(outcomes, set_up_s):
         console.line(line)
+    for tier in tiers:
+        _name_failures(tier, console)
     if options.json:
         report.write_json(options.json, outcomes, seed, set_up_s)
     counts = report.total(outcomes)
@@ -165,9 +167,7 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
             return
         ended.append(_tier(tier, plan, console))
         console.line(report.tier_line(ended, tier.name))
-        for part in _parts(tier):
-            for name in failures(BUILD / f"{part.name}.xml"):
-                console.line(f"   failed: {name}")
+        _name_failures(tier, console)
 
     with ThreadPoolExecutor(len(plan.tiers)) as pool:
         running: dict[Tier | None, Future[None]] = {}
@@ -181,6 +181,12 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
             raise
     order = [tier.name for tier in plan.tiers]
     return sorted(ended, key=lambda outcome: order.index(outcome.name))
+
+
+def _name_failures(tier: Tier, console: Console) -> None:
+    for part in _parts(tier):
+        for name in failures(BUILD / f"{part.name}.xml"):
+            console.line(f"   failed: {name}")
 
 
 def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
@@ -243,9 +249,7 @@ def _parts(tier: Tier) -> tuple[Part, ...]:
     """Return how a tier is run: at once, or side by side and then what wants quiet."""
     if tier.workers == 1:
         return (Part(tier.name),)
-    # Each worker takes from the other's share when its own is done.
-    sharing = "loadfile" if tier.by_file else "worksteal"
-    shared = ("-n", str(tier.workers), "--dist", sharing, "-m", "not alone")
+    shared = ("-n", str(tier.workers), "--dist", tier.sharing, "-m", "not alone")
     whole = Part(tier.name, shared)
     if not _has_alone(ROOT / tier.folder):
         return (whole,)

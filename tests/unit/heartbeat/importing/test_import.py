@@ -367,11 +367,12 @@ def test_a_password_in_any_place_is_left_out() -> None:
     assert "hunter2" not in text_of(file) + "".join(made.left_out)
 
 
-@given(cibs(), CONF)
-@settings(max_examples=300, deadline=None, phases=PHASES)
-def test_any_cluster_is_imported_into_a_file_that_reads_back(
-    cib: etree._Element, conf: str
-) -> None:
+def test_any_cluster_is_imported_into_a_file_that_reads_back(is_long: bool) -> None:
+    counted = settings(max_examples=300 if is_long else 75, phases=PHASES)
+    counted(given(cibs(), CONF)(reads_back))()
+
+
+def reads_back(cib: etree._Element, conf: str) -> None:
     try:
         made, file = brought(cib, conf)
     except acceptable.Unacceptable:  # not one node has a name that a file can have

@@ -1,0 +1,30 @@
+"""Which files share a lab, and in which order: the same in every run.
+
+A scenario inherits Pacemaker's history from those before it. With a fixed order, a
+failure that comes from there can be repeated. The three rows take about equally long.
+"""
+
+from __future__ import annotations
+
+import zlib
+
+ROWS = (
+    # The first four bring their own labs: the shared one need not run beside them.
+    "apply two_nodes lab demo migration timing claims controllers faults maintenance "
+    "resize history",
+    "doctor watch upgrade disasters hands storage_guard forgotten topology forecast "
+    "ledger",
+    "drill failover bad_input switch capacity health backup balance containers "
+    "remedies busy strain",
+)
+
+
+def place(stem: str) -> tuple[int, int]:
+    """Return a file's row and position; a file that is not named comes last in one."""
+    name = stem.removeprefix("test_")
+    rows = [row.split() for row in ROWS]
+    for number, row in enumerate(rows):
+        if name in row:
+            return number, row.index(name)
+    number = zlib.crc32(name.encode()) % len(rows)
+    return number, len(rows[number])
