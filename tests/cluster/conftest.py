@@ -31,16 +31,18 @@ LABS = 9
 TOKEN_MS = 1000  # a busy machine may stop a node for more than half a second
 
 
-@pytest.hookimpl(tryfirst=True)
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Give each row of ``order`` to one worker."""
+    row, _ = place(item.path.stem)
+    item.add_marker(pytest.mark.xdist_group(f"row{row + 1}"))
+
+
 def pytest_collection_modifyitems(
     config: pytest.Config, items: list[pytest.Item]
 ) -> None:
-    """Give each worker one row of ``order``; without workers the order is as typed."""
+    """Sort the rows; without workers the order is as typed."""
     if hasattr(config, "workerinput"):
         items.sort(key=lambda item: place(item.path.stem))
-        for item in items:
-            row, _ = place(item.path.stem)
-            item.add_marker(pytest.mark.xdist_group(f"row{row + 1}"))
 
 
 @pytest.fixture(scope="session")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Callable
 
 from lab.hosts import guests
@@ -19,10 +20,9 @@ def test_a_guest_that_writes_counts_on_after_each_migration(
     is_long: bool,
 ) -> None:
     _, guest = writing()
-    size = alpha.virsh(
-        *("qemu-monitor-command", guest.name, "--hmp", "qom-get /objects/pc.ram size")
-    )
-    assert int(size) % (64 * PAGE), "lab.images.emulator has not started this QEMU"
+    said = alpha.virsh("qemu-monitor-command", guest.name, "query-memory-size-summary")
+    size = json.loads(said)["return"]["base-memory"]
+    assert size % (64 * PAGE), "lab.images.emulator has not started this QEMU"
     boot = guests.ticks(alpha, guest)[-1].boot
 
     source, target = alpha, beta

@@ -12,13 +12,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-# libvirt gives the size twice: after -m, and in the first memory backend.
+# libvirt gives the size twice: after -m, and in the first memory backend. A guest with
+# a balloon stays as it is: the balloon would report the additional memory to libvirt.
 SCRIPT = r"""#!/bin/bash
 words=("$@")
 backend='^(.*"id":"(pc\.ram|ram-node0)".*"size":)([0-9]+)(.*)'
 for i in "${!words[@]}"; do
     [[ ${words[i]} == -m ]] && m=$((i + 1))
-    [[ ${words[i]} =~ $backend ]] || continue
+    [[ ${words[i]} =~ $backend && $* != *virtio-balloon* ]] || continue
     words[i]=${BASH_REMATCH[1]}$((BASH_REMATCH[3] + 8192))${BASH_REMATCH[4]}
     if [[ ${words[m]} =~ ^size=([0-9]+)(k.*) ]]; then
         words[m]=size=$((BASH_REMATCH[1] + 8))${BASH_REMATCH[2]}
