@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from cluster.order import place
+from cluster.order import ByRow, place
 from lab import Lab, LabError, Progress
 from lab.checkout.builds import built_once
 from lab.errors import TimedOut
@@ -31,10 +31,9 @@ LABS = 9
 TOKEN_MS = 1000  # a busy machine may stop a node for more than half a second
 
 
-def pytest_itemcollected(item: pytest.Item) -> None:
+def pytest_xdist_make_scheduler(config: pytest.Config) -> ByRow:
     """Give each row of ``order`` to one worker."""
-    row, _ = place(item.path.stem)
-    item.add_marker(pytest.mark.xdist_group(f"row{row + 1}"))
+    return ByRow(config)
 
 
 def pytest_collection_modifyitems(

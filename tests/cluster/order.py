@@ -7,6 +7,9 @@ failure that comes from there can be repeated. The three rows take about equally
 from __future__ import annotations
 
 import zlib
+from pathlib import Path
+
+from xdist.scheduler import LoadScopeScheduling
 
 ROWS = (
     # The first four bring their own labs: the shared one need not run beside them.
@@ -28,3 +31,11 @@ def place(stem: str) -> tuple[int, int]:
             return number, row.index(name)
     number = zlib.crc32(name.encode()) % len(rows)
     return number, len(rows[number])
+
+
+class ByRow(LoadScopeScheduling):  # type: ignore[misc]  # xdist has no types
+    """Keeps a row together; xdist 3.8 ignores its own groups with pytest 9.2."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        row, _ = place(Path(nodeid.partition("::")[0]).stem)
+        return str(row)

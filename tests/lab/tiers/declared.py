@@ -79,9 +79,8 @@ class Tier(NamedTuple):
     verbose: bool = False
     # Its tests run in this many processes; those marked "alone" follow by themselves.
     workers: int = 1
-    # How pytest-xdist gives them out. worksteal: one by one. loadfile: whole files,
-    # whose tests share something large. loadgroup: as the tier's conftest says.
-    sharing: str = "worksteal"
+    # One process runs all tests of a file: they share something large, such as a lab.
+    by_file: bool = False
 
     @property
     def folder(self) -> str:
@@ -137,7 +136,7 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
-        sharing="loadfile",
+        by_file=True,
     ),
     Tier(
         "heartbeat",
@@ -152,7 +151,7 @@ TIERS = (
         (*BUILD, *LAB, GUEST_AGENT, "busybox-static", "iputils-ping"),
         verbose=True,
         workers=3,
-        sharing="loadgroup",
+        by_file=True,
     ),
     Tier(
         "packages",
@@ -177,7 +176,7 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
-        sharing="loadfile",
+        by_file=True,
     ),
 )
 

@@ -249,7 +249,9 @@ def _parts(tier: Tier) -> tuple[Part, ...]:
     """Return how a tier is run: at once, or side by side and then what wants quiet."""
     if tier.workers == 1:
         return (Part(tier.name),)
-    shared = ("-n", str(tier.workers), "--dist", tier.sharing, "-m", "not alone")
+    # Each worker takes from the other's share when its own is done.
+    sharing = "loadfile" if tier.by_file else "worksteal"
+    shared = ("-n", str(tier.workers), "--dist", sharing, "-m", "not alone")
     whole = Part(tier.name, shared)
     if not _has_alone(ROOT / tier.folder):
         return (whole,)
