@@ -193,9 +193,15 @@ def confirm(
         nodes = set() if entry is None else entry.iterfind("node")
         now = {str(node.get("name")) for node in nodes}
         is_right = len(now) == len(before) if may_move else now == before
-        if entry is not None and entry.get("resource_agent") == agent and is_right:
+        has = "" if entry is None else entry.get("resource_agent")
+        if has == agent and is_right:
             break
         if time.monotonic() > ends:
+            if has and has != agent:
+                raise Failure(
+                    f"{resource.name} has the agent {has}, not {agent}: another "
+                    "command changed the configuration at the same time"
+                )
             was, found = (", ".join(sorted(n)) or "nowhere" for n in (before, now))
             raise Failure(
                 f"{resource.name} ran on {was}, but {agent} finds it on {found}"

@@ -71,19 +71,20 @@ def test_a_guest_that_pacemaker_moves_after_the_switch_is_switched_well(
 ) -> None:
     home = lab.cluster.wait_running(GUEST)
     other = next(node.name for node in lab.nodes if node.name != home)
+    rule = f"<rsc_location id='moves' rsc='{GUEST}' node='{other}' score='500'/>"
     with futures.ThreadPoolExecutor(1) as pool:
         switching = pool.submit(switch, lab.node(home), "--back")
         while not in_maintenance(lab):
             assert not switching.done(), switching.result().stdout
-        lab.cluster.pcs("constraint", "location", GUEST, "prefers", f"{other}=500")
+        # Not with pcs: it would write back the whole configuration as it has read it.
+        lab.cluster.run(["cibadmin", "--create", "-o", "constraints", "-X", rule])
         gone = switching.result()
     try:
         assert (gone.code, agents(lab)) == (0, set(THEIRS)), gone.stdout
         lab.cluster.wait_where(GUEST, [other])
     finally:
         back = switch(lab.node(home))
-        rule = f"location-{GUEST}-{other}-500"
-        lab.cluster.pcs("constraint", "delete", rule)
+        lab.cluster.pcs("constraint", "delete", "moves")
     assert (back.code, agents(lab)) == (0, set(OURS)), back.stdout
     assert watch.breaks(GUEST) == []
 
