@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import os
 
-from vmha.agents.vm.presence.ownership import trusted_parts
+from vmha.agents.vm.presence.ownership import lines_of, trusted_parts
 
 LIBVIRTS_RECORDS = "/run/libvirt/lxc"
 CGROUPS = "/sys/fs/cgroup"
@@ -141,11 +141,7 @@ class Containers:
         return dict(word.split("=", 1) for word in words if "=" in word)
 
     def _lines(self, pid: int, name: str) -> list[str]:
-        try:
-            with open(f"{self._folder}/{pid}/{name}", encoding="utf-8") as file:
-                return file.read().splitlines()
-        except (OSError, UnicodeDecodeError):
-            return []
+        return lines_of(f"{self._folder}/{pid}/{name}")
 
 
 def _is_containers(path: str) -> bool:

@@ -156,11 +156,10 @@ class ProcessTable:
 
         Source: proc(5), /proc/PID/stat, field 22, in clock ticks since the boot.
         """
+        stat = "".join(ownership.lines_of(f"{self._folder}/{pid}/stat"))
         try:
-            with open(f"{self._folder}/{pid}/stat", encoding="utf-8") as file:
-                fields = file.read().rpartition(")")[2].split()
-            born_s = int(fields[19]) / os.sysconf("SC_CLK_TCK")
-        except (OSError, ValueError, IndexError):
+            born_s = int(stat.rpartition(")")[2].split()[19]) / os.sysconf("SC_CLK_TCK")
+        except (ValueError, IndexError):
             return None
         age_s = time.clock_gettime(time.CLOCK_BOOTTIME) - born_s
         return max(0.0, age_s) if age_s > -1 else None
@@ -286,20 +285,14 @@ class ProcessTable:
             tasks = []
         found: set[str] = set()
         for place in (f"{pid}", *(f"{pid}/task/{task}" for task in tasks[:2])):
-            try:
-                with open(f"{self._folder}/{place}/cgroup", encoding="utf-8") as file:
-                    found |= {line.rstrip("\n").split(":", 2)[2] for line in file}
-            except (OSError, UnicodeDecodeError, IndexError):
-                continue
+            lines = ownership.lines_of(f"{self._folder}/{place}/cgroup")
+            found |= {line.split(":", 2)[-1] for line in lines}
         return sorted(found - {"/"})
 
     def _status(self, pid: int | str) -> dict[str, str]:
         """Return the fields of /proc/PID/status, none if the process has ended."""
-        try:
-            with open(f"{self._folder}/{pid}/status", encoding="utf-8") as file:
-                return dict(line.split(":", 1) for line in file if ":" in line)
-        except (OSError, UnicodeDecodeError):
-            return {}
+        lines = ownership.lines_of(f"{self._folder}/{pid}/status")
+        return dict(line.split(":", 1) for line in lines if ":" in line)
 
 
 def _of_container(container: Container) -> Emulator:

@@ -65,6 +65,18 @@ class Origin:
         return int((self.status.get("Uid") or "0").split()[0])
 
 
+def lines_of(path: str) -> list[str]:
+    """Return the lines of a process's file in /proc, none if the process has ended.
+
+    Any user names processes and control groups, with any byte but a line feed.
+    """
+    try:
+        with open(path, "rb") as file:
+            return [os.fsdecode(line) for line in file.read().split(b"\n") if line]
+    except OSError:
+        return []
+
+
 def depth(status: Mapping[str, str]) -> int:
     """Return the number of nested PID namespaces of a process."""
     return len((status.get("NSpid") or "0").split())

@@ -173,3 +173,11 @@ def test_nobodys_daemon_hides_that_libvirts_may_start_a_container_again(
     node.daemon(30, 0)
     assert table.may_begin_again("c1")
     assert not table.may_begin_again("c2")
+
+
+@pytest.mark.parametrize("odd", [b"\xff", b"\r", b"\xc2\x85"], ids=repr)
+def test_no_byte_in_its_names_hides_a_container(node: Node, odd: bytes) -> None:
+    node.first(parent=1, cgroup=f"{CGROUP}/init.scope")
+    for file in (node.proc / "52/status", node.proc / "52/cgroup"):
+        file.write_bytes(file.read_bytes().replace(b"init", b"in" + odd + b"it"))
+    assert node.living() == [("c1", UUID, 0, 52)]

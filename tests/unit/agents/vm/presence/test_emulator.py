@@ -360,3 +360,13 @@ def test_an_emulator_that_has_gone_before_counts_as_ended() -> None:
     gone = subprocess.Popen(["true"])
     gone.wait()
     assert ProcessTable().end(emulator(gone.pid), Deadline(1), signal.SIGKILL)
+
+
+@pytest.mark.parametrize("odd", [b"\xff", b"\r", b"\xc2\x85"], ids=repr)
+def test_no_byte_in_its_names_makes_a_users_process_a_guest(
+    proc: FakeProc, odd: bytes
+) -> None:
+    proc.add(10, qemu(), name="ODD", uid=33, group="/system.slice/www.service/aODDb")
+    for file in (proc.folder / "10/status", proc.folder / "10/cgroup"):
+        file.write_bytes(file.read_bytes().replace(b"ODD", odd))
+    assert proc.seen() == []
