@@ -35,6 +35,9 @@ printf '%s\\n' "$names" | while read -r name; do
         *Operation:*) printf 'busy=%s\\n' "$name" ;;
     esac
 done
+for record in /run/libvirt/lxc/*.xml; do
+    [ ! -e "$record" ] || printf 'runs=%s\\n' "$(basename "$record" .xml)"
+done
 """
 # The mount options of GlusterFS do not name its servers.
 CONNECTIONS = """\
