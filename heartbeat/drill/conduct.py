@@ -174,7 +174,7 @@ def switch_off(known: Known, deadline: Deadline) -> None:
     Pacemaker is not asked, so it has to notice the loss by itself.
     """
     cib, node = known.cib, known.now.node
-    for name in fencing.ways(cib, node)[0]:
+    for name in fencing.own_ways(cib, node)[0]:
         answer = fence_agent.switch(cib, name, node, fence_agent.OFF, deadline)
         if answer.exit_code != 0:
             raise Refused(f"{name} does not switch {node} off: {answer.said}")

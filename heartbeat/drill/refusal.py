@@ -35,6 +35,7 @@ class Situation(NamedTuple):
     ``stays_down`` is a sentence of the forecast. ``unproven`` are the fence devices
     that do not answer, with the reason. ``ways`` is in how many ways the node can be
     fenced, ``controllers`` are the addresses of its management controller.
+    ``was_off`` is False while ``vmha setup`` has not proven the node's fencing.
     ``has_odd_vote``: a node that is cut off can never be the one that stays.
     ``fences_first``: no guest starts elsewhere before the node is proven off.
     ``needs_quorum``: without quorum a node neither fences others nor starts guests.
@@ -53,6 +54,7 @@ class Situation(NamedTuple):
     is_maintained: bool = False
     stays_down: str = ""
     unproven: Mapping[str, str] = {}
+    was_off: bool = True
     ways: int = 1
     controllers: tuple[str, ...] = ()
     has_odd_vote: bool = True
@@ -110,7 +112,11 @@ def _of_fencing(now: Situation) -> Iterator[Refusal]:
         yield Refusal("unproven", text)
     is_enough = now.ways or (now.has_watchdog and now.fault != POWER)
     if now.fault.loses_node and not is_enough:
-        yield Refusal("no-fencing", f"nothing can fence {now.node}: add a fence device")
+        text = f"no fence device is known to be {now.node}'s: vmha check says why"
+        yield Refusal("no-fencing", text)
+    if now.fault.loses_node and not now.was_off:
+        text = f"the fencing of {now.node} is not proven: run vmha setup again"
+        yield Refusal("never-off", text)
     if now.fault.loses_node and not now.fences_first:
         text = (
             f"guests of {now.node} would run twice, because Pacemaker does not fence "

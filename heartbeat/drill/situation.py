@@ -30,6 +30,7 @@ from vmha.heartbeat.drill.refusal import Situation
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.records import unproven
 
 SITE_S = 20.0
 DEVICES_S = 30.0
@@ -82,7 +83,7 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
     detection_s = timers.detection_ms / 1000
     found = prediction.of(fault, subject, node, forecast, seen, detection_s)
     residents = tuple(g for g in cib.of_agents(AGENTS) if seen.where(g) == node)
-    ways = fencing.ways(cib, node)
+    ways = fencing.own_ways(cib, node)
     devices = _needed(fault, node, cib)
     now = Situation(
         fault,
@@ -95,6 +96,7 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
         is_maintained=is_true(cib.options.get("maintenance-mode")),
         stays_down=found.stays_down,
         unproven=fence_agent.unproven(cib, devices, deadline.part(DEVICES_S)),
+        was_off=node not in unproven.nodes(),
         ways=len(ways),
         controllers=_controllers(cib, node, ways[0]) if ways else (),
         has_odd_vote=len(seen.nodes) > 2 or votes.qdevice,

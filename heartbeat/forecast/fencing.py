@@ -10,6 +10,7 @@ from __future__ import annotations
 from vmha.agents.cib import Configuration, is_false, number, times
 from vmha.agents.protocol.errors import BadParameter
 from vmha.fence.protocol import hosts
+from vmha.heartbeat.clusterfile.controllers import switches
 from vmha.heartbeat.render import hostmap
 
 TYPE_CHECKING = False
@@ -50,6 +51,21 @@ def ways(cib: Configuration, node: str) -> list[tuple[str, ...]]:
         return [(name,) for name in able]
     named = [tuple(n.strip() for n in text.split(",")) for _, text in sorted(levels)]
     return [way for way in named if set(way) <= set(able)]
+
+
+def own_ways(cib: Configuration, node: str) -> list[tuple[str, ...]]:
+    """Return the ways that cannot switch another node; vmha itself uses no other.
+
+    A device with one switch ignores the name that it is given. Unless its host list has
+    this node alone, it may be any node's.
+    """
+
+    def is_own(device: str) -> bool:
+        given = cib.parameters(device) or {}
+        named = {name.lower() for name in targets(given) or ()}
+        return named == {node.lower()} or not switches(cib.agent(device)[2], given)
+
+    return [way for way in ways(cib, node) if all(map(is_own, way))]
 
 
 def starts_nothing(cib: Configuration) -> bool:

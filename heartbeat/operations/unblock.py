@@ -88,7 +88,7 @@ def members(settings: Mapping[str, str]) -> tuple[str, ...]:
 
 def _power(cib: Configuration, node: str, deadline: Deadline) -> Absent:
     """Ask the fence devices of a node for its power."""
-    ways = fencing.ways(cib, node)
+    ways = fencing.own_ways(cib, node)
     names = list(dict.fromkeys(name for way in ways for name in way))
     limit = deadline.part(DEVICE_S)
     questions = {
@@ -107,7 +107,7 @@ def _power(cib: Configuration, node: str, deadline: Deadline) -> Absent:
             powers[name] = power(answer.exit_code)
             if powers[name] == UNKNOWN:
                 said.append(f"{name}: {answer.said}")
-    return Absent(node, judged(ways, powers), "; ".join(said) or "no fence device")
+    return Absent(node, judged(ways, powers), "; ".join(said) or "no own fence device")
 
 
 def power(exit_code: int) -> str:

@@ -23,6 +23,7 @@ from vmha.heartbeat.operations.maintenance import (
 )
 from vmha.heartbeat.operations.power import decision
 from vmha.heartbeat.operations.power.decision import SLEEP, Answer, Host, Known
+from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.marks import POWER
 
 TYPE_CHECKING = False
@@ -125,13 +126,16 @@ def objections(
     if sleepers.read(seen.cib)[node].state == sleepers.NEVER:
         yield f"{node} is excluded: its attribute {POWER} is {sleepers.NEVER}"
         return
+    if node in unproven.nodes():  # its device may switch another server
+        yield f"the fencing of {node} is not proven: run vmha setup again"
+        return
     conf, _ = reading.read_own(deadline, None)
     if conf.first("quorum").words.get(WAITS) == quorum.ON:
         yield f"{WAITS} is on: after a power cut all guests would wait for {node}"
         return
-    ways = fencing.ways(seen.cib, node)
+    ways = fencing.own_ways(seen.cib, node)
     if not ways:
-        yield f"no fence device could switch {node} on again"
+        yield f"no fence device is known to be {node}'s: vmha check says why"
         return
     silent = fence_agent.unproven(seen.cib, ways[0], deadline)
     for device, why in silent.items():

@@ -172,7 +172,7 @@ def _prove_off(node: str) -> None:
         if deadline.expired():
             break
         deadline.sleep(PAUSE_S)
-    for way in fencing.ways(cib, node):
+    for way in fencing.own_ways(cib, node):
         answers = [
             fence_agent.switch(cib, name, node, fence_agent.OFF, Deadline(ASKS_S))
             for name in way
@@ -187,7 +187,7 @@ def is_off(cib: Configuration, node: str) -> bool:
     """Return whether its fence devices say that a host has no power."""
     return any(
         all(_has_no_power(cib, name, node) for name in way)
-        for way in fencing.ways(cib, node)
+        for way in fencing.own_ways(cib, node)
     )
 
 

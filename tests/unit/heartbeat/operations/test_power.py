@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 from unit.heartbeat.operations.test_conduct import build
@@ -24,7 +26,8 @@ from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.operations.maintenance import record
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
 from vmha.heartbeat.operations.moves import Halted
-from vmha.heartbeat.operations.power import boot, shutdown
+from vmha.heartbeat.operations.power import boot, proposal, shutdown
+from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.marks import POWER
 
 __all__ = ["build"]
@@ -76,7 +79,7 @@ def town(build: Callable[[], Town], monkeypatch: pytest.MonkeyPatch) -> Hosts:
     monkeypatch.setattr(shutdown, "Cluster", lambda _: town)
     monkeypatch.setattr(boot, "Cluster", lambda _: town)
     monkeypatch.setattr(shutdown, "LEAVES_S", 0.1)
-    monkeypatch.setattr(fencing, "ways", lambda *_: [("fence-n1",)])
+    monkeypatch.setattr(fencing, "own_ways", lambda *_: [("fence-n1",)])
     monkeypatch.setattr(fence_agent, "switch", town.switch)
 
     def ordered(words: list[str], *_: object) -> Result:
@@ -201,3 +204,14 @@ def test_an_emptied_host_stays_on_if_another_is_lost_or_it_is_excluded(
     boot.admit(NODE, town, lambda _: None)
     assert not record.is_on_standby(town.cib, NODE)
     assert town.rest().state == (AWAKE if is_lost else sleepers.NEVER)
+
+
+def test_a_host_whose_fencing_is_not_proven_does_not_sleep(
+    town: Hosts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its device may be another server's, and would cut that one's power."""
+    node = next(name for name in HOMES.values() if name != town.own)
+    monkeypatch.setattr(unproven, "nodes", lambda: [node])
+    seen: Any = SimpleNamespace(cib=Configuration(town.cib))
+    (only,) = proposal.objections(node, seen, town, Deadline(5))
+    assert "not proven" in only
