@@ -160,7 +160,7 @@ def make(guest: NewGuest, say: Callable[[str], None]) -> None:
         for one in guest.files:
             new = f"{one.path}.{NEW}"
             if one.path.endswith(images.COPIED):
-                images.copy(one.source, images.COPIED, new, _Watch(one.path, say))
+                images.copy(one.source, images.COPIED, new, RoomWatch(one.path, say))
             elif one.texts:
                 inside.write_seed(one.texts, new)
             else:
@@ -186,7 +186,7 @@ def remove(guest: NewGuest) -> None:
         Path(f"{one.path}.{NEW}").unlink(missing_ok=True)
 
 
-class _Watch:
+class RoomWatch:
     """Reports progress, and gives up before the storage of other guests is full."""
 
     def __init__(self, path: str, say: Callable[[str], None]) -> None:
@@ -194,6 +194,7 @@ class _Watch:
         self._say = say
 
     def __call__(self, share: float) -> None:
+        """Take the share that is done; raises Refused if too little room is left."""
         folder = os.path.dirname(self._path)
         if shutil.disk_usage(folder).free < SPARE_BYTES:
             raise Refused(f"{folder} has less than {SPARE_BYTES / GIB:.0f} GiB left")

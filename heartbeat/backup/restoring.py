@@ -23,6 +23,7 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import disks, exchange, images, verification
+from vmha.heartbeat.backup.beside import RoomWatch
 from vmha.heartbeat.backup.copying import GIB, NVRAM, TPM
 from vmha.heartbeat.backup.exchange import FORMER, NEW, Progress, progress
 from vmha.heartbeat.backup.hold import exclusive, held
@@ -123,6 +124,9 @@ class Restoring:
             except (OSError, AgentError) as error:
                 exchange.remove(restore.paths, NEW)
                 raise Refused(f"the guest was not changed: {_reason(error)}") from error
+            except KeyboardInterrupt:
+                self._forget(restore, NEW)
+                raise
             self._finish(restore)
 
     def _sources(self, copy: Copy) -> Iterator[tuple[str, Callable[[str], None]]]:
@@ -149,10 +153,8 @@ class Restoring:
 
     def _image(self, file: Path, source: str, kind: str) -> Callable[[str], None]:
         def make(new: str) -> None:
-            def show(share: float) -> None:
-                self._say(f"restoring {source}: {100 * share:.0f} %")
-
-            images.copy(str(file), images.COPIED, new, show, kind)
+            watch = RoomWatch(os.path.realpath(source), self._say)
+            images.copy(str(file), images.COPIED, new, watch, kind)
             _owned_like(source, new)
 
         return make
@@ -174,17 +176,20 @@ class Restoring:
     def _finish(self, restore: Restore) -> None:
         """Stop the guest, exchange its disks and start it; continues after a kill."""
         self._say("stopping the guest")
+        is_exchanged = False
         try:
             with self._stopped(lambda: progress(restore.paths) is not Progress.PARTLY):
                 self._check_unused(restore)
                 exchange.put_in(restore.paths, self._say)
+                is_exchanged = True
         except AgentError:
             if progress(restore.paths) is Progress.NOT_BEGUN:
                 self._forget(restore, NEW)
-            elif progress(restore.paths) is Progress.DONE:  # but it does not start
-                self._write(restore._replace(done_s=time.time()))
             raise
-        self._write(restore._replace(done_s=time.time()))
+        finally:
+            # Also if the guest does not start, or Ctrl-C has waited for its start.
+            if is_exchanged:
+                self._write(restore._replace(done_s=time.time()))
 
     def _check_unused(self, restore: Restore) -> None:
         """Raise Refused while any emulator of any node has an image open."""
@@ -225,7 +230,7 @@ class Restoring:
     def _forget(self, restore: Restore, suffix: str) -> None:
         """Delete what the restore has left, when it is taken back or confirmed."""
         exchange.remove(restore.paths, suffix)
-        (self._folder / STATE).unlink()
+        (self._folder / STATE).unlink(missing_ok=True)
 
     def _write(self, restore: Restore) -> None:
         try:

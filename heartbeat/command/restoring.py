@@ -42,6 +42,8 @@ def run(
 
     ``there`` is the other node on which the guest runs, "" if it runs here or nowhere.
     """
+    from vmha.heartbeat.command import downtime
+
     if os.geteuid() != 0:
         raise CannotDo("a restore needs root: it writes the guest's disks")
     copy = None
@@ -52,6 +54,8 @@ def run(
                 "--as",
             )
         copy = chosen(guest, backup, arguments.at)
+    if arguments.action != "confirm" and not (there and arguments.yes):
+        downtime.warn(guest, streams)  # else the other node does
     if not consent.is_given(
         _question(guest, copy, arguments.action), arguments, streams
     ):
@@ -147,11 +151,11 @@ def _restoring(guest: str, backup: Backup, streams: Streams) -> Restoring:
     from vmha.agents.cib import Configuration
     from vmha.heartbeat.backup.restoring import Restoring
     from vmha.heartbeat.backup.snapshots.definition import definition_of
-    from vmha.heartbeat.cluster.downtime import Downtime
     from vmha.heartbeat.cluster.live import Cluster
+    from vmha.heartbeat.command import downtime
 
     folder = Path(backup.folder, name_for(guest))
     cib = Configuration(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
     definition = partial(definition_of, guest, cib.parameters(guest) or {})
-    stopped = Downtime(guest, streams.environ).stopped
+    stopped = partial(downtime.stopped, guest, streams)
     return Restoring(folder, definition, stopped, streams.progress)

@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import time
+from functools import partial
 
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
@@ -271,23 +272,25 @@ def _revert(
     from vmha.heartbeat.backup.snapshots import stored
     from vmha.heartbeat.backup.snapshots.definition import disks_of
     from vmha.heartbeat.backup.snapshots.reverting import Reverting
-    from vmha.heartbeat.cluster.downtime import Downtime
+    from vmha.heartbeat.command import downtime
     from vmha.heartbeat.history.times import duration
 
     disks = disks_of(guest, parameters)
     wanted = _named(guest, arguments.name, stored.snapshots(disks))
     age = duration(time.time() - wanted.made_s)
     question = f"Stop {guest} and revert its disks to {wanted.name} ({age} old)?"
+    if not (where and arguments.yes):  # else the other node does
+        downtime.warn(guest, streams)
     if not consent.is_given(question, arguments, streams):
         streams.say("nothing was changed")
         return 1
     if where:
         arguments.yes = True
         return _relayed(where, arguments, streams)
-    downtime = Downtime(guest, streams.environ)
+    stopped = partial(downtime.stopped, guest, streams)
     paths = [disk.source for disk in disks]
     began_s = time.monotonic()
-    before = Reverting(paths, downtime.stopped, streams.progress).revert(wanted)
+    before = Reverting(paths, stopped, streams.progress).revert(wanted)
     took_s = time.monotonic() - began_s
     if arguments.json:
         streams.json(

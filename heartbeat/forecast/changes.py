@@ -57,6 +57,14 @@ def shut_down(cib: etree._Element, nodes: Collection[str]) -> etree._Element:
     return made
 
 
+def disabled(cib: etree._Element, name: str) -> etree._Element:
+    """Return a CIB in which a guest is to be stopped."""
+    made = copy.deepcopy(cib)
+    guest = Configuration(made).primitives[name]
+    _put(guest, "meta_attributes", f"{MADE_UP}-role", {"target-role": "Stopped"})
+    return made
+
+
 def failed(cib: etree._Element, name: str) -> etree._Element:
     """Return a CIB in which the monitor of a running guest has found it dead.
 

@@ -1,0 +1,54 @@
+"""The stop of a guest for a restore or a revert: what it costs, and the claim for it.
+
+Called by ``restoring`` and ``snapshot``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+
+from vmha.agents import pacemaker
+from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.cluster import claim
+from vmha.heartbeat.cluster.downtime import ANSWERS_S, Downtime
+from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.forecast.dependents import dependents
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.command.streams import Streams
+
+LONGEST_S = 24 * 3600.0  # a large block device is written meanwhile
+
+
+def warn(guest: str, streams: Streams) -> None:
+    """Name the resources that Pacemaker stops or moves with a guest."""
+    deadline = Deadline(ANSWERS_S)
+    others = dependents(Cluster(streams.environ).read(deadline), guest, deadline)
+    if others:
+        names = ", ".join(others)
+        streams.say(
+            f"warning: while {guest} is stopped, Pacemaker stops or moves {names}"
+        )
+
+
+@contextmanager
+def stopped(
+    guest: str, streams: Streams, is_whole: Callable[[], bool]
+) -> Iterator[None]:
+    """Keep a guest stopped (``Downtime.stopped``); raises Claimed.
+
+    A node that writes the disks of a stopped guest looks empty. Without the claim,
+    maintenance could reboot it.
+    """
+    environ = streams.environ
+    with ExitStack() as held:
+        if not environ.get("CIB_file"):  # a saved configuration has no nodes to ask
+            own = pacemaker.Cluster({}).node_name(Deadline(ANSWERS_S))
+            held.enter_context(claim.held("restore", Nodes(own, environ), LONGEST_S))
+            # No refusal: a guest with a damaged disk may keep Pacemaker busy for ever.
+            Cluster(environ).settle(Deadline(ANSWERS_S))
+        with Downtime(guest, environ).stopped(is_whole):
+            yield
