@@ -13,6 +13,7 @@ from lab.controllers.ipmi.plan import Plan
 from lab.controllers.redfish import plan as redfish_plan
 from lab.controllers.redfish.plan import Mishap
 from lab.fencing.redfish_calls import FENCER
+from lab.pace import in_time
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from lab.fencing.redfish_calls import Calls
 
 BEGINS_S = 1.0  # until the agent waits for a program that it has started
+ENDS_S = 2.0
 LONG_S = 20.0  # an agent that was not told to end would go on for longer
 
 
@@ -43,9 +45,11 @@ def ended(started: Started, as_group: bool = False) -> Outcome:
     """End the agent, or all its processes at once; nothing of it may be left."""
     all_of_it = processes(started)
     assert len(all_of_it) > 1
+    asked_s = time.monotonic()
     for one in all_of_it if as_group else all_of_it[:1]:
         os.kill(one, signal.SIGTERM)
     outcome = started.outcome(LONG_S)
+    assert in_time(time.monotonic() - asked_s, ENDS_S)
     assert not any(Path(f"/proc/{one}").exists() for one in all_of_it)
     return outcome
 

@@ -290,7 +290,9 @@ def test_every_cause_has_a_sentence_of_its_own(ends: dict[str, Ended]) -> None:
 def test_fencing_does_not_wait_for_a_free_session(
     ends: dict[str, Ended], status: int
 ) -> None:
-    assert logins(ends[f"no session, {status}"]) == 1
+    ended = ends[f"no session, {status}"]
+    assert logins(ended) == 1
+    assert ended.outcome.in_time(3.0), ended
 
 
 @pytest.mark.parametrize("name", ["full", "full with 400", "password", "user"])

@@ -69,6 +69,14 @@ def shown(lab: Lab) -> float:
     return float(one["at_s"])
 
 
+def counted(lab: Lab, copy: dict[str, Any]) -> int:
+    """Return the number that the guest's disk has in a copy."""
+    file, raw = f"{STORE}/{GUEST}/{copy['name']}/vda.qcow2", "/tmp/counted.raw"
+    node = home(lab)
+    node.run(["qemu-img", "convert", "-O", "raw", file, raw])
+    return int(node.run(["head", "-n", "1", raw]).stdout.split()[1])
+
+
 class Disk:
     """What the guest finds on its disk, boot by boot."""
 
@@ -123,7 +131,7 @@ def test_a_backup_survives_a_failover_and_a_restore_brings_its_moment_back(
     home(lab).run(words, BACKUP_S)
     took_s = time.monotonic() - began_s
     restored = disk.next_count()
-    assert 0 < restored <= at_failover
+    assert 0 < restored == counted(lab, second) <= at_failover
     figures.append(f"restore in place: {took_s:.1f} s, count {restored}")
 
     home(lab).run(["vmha", "backup", "revert", GUEST, "--yes"], BACKUP_S)

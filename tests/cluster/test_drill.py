@@ -21,7 +21,7 @@ from lab.processes import spawn
 from lab.waiting import until
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from lab import Lab
     from lab.embedded.node import Node
@@ -131,11 +131,11 @@ def is_stopped(node: Node, name: str) -> bool:
     return "T" in said.stdout.split()
 
 
-def wait_clean(lab: Lab) -> float:
-    """Wait until no node has anything left; return the seconds it took."""
+def wait_clean(lab: Lab, on: Sequence[Node] = ()) -> float:
+    """Wait until no node has anything left, and these are on; return the seconds."""
     seconds = until(
         LEFT_S,
-        lambda: not any(left(node) for node in lab.nodes),
+        lambda: not any(map(left, lab.nodes)) and all(n.power() == "on" for n in on),
         "a drill has left something behind",
     )
     assert seconds <= LEFT_S, "a drill has left something behind for too long"
@@ -301,7 +301,7 @@ def test_a_killed_drill_leaves_nothing_behind(
             own.power_off()
         else:
             own.run(["pkill", f"-{end}", "-x", "vmha"], check=False)
-        longest_s = max(longest_s, wait_clean(drilled))
+        longest_s = max(longest_s, wait_clean(drilled, [drilled.node(source)]))
         drilled.recover()
         drilled.wait_idle()
         log_in(drilled)

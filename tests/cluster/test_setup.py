@@ -103,6 +103,7 @@ def test_a_guest_survives_either_server_of_a_new_cluster_and_also_with_a_witness
     add_guest(nodes, desk)
     figures.append(f"from bare machines to a guest: {time.monotonic() - began_s:.0f} s")
     figures += [survive(nodes) for _ in nodes]
+    figures.append(f"with both deaths: {time.monotonic() - began_s:.0f} s")
     add_witness(nodes, desk)
     figures.append(f"with a witness, {survive(nodes)}")
     remove_witness(nodes, desk)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import resource
 import subprocess
+import time
 from pathlib import Path
 
 from unit.heartbeat.history.servers import Mailbox, serving
@@ -21,7 +22,7 @@ from vmha.heartbeat.history.alerts.spool import Spool
 from vmha.heartbeat.render.model import Alerts
 
 ALERTS, AT_ONCE, GUESTS = 5000, 25, 40
-WITHIN_S = 10.0
+SHELLS = 3  # an alert may cost as much as so many shells that do nothing
 STORM = f"""
 export CRM_alert_timestamp_epoch=1766437964 CRM_alert_timestamp_usec=0
 export CRM_alert_kind=resource CRM_alert_node=node1 CRM_alert_status=0
@@ -50,7 +51,7 @@ def storm(agent: Path) -> float:
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def test_a_storm_of_alerts_is_one_mail(tmp_path: Path) -> None:
+def test_a_storm_of_alerts_is_one_mail(tmp_path: Path, figures: list[str]) -> None:
     agent = Agent(tmp_path, ["/bin/sh"])
     mailbox = Mailbox()
     port = mailbox.server_address[1]
@@ -66,10 +67,14 @@ def test_a_storm_of_alerts_is_one_mail(tmp_path: Path) -> None:
         targets.send,
         lambda: world.now_s,
     )
+    (tmp_path / "idle").write_text("#!/bin/sh\n")
+    idle_s, began_s = storm(tmp_path / "idle"), time.monotonic()
     used_s = storm(tmp_path / "alert")
-    print(f"{ALERTS} alerts: {used_s:.1f} s of processor time")
-    # By this measure other tests on the machine change nothing.
-    assert used_s < 2 * WITHIN_S
+    figures.append(
+        f"{ALERTS} alerts in {time.monotonic() - began_s:.1f} s, with "
+        f"{used_s / idle_s:.1f} times the processor time of empty scripts"
+    )
+    assert used_s < SHELLS * idle_s
     spool = Spool("node1", {}, [str(folder) for folder in agent.folders])
     found = spool.new()
     assert (len(found.events), found.mangled) == (ALERTS, 0)
