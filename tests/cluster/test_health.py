@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from xml.etree import ElementTree
 
 import pytest
+from lab.waiting import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -112,7 +113,11 @@ def test_guests_leave_a_sick_node_alive(
     began_s = time.monotonic()
     count(health.node(source), uncorrected=1)
     wait_verdict(health, source, "leave", NOTICED_S)
-    assert attribute(health, source, "#health-vmha") == "-500000"
+    until(  # the agent publishes the score after the verdict
+        NOTICED_S,
+        lambda: attribute(health, source, "#health-vmha") == "-500000",
+        "Pacemaker does not get the score",
+    )
     watch.wait_tick(GUESTS[0], began_s, MOVES_S, not_on=source)
     figures.append(f"sick node: its guest left in {time.monotonic() - began_s:.1f} s")
     health.wait_idle(MOVES_S)
