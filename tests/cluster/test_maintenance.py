@@ -77,6 +77,16 @@ def is_in(node: Node, phase: str) -> bool:
     return any(one["phase"] == phase for one in records(node))
 
 
+def wait_phase(lab: Lab, node: Node, command: Process, phase: str) -> None:
+    """Wait until the maintenance is in a phase; fail at once if its command ends."""
+
+    def is_reached() -> bool:
+        assert command.alive(), (lab.directory / "maintain.log").read_text()
+        return is_in(node, phase)
+
+    until(STEP_S, is_reached, f"the maintenance is never {phase}")
+
+
 def worked(node: Node) -> int:
     """Return how often the command has run on a node."""
     said = node.run(["cat", "/var/log/maintained"], check=False).stdout
@@ -95,11 +105,9 @@ def test_nodes_reboot_in_turn_and_the_killed_command_goes_on(
     source = kept.cluster.wait_running(GUEST)
     first, own = kept.node(source), other(kept, source)
     began_s = time.monotonic()
-    begun(kept, own, source, *AGREED, "--", REBOOT)
-    until(STEP_S, lambda: is_in(own, "emptying"), "no guest moves")
+    wait_phase(kept, own, begun(kept, own, source, *AGREED, "--", REBOOT), "emptying")
     kill(own)
-    begun(kept, own, "--resume", *AGREED)
-    until(STEP_S, lambda: is_in(own, "working"), "no work begins")
+    wait_phase(kept, own, begun(kept, own, "--resume", *AGREED), "working")
     kill(own)
     said = maintain(own, "--resume", *AGREED)
     assert said.code == 0, said.stdout + said.stderr

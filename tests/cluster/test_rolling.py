@@ -22,13 +22,12 @@ import pytest
 from cluster.test_drill import logged_in
 from cluster.test_maintenance import (
     AGREED,
-    MAINTENANCE_S,
     REBOOT,
     begun,
-    is_in,
     kill,
     maintain,
     records,
+    wait_phase,
     worked,
 )
 from lab import Lab, Progress
@@ -36,7 +35,6 @@ from lab.embedded import network, plan
 from lab.images import initramfs
 from lab.images.cache import CACHE
 from lab.images.guest import Image
-from lab.waiting import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -107,11 +105,10 @@ def lost_s(output: str) -> float:
 
 def reboot_in_turn(four: Lab) -> None:
     own, names = four.nodes[-1], [node.name for node in four.nodes]
-    begun(four, own, *names[:-1], *AGREED, "--", REBOOT)
-    until(MAINTENANCE_S, lambda: is_in(own, "emptying"), "no guest moves")
+    command = begun(four, own, *names[:-1], *AGREED, "--", REBOOT)
+    wait_phase(four, own, command, "emptying")
     kill(own)
-    begun(four, own, "--resume", *AGREED)
-    until(MAINTENANCE_S, lambda: is_in(own, "working"), "no work begins")
+    wait_phase(four, own, begun(four, own, "--resume", *AGREED), "working")
     kill(own)
     said = maintain(own, "--resume", *AGREED, timeout_s=ALL_S)
     assert said.code == 0, said.stdout + said.stderr

@@ -15,6 +15,7 @@ from vmha.agents.hypervisor import capabilities, domains, suitability
 from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.hypervisor.suitability import Releases
 from vmha.agents.protocol.agent import Operation
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import storage
 from vmha.agents.vm.migration import cold
@@ -27,6 +28,7 @@ from vmha.agents.vm.presence.record import RecordStore
 from vmha.agents.vm.presence.states import Presence
 
 TARGET_S = 5.0
+RELEASES_S = 20.0  # a libvirtd that has just started examines QEMU first
 HT_SHOWN, HT_ACCEPTED = (10, 0), (11, 10)
 """Since this QEMU a guest with sibling processors has the feature "ht". Before this
 libvirt it is then refused for an "extra feature" (libvirt's NEWS of 11.10.0)."""
@@ -64,14 +66,17 @@ def rehearse(
     preflight = Preflight(operation, target, guest, is_rehearsal=True)
     preflight.check(seen, operation.deadline.part(TARGET_S))
     preflight.check_needs(seen, options.transfer(), options.unsafe)
-    _check_releases(seen.connection, target, parsed)
+    limit = operation.deadline.part(RELEASES_S)
+    _check_releases(seen.connection, target, parsed, limit)
     shared = [f"it uses the folder {path} of its host" for path in folders(parsed)]
     return Features(parsed).memory_kib // 1024, [*preflight.unconfirmed, *shared]
 
 
-def _check_releases(own: Connection, target: Target, parsed: document.Document) -> None:
+def _check_releases(
+    own: Connection, target: Target, parsed: document.Document, limit: Deadline
+) -> None:
     """Raise Refused if the guest cannot go to the target's release of QEMU."""
-    there, limit, wanted = target.connect(), target.limit(), Features(parsed)
+    there, wanted = target.connect(), Features(parsed)
     old, new = (suitability.releases(one, limit) for one in (own, there))
     if old.hypervisor == new.hypervisor:
         return
