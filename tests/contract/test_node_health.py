@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from lab.checkout import ocf_root
+from lab.pace import Late
 from lab.waiting import until
 
 RECORDS = Path("/run/vmha/health")
@@ -66,7 +67,8 @@ def test_without_a_cluster_a_start_fails_in_time_and_a_stop_succeeds(
 ) -> None:
     done = agent("start")
     assert done.returncode == 1
-    assert "ended itself" not in done.stderr
+    if "ended itself" in done.stderr:
+        raise Late(done.stderr)
     assert agent("stop").returncode == 0
     assert agent("monitor").returncode == 7
 

@@ -42,7 +42,8 @@ def start(
     """
     _require_good(operation)
     sources.reports(operation.deadline)
-    patience = operation.deadline.part(SOURCES_ANSWER_S)
+    half_s = operation.deadline.remaining_s() / 2
+    patience = operation.deadline.part(min(SOURCES_ANSWER_S, half_s))
     while not (sources.are_done() or patience.expired()):
         patience.sleep(AGAIN_S)
     patience = operation.deadline.part(operation.deadline.remaining_s() / 2)
