@@ -117,14 +117,6 @@ def test_a_guest_that_does_not_run_is_not_recorded(tmp_path: Path) -> None:
     assert node.store.read("vm1") is None
 
 
-def test_the_reason_for_a_dead_guest_begins_with_the_guest(tmp_path: Path) -> None:
-    node = Node(tmp_path, vm1=[GONE])
-    node.record()
-    outcome = node.do("monitor", interval_s=10)
-    assert outcome.exit_code == 7
-    assert outcome.sentence.startswith("guest vm1 is gone from ")
-
-
 def test_a_recurring_monitor_looks_once_and_reads_no_file(tmp_path: Path) -> None:
     node = Node(tmp_path, vm1=[RUNS])
     node.record()

@@ -7,7 +7,6 @@ import fcntl
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -32,7 +31,16 @@ def begun(folder: Path, *constants: str) -> subprocess.Popen[bytes]:
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         words += [UUID, SOCKET, str(lock.fileno())]
-        return subprocess.Popen(words, stdin=subprocess.PIPE, pass_fds=[lock.fileno()])
+        child = subprocess.Popen(
+            words,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            pass_fds=[lock.fileno()],
+        )
+    assert child.stdout is not None
+    with child.stdout:
+        assert child.stdout.readline() == b"ready\n"
+    return child
 
 
 def say(child: subprocess.Popen[bytes], word: str) -> None:
@@ -63,7 +71,6 @@ def test_when_all_processes_of_the_service_are_ended_the_guard_finishes_its_work
     child = begun(tmp_path)
     for word in words:
         say(child, word)
-    time.sleep(1.0)  # until it has read them
     child.send_signal(signal.SIGTERM)
     assert child.stdin is not None
     child.stdin.close()  # the backup itself has ended
