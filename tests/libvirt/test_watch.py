@@ -23,13 +23,14 @@ REPORTED_S = 60
 QUIET_S = 4.0  # longer than the listener waits for libvirt's own report
 STORM_S = 5.0
 # Pauses guests and lets them continue, as often as libvirt can; prints how often.
+# On a slow machine it goes on until there were more than 1,000 events.
 STORM = """
 import libvirt, sys, time
 from threading import Thread
 ends_s, changes = time.monotonic() + float(sys.argv[1]), []
 def change(uuid):
     domain = libvirt.open("qemu:///system").lookupByUUIDString(uuid)
-    while time.monotonic() < ends_s:
+    while time.monotonic() < ends_s or len(changes) <= 1000:
         changes.append(domain.suspend())
         changes.append(domain.resume())
 threads = [Thread(target=change, args=(uuid,)) for uuid in sys.argv[2:]]
@@ -203,6 +204,7 @@ def test_a_storm_of_events_neither_hides_a_death_nor_reports_the_living(
     assert {monitored(alpha, resource) for resource in resources} == {0}
     uuids = [guest.uuid for _, guest in living]
     words = ["/usr/bin/python3", "-I", "-c", STORM, f"{STORM_S:g}", *uuids]
+    began_s = time.monotonic()
     storm = subprocess.Popen(alpha.inside(words), stdout=subprocess.PIPE, text=True)
     time.sleep(STORM_S / 2)
     kill(alpha, victim)
@@ -210,13 +212,14 @@ def test_a_storm_of_events_neither_hides_a_death_nor_reports_the_living(
         REPORTED_S, lambda: pacemaker.reported(alpha) != [], "nothing is reported"
     )
     events = int(storm.communicate(timeout=REPORTED_S)[0])
+    stormed_s = time.monotonic() - began_s
     time.sleep(QUIET_S)
     assert events > 1000
     assert pacemaker.reported(alpha) == [dead.instance]
     assert monitored(alpha, watch) == 0
     assert {monitored(alpha, resource) for resource, _ in living} == {0}
     figures.append(
-        f"{events / STORM_S:.0f} events a second: a death is reported after "
+        f"{events / stormed_s:.0f} events a second: a death is reported after "
         f"{seconds:.1f} s"
     )
 
