@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 from lab.controllers.ipmi.simulator import PASSWORD
 from lab.fencing.calls import Caller
+from lab.waiting import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,7 +25,10 @@ pytestmark = pytest.mark.alone
 
 
 class Watcher(threading.Thread):
-    """Looks at the arguments and environment of all processes, over and over."""
+    """Looks at the arguments and environment of new processes, over and over.
+
+    A round through all processes of a busy machine would miss the short ones.
+    """
 
     def __init__(self, secret: str) -> None:
         super().__init__()
@@ -32,6 +36,7 @@ class Watcher(threading.Thread):
         self.seen: set[str] = set()
         self.rounds = 0
         self._end = threading.Event()
+        self._older = set(os.listdir("/proc"))
 
     def __enter__(self) -> Watcher:
         self.start()
@@ -44,7 +49,7 @@ class Watcher(threading.Thread):
     def run(self) -> None:
         while not self._end.is_set():
             self.rounds += 1
-            for pid in filter(str.isdigit, os.listdir("/proc")):
+            for pid in set(os.listdir("/proc")) - self._older:
                 self._look(pid)
 
     def _look(self, pid: str) -> None:
@@ -68,10 +73,8 @@ def test_the_password_is_in_no_process_list(fence: Caller, bmc: Simulator) -> No
 
 def test_the_watcher_would_see_it(peer: Caller) -> None:
     with Watcher(PASSWORD) as watcher:
-        for _ in range(50):
-            assert peer("status").exit_code == 0
-            if watcher.seen:
-                break
+        # ipmitool hides its argument a moment after its start.
+        until(60, lambda: peer("status").exit_code or watcher.seen, "nothing is seen")
     assert watcher.seen == {"cmdline"}
 
 
