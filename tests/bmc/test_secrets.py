@@ -6,6 +6,7 @@ import os
 import socket
 import subprocess
 import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -20,14 +21,26 @@ if TYPE_CHECKING:
     from lab.controllers.ipmi.simulator import Simulator
 
 
-# Others show the password to the processes of their simulators.
+# The watcher needs a processor.
 pytestmark = pytest.mark.alone
 
 
-class Watcher(threading.Thread):
-    """Looks at the arguments and environment of new processes, over and over.
+def descendants(pid: str) -> Iterator[str]:
+    """Yield the children of a process, and theirs."""
+    with suppress(OSError):  # it has ended
+        for task in os.listdir(f"/proc/{pid}/task"):
+            with open(f"/proc/{pid}/task/{task}/children", encoding="ascii") as file:
+                children = file.read().split()
+            for child in children:
+                yield child
+                yield from descendants(child)
 
-    A round through all processes of a busy machine would miss the short ones.
+
+class Watcher(threading.Thread):
+    """Looks at the arguments and environment of the test's processes, over and over.
+
+    A round through all processes of a busy machine would miss the short ones, and
+    other tiers use the same password.
     """
 
     def __init__(self, secret: str) -> None:
@@ -36,7 +49,6 @@ class Watcher(threading.Thread):
         self.seen: set[str] = set()
         self.rounds = 0
         self._end = threading.Event()
-        self._older = set(os.listdir("/proc"))
 
     def __enter__(self) -> Watcher:
         self.start()
@@ -49,7 +61,7 @@ class Watcher(threading.Thread):
     def run(self) -> None:
         while not self._end.is_set():
             self.rounds += 1
-            for pid in set(os.listdir("/proc")) - self._older:
+            for pid in descendants("self"):
                 self._look(pid)
 
     def _look(self, pid: str) -> None:
