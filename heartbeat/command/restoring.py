@@ -42,8 +42,6 @@ def run(
 
     ``there`` is the other node on which the guest runs, "" if it runs here or nowhere.
     """
-    from vmha.heartbeat.command import downtime
-
     if os.geteuid() != 0:
         raise CannotDo("a restore needs root: it writes the guest's disks")
     copy = None
@@ -54,11 +52,7 @@ def run(
                 "--as",
             )
         copy = chosen(guest, backup, arguments.at)
-    if arguments.action != "confirm" and not (there and arguments.yes):
-        downtime.warn(guest, streams)  # else the other node does
-    if not consent.is_given(
-        _question(guest, copy, arguments.action), arguments, streams
-    ):
+    if not _is_agreed(guest, copy, there, arguments, streams):
         streams.say("nothing was changed")
         return 1
     if there:
@@ -116,6 +110,22 @@ def _bound(at: str) -> str:
         f"{at!r} is not a time: give the name of a copy, or '2026-12-16 20:00' (UTC)",
         "--at",
     )
+
+
+def _is_agreed(
+    guest: str,
+    copy: Copy | None,
+    there: str,
+    arguments: argparse.Namespace,
+    streams: Streams,
+) -> bool:
+    """Name what stops with the guest, and ask; with --yes the other node names it."""
+    from vmha.heartbeat.command import downtime
+
+    if arguments.action != "confirm" and not (there and arguments.yes):
+        downtime.warn(guest, streams)
+    question = _question(guest, copy, arguments.action)
+    return consent.is_given(question, arguments, streams)
 
 
 def _question(guest: str, copy: Copy | None, action: str) -> str:
