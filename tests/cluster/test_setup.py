@@ -118,6 +118,20 @@ def test_a_guest_survives_either_server_of_a_new_cluster_and_also_with_a_witness
 
 @pytest.mark.long
 @pytest.mark.timeout(TEST_S)
+def test_a_guest_survives_either_server_of_a_cluster_set_up_without_questions(
+    machines: Lab, debs: list[Path], figures: list[str]
+) -> None:
+    *nodes, desk = machines.nodes
+    deliver(nodes, desk, debs)
+    began_s = time.monotonic()
+    assert asked(desk, SETUP)["unproven"] == []
+    add_guest(nodes, desk)
+    figures += [survive(nodes) for _ in nodes]
+    figures.append(f"--yes, with both deaths: {time.monotonic() - began_s:.0f} s")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(TEST_S)
 def test_killed_twenty_times_it_makes_the_same_cluster_as_in_one_go_after_an_undo(
     machines: Lab, debs: list[Path], seed: int
 ) -> None:
