@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from vmha.agents.domainxml.document import Document
 
+HOST_CPU = "it uses its host's processor model, which must be the same"
 _KIB = {"k": 1, "kib": 1, "m": 1024, "mib": 1024, "g": 1048576, "gib": 1048576}
 
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from vmha.agents import pacemaker
-from vmha.agents.domainxml.features import Features
+from vmha.agents.domainxml.features import HOST_CPU, Features
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import connection as connections
 from vmha.agents.hypervisor import (
@@ -357,9 +357,7 @@ class Preflight:
             if problem:
                 self._log_unconfirmed(problem)
         if wanted.is_host_cpu:
-            self._log_unconfirmed(
-                "it uses its host's processor model, which must be the same"
-            )
+            self._log_unconfirmed(HOST_CPU)
 
     def _unless_silent(self, ask: Callable[[], str]) -> str:
         """Return the result of a check; without an answer, log that and return ""."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import shlex
 
+from vmha.agents.domainxml.features import HOST_CPU
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.site import QEMU
 from vmha.heartbeat.operations import rehearsal
@@ -32,6 +33,7 @@ if $virsh domdirtyrate-calc {domain} --seconds 1 >/dev/null 2>&1; then
 fi
 :
 """
+PROCESSOR = "grep -m 3 -E '^(model name|microcode|flags)' /proc/cpuinfo"
 
 UNFIT, JOB, CHANGES = "unfit", "job", "changes"
 TEXTS = {
@@ -45,7 +47,8 @@ def objection(
 ) -> Objection | None:
     """Return what speaks against a migration, None for nothing.
 
-    ``domain`` is libvirt's name of the guest.
+    ``domain`` is libvirt's name of the guest. A problem that only libvirt could confirm
+    counts too: no relief is worth a restart.
     """
     places = {move.guest: (move.source, move.target)}
     found = rehearsal.ask(places, nodes, deadline)[move.guest]
@@ -53,10 +56,21 @@ def objection(
         return Objection(move, UNFIT, found.problem)
     question = QUESTION.format(uri=QEMU, domain=shlex.quote(domain))
     try:
+        for problem in found.unconfirmed:
+            if problem != HOST_CPU or not _are_alike(move, nodes, deadline):
+                return Objection(move, UNFIT, problem)
         code = read(nodes.run(move.source, question, deadline))
     except AgentError as error:
         return Objection(move, UNFIT, str(error))
     return Objection(move, code, TEXTS[code]) if code else None
+
+
+def _are_alike(move: Move, nodes: Nodes, deadline: Deadline) -> bool:
+    """Return whether both nodes have the same processor, microcode and features."""
+    source, target = (
+        nodes.run(node, PROCESSOR, deadline) for node in (move.source, move.target)
+    )
+    return source == target
 
 
 def read(text: str) -> str:

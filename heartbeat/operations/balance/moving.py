@@ -57,7 +57,7 @@ def make(move: Move, known: Known, nodes: Nodes) -> str:
     Raises Refused, Claimed or Unfit if nothing was done: the cluster has changed since
     the forecast, or another operation runs.
     """
-    limit_s = longest_s(move)
+    limit_s = longest_s(move, known.cib)
     ending = ended(move.guest, limit_s)
     with claim.held(NAME, nodes, moves.SETTLES_S + limit_s, ending=ending):
         unchanged.check(known.document, known.seen, Deadline(ANSWERS_S))

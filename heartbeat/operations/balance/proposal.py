@@ -13,6 +13,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.cib import Configuration, is_true
+from vmha.agents.cib.times import seconds
 from vmha.heartbeat.cluster import observed, refusal, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
 
 INTERRUPTED = "interrupted"
 """How a move ended that somebody stopped, or that was never begun."""
+MIGRATION = ("migrate_to", "migrate_from")
 MOST_TRIALS = 12
 """Each costs some runs of the scheduler, and up to a few seconds on the nodes."""
 OF_GUEST = (fitness.JOB, fitness.CHANGES)
@@ -157,7 +159,7 @@ class _Judge:
 
     def objection(self, move: Move) -> Objection | None:
         """Return what speaks against a move, None for nothing."""
-        until_s = time.time() + longest_s(move)
+        until_s = time.time() + longest_s(move, self._known.cib)
         against = trial.objection(self._forecast, self._plan, move, until_s)
         if against:
             return against
@@ -165,6 +167,20 @@ class _Judge:
         return fitness.objection(move, domain, self._nodes, self._deadline)
 
 
-def longest_s(move: Move) -> float:
-    """Return how long a migration may take."""
-    return max(MIGRATION_LEAST_S, SETTLING_S + move.copied_s) + MIGRATE_FROM_S
+def longest_s(move: Move, cib: Configuration) -> float:
+    """Return how long a migration may take: by its size, or by the guest's timeouts."""
+    to_s, from_s = (_timeout_s(cib, move.guest, name) for name in MIGRATION)
+    copied_s = max(MIGRATION_LEAST_S, SETTLING_S + move.copied_s, to_s)
+    return copied_s + max(MIGRATE_FROM_S, from_s)
+
+
+def _timeout_s(cib: Configuration, guest: str, operation: str) -> float:
+    """Return the longest timeout that may apply, whatever the rules say; 0 for none."""
+    sources = [one for one in cib.sources(guest) if one is not None]
+    own = [op for s in sources for op in s.iter("op") if op.get("name") == operation]
+    written = [
+        one.get("value") if one.get("name") == "timeout" else one.get("timeout")
+        for owner in (*own, *cib.root.iter("op_defaults"))
+        for one in owner.iter()
+    ]
+    return max((seconds(text) or 0.0 for text in written), default=0.0)
