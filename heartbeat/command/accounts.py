@@ -157,6 +157,23 @@ def check_guests(file: ClusterFile, site: Site) -> None:
         )
 
 
+def check_current(path: str, site: Site, nodes: Nodes) -> None:
+    """Raise CannotDo if the file would change more than the node that is to join.
+
+    A run that was killed has asked that already, and the next one must end its work.
+    """
+    from vmha.heartbeat.clusterfile import editing
+    from vmha.heartbeat.setup import fencing, plan
+
+    first = site.machines[0]
+    if site.newcomer in ("", *(plan.cluster_of(first) or ())):
+        return
+    with open(path, encoding="utf-8-sig") as opened:
+        text = editing.without_entry(opened.read(), site.newcomer, "nodes")
+    if not fencing.is_applied(nodes, first.name, text):
+        raise CannotDo(fencing.DIFFERS.format(path), "--file")
+
+
 def _asked(rest: Sequence[Machine], known: Accounts, streams: Streams) -> Accounts:
     """Ask a person for what no machine can tell, and whether there is an account."""
     from getpass import getpass

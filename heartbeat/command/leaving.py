@@ -47,7 +47,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     rest = work.rest(text, arguments.file)
     todo = leaving.missing(site, rest.text != text)
     is_member = any(step.kind == leaving.OUT for step in todo)
-    against = work.obstacles() if is_member else []
+    against = work.obstacles(text, arguments.file) if is_member else []
     if against or arguments.dry_run or not todo:
         return _shown(todo, against, arguments, streams)
     if not _is_agreed(name, todo, rest, arguments, streams):

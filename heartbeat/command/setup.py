@@ -154,6 +154,7 @@ def _set_up(
         return NO if missing else 0
     if missing:
         known = accounts.find(site, missing, arguments, streams)
+        accounts.check_current(arguments.file, site, nodes)
         if not consent.is_given("Make these changes?", arguments, streams):
             streams.say("nothing was changed")
             return NO

@@ -9,9 +9,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     import argparse
 
+    from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.setup.plan import Step
-    from vmha.heartbeat.setup.witness import Witness
 
 ADDED = (
     "{} votes. If the nodes lose each other, it decides which half goes on, whatever "
@@ -47,7 +47,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             for one in witness.obstacles(site, work.votes(), host):
                 raise CannotDo(one.text)
         if host is None:
-            text = witness.without_witness(_current(path, work))
+            text = witness.without_witness(_current(path, nodes, names[0]))
             Fencing(nodes, names, parse(text, path)).apply()
             work.remove()
             checklist.save(path, text)
@@ -57,23 +57,23 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         elif step.kind == witness.VOTE:
             work.add(host.machine)
         else:
-            text = witness.with_witness(_current(path, work), work.address)
+            text = witness.with_witness(_current(path, nodes, names[0]), work.address)
             Fencing(nodes, names, parse(text, path)).apply()
             checklist.save(path, text)
 
     if todo:
-        _current(path, work)
+        _current(path, nodes, names[0])
     outcome = REMOVED if host is None else ADDED.format(name)
     return checklist.work(todo, take, outcome, arguments, streams)
 
 
-def _current(path: str, work: Witness) -> str:
+def _current(path: str, nodes: Nodes, node: str) -> str:
     """Return the cluster file; raises CannotDo if it would change more than the votes.
 
     A run that was killed may have applied it with the witness, or without.
     """
     from vmha.heartbeat.clusterfile.editing import Unfit
-    from vmha.heartbeat.setup import witness
+    from vmha.heartbeat.setup import fencing, witness
 
     with open(path, encoding="utf-8-sig") as opened:
         text = opened.read()
@@ -81,10 +81,6 @@ def _current(path: str, work: Witness) -> str:
         forms = (text, witness.with_witness(text, "any"), witness.without_witness(text))
     except Unfit as error:
         raise CannotDo(str(error), "--file") from error
-    if not any(map(work.is_applied, forms)):
-        raise CannotDo(
-            f"the cluster differs from {path}, as vmha diff on a node shows: fetch the "
-            "current file, or apply this one first",
-            "--file",
-        )
+    if not any(fencing.is_applied(nodes, node, form) for form in forms):
+        raise CannotDo(fencing.DIFFERS.format(path), "--file")
     return text

@@ -6,6 +6,7 @@ file, so that they are those which it expects later.
 
 from __future__ import annotations
 
+import json
 import shlex
 from functools import partial
 
@@ -33,6 +34,23 @@ set -eu
 [ -s {path} ] || {{ umask 077; cat >{path}.new; mv {path}.new {path}; }}
 """
 APPLY = f"vmha apply - --yes --wait {SETTLES_S}"
+DIFF = "vmha diff - --json || :"
+DIFFERS = (
+    "the cluster differs from {}, as vmha diff on a node shows: fetch the current "
+    "file, or apply this one first"
+)
+
+
+def is_applied(nodes: Nodes, node: str, text: str) -> bool:
+    """Return whether a node's cluster is as the text of a cluster file says.
+
+    Asked before the members change: ``Fencing.apply`` applies the whole file, so an old
+    one would take back what others have changed, or be refused half-way.
+    """
+    answer = json.loads(nodes.run(node, DIFF, Deadline(APPLY_S), text))
+    if "errors" in answer:
+        raise Refused("; ".join(one["message"] for one in answer["errors"]))
+    return not (answer["changes"] or answer["conflicts"])
 
 
 def controllers(file: ClusterFile) -> dict[str, Device]:

@@ -15,7 +15,7 @@ from vmha.agents import cib as cibs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile import editing, reading
-from vmha.heartbeat.setup.fencing import Fencing
+from vmha.heartbeat.setup.fencing import DIFFERS, Fencing, is_applied
 from vmha.heartbeat.setup.plan import WITNESSED, Step, cluster_of, steps_of
 
 TYPE_CHECKING = False
@@ -114,12 +114,14 @@ class Leaving:
         answer = self._ask(PLAN, ASKS_S, new)
         return Rest(new, reading.parse(new, path), int(answer["tolerates"]))
 
-    def obstacles(self) -> list[str]:
-        """Return why the node cannot be emptied now."""
+    def obstacles(self, text: str, path: str) -> list[str]:
+        """Return why the node cannot be emptied now; ``text`` is the cluster file."""
         if self._witness:
             return [WITNESSED]
         if self._phase():
             return []
+        if not is_applied(self._nodes, self._others[0], text):
+            return [DIFFERS.format(path)]
         script = MAINTAIN.format(f"{self._word} --dry-run --uncovered")
         return [one["text"] for one in self._ask(script, ASKS_S)["refused"]]
 

@@ -229,6 +229,13 @@ def _of_newcomer(site: Site) -> Iterator[Obstacle]:
         return
     if site.witness:
         yield Obstacle("witness", WITNESSED)
+    stopped = [one.name for one in members if not one.is_active("corosync")]
+    if stopped:
+        yield Obstacle(
+            "offline",
+            f"the cluster is stopped on {listed(stopped)}, so one more node could cost "
+            'the quorum: run "pcs cluster start" there first',
+        )
     if cluster_of(newcomer) not in (None, wanted) or has_resources(newcomer):
         yield Obstacle(
             "other-cluster",

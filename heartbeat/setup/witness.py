@@ -44,7 +44,6 @@ PAUSE_S = 1.0
 VOTES = "timeout 10 corosync-quorumtool -s 2>/dev/null || :"
 GUESTS = "timeout 20 virsh list --all --uuid 2>/dev/null || :"
 OWN = "{ cat /sys/class/dmi/id/product_uuid; corosync-qnetd-tool -l; } 2>/dev/null || :"
-DIFF = "vmha diff - --json || :"
 REACH = """\
 for address in {addresses}; do
     if timeout 5 bash -c ": </dev/tcp/$address/{port}"; then echo "$address"; fi
@@ -190,13 +189,6 @@ class Witness:
             any(uuid in own.lower() for uuid in guests),
             tuple(re.findall(r'^Cluster "(.*)":', own, re.MULTILINE)),
         )
-
-    def is_applied(self, text: str) -> bool:
-        """Return whether the cluster is as the text of a cluster file says."""
-        answer = json.loads(self._on(self._site.names[0], DIFF, text))
-        if "errors" in answer:
-            raise Refused("; ".join(one["message"] for one in answer["errors"]))
-        return not (answer["changes"] or answer["conflicts"])
 
     def install(self, host: Machine) -> None:
         """Install what the nodes and the witness lack."""

@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 
 import pytest
 from cluster.test_guide import GUEST, STAND_INS, bare_lab, hand_over, typed
-from cluster.test_setup import asked, prepare
+from cluster.test_setup import asked, prepare, tried
 from lab.embedded.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -50,6 +50,8 @@ def test_a_node_joins_and_another_leaves_while_the_guest_runs_on(
     begin(nodes, desk, debs)
     first = Cluster(nodes[:2])
     began = operations(first)
+    assert "differs" in tried(desk, f"{JOIN} --yes").stderr, "its file has no guest"
+    typed(desk, "scp -q root@node1:vmha.yaml .")
     for after_s in KILLED_AFTER_S:
         typed(desk, f"timeout -s KILL {after_s} {JOIN} --yes || :")
     assert asked(desk, JOIN)["unproven"] == []
@@ -86,7 +88,6 @@ def begin(nodes: Sequence[Node], desk: Node, debs: Sequence[Path]) -> None:
     typed(desk, "scp -q vmha.yaml root@node1:")
     typed(nodes[0], STORAGE)
     typed(nodes[0], "vmha add /srv/guests/web.xml --yes --wait 120")
-    typed(desk, "scp -q root@node1:vmha.yaml .")
     Cluster(nodes[:2]).wait_running(GUEST)
 
 

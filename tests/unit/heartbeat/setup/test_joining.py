@@ -10,13 +10,17 @@ from unit.heartbeat.setup.test_plan import GUEST, NAMES, bare, cib, conf, member
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile.reading import parse
+from vmha.heartbeat.command import accounts
+from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.render.model import Device, Node
-from vmha.heartbeat.setup import controllers, leaving, links, plan
+from vmha.heartbeat.setup import controllers, fencing, leaving, links, plan
 from vmha.heartbeat.setup.controllers import Controller
 from vmha.heartbeat.setup.leaving import Leaving
 from vmha.heartbeat.setup.plan import Site
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from vmha.heartbeat.setup.machine import Machine
 
 ALL = (*NAMES, "node3")
@@ -66,6 +70,7 @@ def test_a_cluster_that_a_killed_run_has_half_enlarged_is_completed() -> None:
     ("second", "third", "code"),
     [
         (bare(2), bare(3), "other-cluster"),
+        (member(2, units={}), bare(3), "offline"),
         (member(2), bare(3, corosync=conf("node3", "node9")), "other-cluster"),
         (member(2), bare(3, cib=cib(GUEST)), "other-cluster"),
         (member(2), bare(3, addresses=("198.51.100.3/24",)), "network"),
@@ -194,3 +199,19 @@ def test_a_node_of_another_cluster_keeps_its_accounts_for_fencing() -> None:
     with pytest.raises(Refused, match="node2 is in a cluster"):
         servers.leaving().clean(site)
     assert servers.asked == []
+
+
+def test_an_old_cluster_file_lets_no_node_leave_or_join(tmp_path: Path) -> None:
+    """It would be applied at the end, and take back what others have changed."""
+    differs = {"changes": [{"subject": "resource web"}], "conflicts": []}
+    (refusal,) = Servers([], differs).leaving().obstacles(FILE, "f")
+    assert refusal == fencing.DIFFERS.format("f")
+    file = tmp_path / "f"
+    file.write_text(FILE)
+    servers: Any = Servers(differs)
+    begun = joining(member(1, corosync=conf(*ALL)), member(2), bare(3))
+    accounts.check_current(str(file), begun, servers)
+    with pytest.raises(CannotDo, match="differs"):
+        accounts.check_current(
+            str(file), joining(member(1), member(2), bare(3)), servers
+        )

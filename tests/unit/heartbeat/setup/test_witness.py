@@ -72,7 +72,7 @@ def silent(
     (tmp_path / "vmha.yaml").write_text(FILE)
     monkeypatch.setattr(witness, "VOTES_S", 0.0)
     monkeypatch.setattr(Witness, "look", lambda *_: HOST)
-    monkeypatch.setattr(Witness, "is_applied", lambda *_: True)
+    monkeypatch.setattr("vmha.heartbeat.setup.fencing.is_applied", lambda *_: True)
     monkeypatch.setattr(Witness, "votes", lambda _: {"node1": Votes(2, 2)})
     return servers
 
