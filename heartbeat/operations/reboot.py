@@ -44,6 +44,7 @@ $virsh qemu-agent-command --timeout 2 {domain} '{{"execute":"guest-ping"}}' \\
 echo definition=
 $virsh dumpxml {domain}
 """
+BEGAN = 'echo "began=$(date +%s.%N)"\n'
 # libvirt says that a guest has restarted only to those who listen already.
 ORDER = """\
 virsh="virsh --quiet --connect {uri}"
@@ -52,7 +53,13 @@ timeout {limit_s} $virsh event {domain} --event reboot --timeout {limit_s} \\
 seen=$!
 sleep 1
 timeout 30 $virsh reboot {domain}{mode} >&2 || {{ kill $seen; exit 1; }}
-wait $seen || {forced}exit 0
+wait $seen || exit 0
+"""
+RESET = """\
+virsh="virsh --quiet --connect {uri}"
+timeout 30 $virsh reset {domain} >&2 || exit 1
+"""
+BOOT = """\
 echo "restarted=$(date +%s.%N)"
 [ {answers} = yes ] || exit 0
 i=0
@@ -65,7 +72,6 @@ do
 done
 echo "answers=$(date +%s.%N)"
 """
-FORCED = "timeout 30 $virsh reset {domain} >&2 || "
 _TIME = re.compile(r"^(restarted|answers)=(\d+\.\d+)$", re.MULTILINE)
 
 
@@ -73,7 +79,8 @@ class Guest(NamedTuple):
     """A guest that is to restart; ``domain`` is libvirt's name of it.
 
     ``answers``: an agent in it answers. ``on_reboot`` is libvirt's setting, and
-    ``mode`` the method that its resource prefers. ``has_scripts``: monitor_scripts.
+    ``mode`` the method that its resource prefers. ``watched_by`` is the parameter
+    by which its monitor may fail during a boot.
     """
 
     name: str
@@ -84,7 +91,7 @@ class Guest(NamedTuple):
     answers: bool = False
     is_busy: bool = False
     on_reboot: str = ""
-    has_scripts: bool = False
+    watched_by: str = ""
 
 
 class Restart(NamedTuple):
@@ -120,19 +127,26 @@ def read(
         "answers=yes" in said,
         "busy=yes" in said,
         parsed.child("on_reboot").strip(),
-        bool(parameters.get("monitor_scripts", "").strip()),
+        _watched_by(parameters),
     )
+
+
+def _watched_by(parameters: Mapping[str, str]) -> str:
+    if parameters.get("monitor_scripts", "").strip():
+        return "monitor_scripts"
+    is_required = parameters.get("guest_agent", "").strip().lower() == "required"
+    return "guest_agent=required" if is_required else ""
 
 
 def check(guest: Guest) -> None:
     """Raise Refused if a restart in place is not possible now."""
     if guest.is_busy:
         raise Refused(f"{guest.name} is being migrated or backed up: wait for its end")
-    if guest.has_scripts:
+    if guest.watched_by:
         raise Refused(
-            f"the monitor_scripts of {guest.name} may fail while it boots, and "
-            "Pacemaker would then stop it: use crm_resource --restart --resource "
-            f"{guest.name}"
+            f"{guest.name} has {guest.watched_by}, so its monitor may fail while it "
+            "boots, and Pacemaker would then stop it: use crm_resource --restart "
+            f"--resource {guest.name}"
         )
     if guest.on_reboot not in KEEPS:
         raise Refused(
@@ -142,17 +156,15 @@ def check(guest: Guest) -> None:
         )
 
 
-def order(guest: Guest, limit_s: int, is_forced: bool) -> str:
-    """Return the script that restarts a guest and waits for it."""
-    domain = shlex.quote(guest.domain)
-    return ORDER.format(
+def order(guest: Guest, limit_s: int, how: str = ORDER) -> str:
+    """Return the script that restarts a guest, by ORDER or RESET, and waits for it."""
+    return (BEGAN + how + BOOT).format(
         uri=shlex.quote(guest.uri),
-        domain=domain,
+        domain=shlex.quote(guest.domain),
         mode=f" --mode {guest.mode}" if guest.mode else "",
         limit_s=limit_s,
         answers="yes" if guest.answers else "no",
         tries=limit_s,
-        forced=FORCED.format(domain=domain) if is_forced else "",
     )
 
 
@@ -187,13 +199,28 @@ def confirm(guest: Guest, nodes: Nodes) -> None:
 
 
 def conduct(guest: Guest, nodes: Nodes, limit_s: int, is_forced: bool) -> Restart:
-    """Restart a guest and wait for it; raises Refused if libvirt declines."""
+    """Restart a guest and wait for it; raises Refused if libvirt declines.
+
+    The reset is an order of its own, because a script on another node outlives Ctrl-C.
+    """
     longest_s = 2.0 * limit_s + MARGIN_S
-    with claim.held("reboot", nodes, longest_s):
+
+    def ordered(how: str) -> tuple[float, Restart]:
         confirm(guest, nodes)
-        began_s = time.time()
-        script = f'echo "began=$(date +%s.%N)"\n{order(guest, limit_s, is_forced)}'
-        found = timed(nodes.run(guest.node, script, Deadline(longest_s)))
+        script, deadline = order(guest, limit_s, how), Deadline(longest_s)
+        began_s, waited = time.time(), Deadline(limit_s)
+        found = timed(nodes.run(guest.node, script, deadline))
+        if found.restarted_s is None and not waited.expired():
+            raise Refused(
+                f"{guest.name} was asked to restart, but libvirt on {guest.node} has "
+                "stopped reporting on it: look at its console"
+            )
+        return began_s, found
+
+    with claim.held("reboot", nodes, 2 * longest_s):
+        began_s, found = ordered(ORDER)
+        if is_forced and found.restarted_s is None:
+            began_s, found = ordered(RESET)
         took_s = found.answered_s or found.restarted_s
         if took_s is not None:
             events.add(

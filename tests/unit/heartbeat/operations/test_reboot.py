@@ -23,7 +23,7 @@ definition=
 VIRSH = """\
 #!/bin/sh
 case "$*" in
-    *" event "*) [ -e {0}/deaf ] && sleep 2 && exit 1; sleep 1.5 ;;
+    *" event "*) [ -e {0}/lost ] && exit 1; [ -e {0}/deaf ] && sleep 9; sleep 1.5 ;;
     *" reboot "* | *" reset "*) echo "$*" >>{0}/said ;;
 esac
 """
@@ -56,23 +56,24 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     program.write_text(VIRSH.format(tmp_path))
     program.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
+    monkeypatch.setattr(claim, "held", lambda *_: contextlib.nullcontext())
+    monkeypatch.setattr(reboot, "confirm", lambda *_: None)
+    monkeypatch.setattr("vmha.agents.protocol.events.add", lambda *_, **__: True)
+    monkeypatch.setattr(Nodes, "run", lambda _, __, script, ___: ran(script))
     return tmp_path
 
 
-def ordered(guest: Guest, is_forced: bool = False) -> Restart:
-    script = f'echo "began=$(date +%s.%N)"\n{reboot.order(guest, 3, is_forced)}'
-    said = subprocess.run(
-        ["/bin/sh", "-c", script],
-        timeout=30,
-        check=True,
-        capture_output=True,
-        text=True,
-    )
-    return reboot.timed(said.stdout)
+def ran(script: str) -> str:
+    words = ["/bin/sh", "-c", script]
+    return subprocess.check_output(words, timeout=60, text=True)
+
+
+def ordered(guest: Guest, is_forced: bool = False, limit_s: int = 3) -> Restart:
+    return reboot.conduct(guest, Nodes("n1", {}), limit_s, is_forced)
 
 
 def test_the_restart_is_timed_until_the_guest_answers(node: Path) -> None:
-    found = ordered(read(shutdown_mode="agent"))
+    found = ordered(read(shutdown_mode="agent"), limit_s=30)
     assert found.restarted_s is not None
     assert found.answered_s is not None
     assert 1 <= found.restarted_s <= found.answered_s
@@ -85,6 +86,17 @@ def test_a_guest_that_ignores_the_request_is_reset_only_by_force(node: Path) -> 
     assert "reset" not in (node / "said").read_text()
     assert ordered(read(), is_forced=True).restarted_s is not None
     assert "reset web 1" in (node / "said").read_text()
+
+
+def test_a_guest_is_not_reset_before_its_time_if_libvirt_is_lost(node: Path) -> None:
+    (node / "lost").touch()
+    with pytest.raises(Refused, match="stopped reporting"):
+        ordered(read(), is_forced=True, limit_s=300)
+    assert "reset" not in (node / "said").read_text()
+
+
+def test_a_script_that_outlives_the_command_resets_nothing() -> None:
+    assert " reset " not in reboot.order(read(), 300)
 
 
 @pytest.mark.parametrize(
@@ -111,3 +123,5 @@ def test_a_restart_is_ordered_only_if_cluster_and_guest_are_still_idle(
 def test_a_guest_whose_monitor_would_fail_during_the_boot_is_refused() -> None:
     with pytest.raises(Refused, match="monitor_scripts"):
         reboot.check(read(monitor_scripts="/usr/local/bin/answers-http"))
+    with pytest.raises(Refused, match="guest_agent=required"):
+        reboot.check(read(guest_agent="required"))
