@@ -7,11 +7,12 @@ after PORTION_S, so nothing goes on when vmha is killed or the connection to it 
 from __future__ import annotations
 
 import os
+import signal
+import subprocess
 import threading
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import remote
 
 TYPE_CHECKING = False
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
 PORTION_S = 2
 PATIENCE_S = 5.0
+POLL_S = 0.02
 _TIMED_OUT = 124  # timeout(1): the program was ended as intended
 _CALCULATE = "while :; do :; done"
 _SEND = 'exec "$@" </dev/zero'
@@ -41,7 +43,7 @@ class Load:
 
     def __init__(self, programs: Sequence[list[str]], environ: Mapping[str, str]):
         self._programs = programs
-        self._environ = remote.passed(environ)
+        self._environ = {"PATH": process.PATH, **remote.passed(environ)}
         self._is_over = threading.Event()
         self._threads: list[threading.Thread] = []
         self.failures: list[str] = []
@@ -56,7 +58,7 @@ class Load:
             thread.start()
 
     def stop(self) -> None:
-        """End it, and return when the last program is gone."""
+        """Kill the programs at once: Corosync may be starving."""
         self._is_over.set()
         for thread in self._threads:
             thread.join(PATIENCE_S)
@@ -65,11 +67,30 @@ class Load:
         words = ["timeout", "--kill-after=1", str(PORTION_S), *program]
         while not self._is_over.is_set() and not deadline.expired():
             try:
-                ended = process.run(words, Deadline(PATIENCE_S), self._environ)
-            except AgentError as error:
-                self.failures.append(str(error))
+                problem = self._once(words)
+            except OSError as error:
+                problem = f"{words[0]} cannot be run: {error.strerror}"
+            if problem:
+                self.failures.append(problem)
                 return
-            if ended.exit_code != _TIMED_OUT:
-                said = " ".join(ended.stderr.split()) or f"exit code {ended.exit_code}"
-                self.failures.append(said)
-                return
+
+    def _once(self, words: list[str]) -> str:
+        """Run one portion; return why it has ended by itself too early."""
+        with subprocess.Popen(
+            words,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            env=self._environ,
+            start_new_session=True,
+            text=True,
+            errors="replace",
+        ) as child:
+            while child.poll() is None:
+                if self._is_over.wait(POLL_S):
+                    os.killpg(child.pid, signal.SIGKILL)
+                    return ""
+            if child.returncode == _TIMED_OUT:
+                return ""
+            said = child.communicate()[1]
+        return " ".join(said.split()) or f"exit code {child.returncode}"

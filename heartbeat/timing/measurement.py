@@ -34,7 +34,7 @@ PORTION_S = 60.0
 busy, when vmha is ended here."""
 LEAST_S = 1.0
 STEP_S = 0.05
-LOOK_S = 1.0
+LOOK_S = 0.2
 ANSWERS_S = 5.0
 SSH_S = 15.0
 ALARM = 4

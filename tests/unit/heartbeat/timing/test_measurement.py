@@ -9,6 +9,7 @@ import time
 from typing import TYPE_CHECKING
 
 import pytest
+from lab.waiting import until
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
@@ -196,13 +197,20 @@ def test_load_leaves_no_program_behind() -> None:
     while not _runs(marker):
         time.sleep(0.05)
     work.stop()
-    assert not _runs(marker)
+    until(5, lambda: not _runs(marker), "the load goes on")
     assert work.failures == []
+
+
+def test_load_ends_before_its_portion_does(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Corosync may be starving, and its token is shorter than a portion."""
+    monkeypatch.setattr("vmha.heartbeat.timing.load.PORTION_S", 60)
+    test_load_leaves_no_program_behind()
 
 
 def test_load_that_cannot_be_made_is_told() -> None:
     work = Load([["sh", "-c", "echo no route >&2; exit 255"]], {})
     work.start(Deadline(30))
+    until(30, lambda: work.failures, "nothing has failed")
     work.stop()
     assert work.failures == ["no route"]
 
