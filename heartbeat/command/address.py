@@ -125,6 +125,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         return NO
     with claim.held("address", nodes, arguments.wait + MARGIN_S):
         reboot.confirm(guest, nodes)
+        seen = address.look(arguments.old, arguments.new, inside)
+        against = list(address.obstacles(guest.name, wanted.old, wanted.new, seen))
+        if against:  # somebody else has been faster than the answer
+            return _refused(against, arguments, streams)
         return _conduct(wanted, inside, nodes, arguments, streams)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import consent, hardware
+from vmha.heartbeat.command.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -137,6 +138,11 @@ class Limiting:
         if known is None:
             return
         del self.open[guest]
+        try:
+            hardware.refuse_unfinished()  # that of the guest before must stay undoable
+        except CannotDo as error:
+            self.failed[guest] = str(error)
+            return
 
         def failed(reason: str, left: list[str]) -> None:
             kept = [f"not undone: {one}" for one in left]

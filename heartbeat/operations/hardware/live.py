@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 POLL_S = 0.5
+# QEMU cannot take a request to unplug back.
+PENDING = "it may still give the card up later, and then lacks it until its next start"
 STILL_S = 20.0  # a guest that has changed nothing for so long has refused
 MEDIA = ("cdrom", "floppy")
 
@@ -137,7 +139,9 @@ class Live:
                 last, still = now, deadline.part(STILL_S)
             if still.expired():
                 text = f"{self._who} does not take the change"
-                raise Refused(f"{text}: it has {_words(now)}, not {_words(wanted)}")
+                text = f"{text}: it has {_words(now)}, not {_words(wanted)}"
+                is_asked = any(mac not in wanted.macs for mac in now.macs)
+                raise Refused(f"{text}; {PENDING}" if is_asked else text)
             still.sleep(POLL_S)
 
     def grow(self, disk: str, before_bytes: int, after_bytes: int) -> None:

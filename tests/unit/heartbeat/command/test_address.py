@@ -72,7 +72,7 @@ def exchange(*words: str) -> tuple[int, dict[str, Any]]:
 def test_an_address_that_a_node_reaches_is_kept(world: World) -> None:
     code, answer = exchange(NEW, "--yes")
     assert (code, answer["done"], answer["answers"]) == (0, True, ["n2"])
-    assert world.ran == ["look", "try", "keep"]
+    assert world.ran == ["look", "look", "try", "keep"]
 
 
 @pytest.mark.parametrize("reached", [[OLD], []])
@@ -82,7 +82,15 @@ def test_an_address_that_no_node_reaches_goes_again(
     world.reached = reached
     code, answer = exchange(NEW, "--yes")
     assert (code, answer["done"]) == (1, False)
-    assert world.ran == ["look", "try", "drop"]
+    assert world.ran == ["look", "look", "try", "drop"]
+
+
+def test_an_exchange_that_another_has_made_meanwhile_is_left_alone(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reboot, "confirm", lambda *_: setattr(world, "seen", KEPT))
+    assert exchange(NEW, "--yes")[0] == 1
+    assert {*world.ran} == {"look"}
 
 
 def test_nothing_is_tried_without_consent_or_against_an_obstacle(world: World) -> None:

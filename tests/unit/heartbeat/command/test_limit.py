@@ -15,6 +15,7 @@ from lxml import etree
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.command import hardware, main
+from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.operations.hardware import situation
 from vmha.heartbeat.operations.hardware.change import Asked
@@ -121,3 +122,15 @@ def test_only_guests_that_are_named_are_limited(cluster: Cluster, limit: Limit) 
     assert limit("b")[0] == 0
     assert limited(cluster) == ["b"]
     assert limit("b", "c")[0] == 2
+
+
+def test_a_change_that_must_still_be_undone_is_not_overwritten_by_the_next(
+    cluster: Cluster, limit: Limit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse() -> None:
+        if limited(cluster):
+            raise CannotDo("a change of a has not ended")
+
+    monkeypatch.setattr(hardware, "refuse_unfinished", refuse)
+    code, answer = limit()
+    assert (code, {*answer["failed"]}, limited(cluster)) == (1, {"b", "d"}, ["a"])
