@@ -96,9 +96,9 @@ def pytest_runtest_makereport(
     """Keep the nodes' logs of a scenario that failed: the lab goes at the end."""
     report = yield
     used = getattr(item, "funcargs", {})
-    lab = used.get("whole_lab", used.get("empty"))
-    if report.failed and isinstance(lab, Lab):
-        lab.keep_logs(KEPT / item.name.partition("[")[0])
+    for lab in used.values():
+        if report.failed and isinstance(lab, Lab):
+            lab.keep_logs(KEPT / item.name.partition("[")[0])
     return report
 
 

@@ -191,8 +191,9 @@ def survive(nodes: Sequence[Node]) -> str:
     assert cuts([dead, survivor]) == [before[0] + 1, before[1]], "it was fenced first"
     dead.heal()
     Cluster([survivor]).wait_online([node.name for node in nodes])
+    Cluster([survivor]).wait_idle()
+    assert dead.guests() == [], "the guest does not go back"
     assert executes(survivor)
-    assert dead.guests() == []
     return f"{dead.name} dies: the guest starts again after {took_s:.1f} s"
 
 
