@@ -161,5 +161,6 @@ def test_balancing_ends_and_pacemaker_agrees_to_each_move(
 
 
 @pytest.mark.long
+@pytest.mark.timeout(7200)
 def test_the_same_on_many_clusters(seed: int, figures: list[str]) -> None:
     check(seed, MANY, figures)

@@ -128,6 +128,7 @@ def test_guests_are_moved_seldom_and_lawfully_and_wait_less(
 
 
 @pytest.mark.long
+@pytest.mark.timeout(7200)
 def test_the_same_on_ten_thousand_clusters(seed: int, figures: list[str]) -> None:
     check(range(seed, seed + MANY), figures)
 
