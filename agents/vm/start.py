@@ -30,7 +30,7 @@ from vmha.agents.vm import (
     validate,
 )
 from vmha.agents.vm.policies import policies
-from vmha.agents.vm.presence import claims, peers
+from vmha.agents.vm.presence import claims, partner, peers
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
@@ -69,6 +69,7 @@ def start(operation: Operation, observer: Observer, store: RecordStore) -> Outco
     peers.refuse_second_copy(operation, guest, seen.sight.uuid, is_shared)
     validate.refuse_clone(operation)
     scripts.refuse_missing(operation)
+    partner.require_fenced(operation, ours)
     _start_resources(operation, seen)
     # Write the record first: if this process dies or libvirt hangs during the start, a
     # stop must know which guest to look for, and that it may still start.

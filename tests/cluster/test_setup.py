@@ -191,7 +191,7 @@ def survive(nodes: Sequence[Node]) -> str:
     assert cuts([dead, survivor]) == [before[0] + 1, before[1]], "it was fenced first"
     dead.heal()
     Cluster([survivor]).wait_online([node.name for node in nodes])
-    Cluster([survivor]).wait_idle()
+    Cluster([dead]).wait_online()  # the other sees it online before it has joined
     assert dead.guests() == [], "the guest does not go back"
     assert executes(survivor)
     return f"{dead.name} dies: the guest starts again after {took_s:.1f} s"

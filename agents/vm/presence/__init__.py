@@ -10,7 +10,9 @@ Called by every action, and by ``ocf:vmha:NodeCapacity``:
 - ``emulator``     the guest's process, found without libvirt; ``container`` finds those
                    of lxc; ``ownership`` and ``qemu_user``: is it libvirt's at all?
 - ``peers``        does the guest run on another node?
+- ``partner``      was the other one of two nodes really fenced?
 
-It observes and decides. Only ``emulator`` acts: it ends a process for a stop. It never
-imports an action, and never answers "not running" without proof.
+It observes and decides. Only two modules act: ``emulator`` ends a process for a stop,
+and ``partner`` asks for fencing. It never imports an action, and never answers "not
+running" without proof.
 """

@@ -107,7 +107,7 @@ class Claims:
         name = "domain" if values.given("domain") else "config"
         wanted = os.path.normpath(values.text(name))
         driver = uris.driver(values.text("hypervisor"))
-        configuration = self._read()
+        configuration = self.configuration()
 
         def may_mean_it(resource: str) -> bool:
             if _is_disabled(configuration, resource):
@@ -137,7 +137,7 @@ class Claims:
         bound = self._deadline.part(PATIENCE_S)
         found = []
         try:
-            configuration = self._read()
+            configuration = self.configuration()
         except AgentError:  # their guests then count as unidentified
             return []
         for resource in configuration.of_agents(("VirtualDomain",)):
@@ -187,7 +187,7 @@ class Claims:
         )
         while True:
             try:
-                return self._read()
+                return self.configuration()
             except AgentError as error:
                 if patience.expired() or isinstance(error, NotInstalled):
                     raise Unreachable(
@@ -196,7 +196,8 @@ class Claims:
                     ) from error
             patience.sleep(POLL_S)
 
-    def _read(self) -> Configuration:
+    def configuration(self) -> Configuration:
+        """Return the cluster's configuration, read once; raises AgentError."""
         if self._configuration is None:
             bound = self._deadline.part(CIB_ANSWERS_S)
             self._configuration = self._query(bound)

@@ -1,0 +1,109 @@
+"""Has the other one of two nodes fenced, if Pacemaker has forgotten to.
+
+Called by a start that would create the guest. A node that loses its partner while it
+joins has quorum, but has not yet received the cluster's status. Pacemaker then takes
+the partner for stopped, and starts its guests without fencing it
+(docs/decisions/0040). This module asks the fencer; it never switches a node itself.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+
+from vmha.agents import pacemaker
+from vmha.agents.protocol.errors import AgentError, Refused
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.agents.cib import Configuration
+    from vmha.agents.protocol.agent import Operation
+    from vmha.agents.vm.presence.claims import Claims
+
+EXECUTOR = "pacemaker-execd"
+RECENT_S = 900.0
+"""Only so long after Pacemaker's start: later somebody may have cleared its history."""
+HISTORY_S = 5.0
+NEEDED = ("stonith-enabled", "fencing-enabled", "startup-fencing")
+ACTIONS = ("fencing-action", "stonith-action")
+_COMPLETED = re.compile(r"(\S+ [\d:]{8})(?:\.\d+)? ?(\S+)")
+
+
+def require_fenced(operation: Operation, ours: Claims) -> None:
+    """Have a forgotten partner fenced; raises Refused if that fails."""
+    age_s = pacemaker_age_s(os.getppid())
+    if age_s is None or age_s > RECENT_S:
+        return
+    try:
+        cib = ours.configuration()
+        node = without_status(cib)
+        if not node:
+            return
+        words = ["stonith_admin", "--history", node, "--verbose", "--output-as=xml"]
+        history = pacemaker.answer(words, operation.deadline.part(HISTORY_S), {})
+        if was_fenced(history, time.time() - age_s):
+            return
+    except (AgentError, ValueError, SyntaxError) as error:
+        operation.log.warning(f"it is not checked whether Pacemaker fenced: {error}")
+        return
+    operation.log.warning(
+        f"{node} was lost before this node had joined it, and may still run guests: "
+        "it is fenced now"
+    )
+    is_off = any(cib.options.get(name) in ("off", "poweroff") for name in ACTIONS)
+    words = ["stonith_admin", "--fence" if is_off else "--reboot", node]
+    limit = operation.deadline.part(operation.deadline.remaining_s() / 2)
+    try:
+        pacemaker.answer(words, limit, {})
+    except AgentError as error:
+        raise Refused(
+            f"{node} may still run the guest, and was not fenced: switch it off, then "
+            f"run stonith_admin --confirm {node} and crm_resource --cleanup ({error})"
+        ) from error
+
+
+def without_status(cib: Configuration) -> str:
+    """Return the one of two nodes that is gone and has no history here, else "".
+
+    A node that has stopped in order keeps its history. Fencing erases it.
+    """
+    from vmha.agents.cib import is_false
+
+    if len(cib.members) != 2 or any(is_false(cib.options.get(n)) for n in NEEDED):
+        return ""
+    for state in cib.root.iterfind("status/node_state"):
+        name = str(state.get("uname"))
+        is_gone = state.get("in_ccm") in ("false", "0")  # a time since Pacemaker 2.1.7
+        if name in cib.members and is_gone and state.find("lrm") is None:
+            return name
+    return ""
+
+
+def was_fenced(history: str, since_s: float) -> bool:
+    """Return whether the fencer's history has a success since a Unix time.
+
+    A confirmation by hand is one. Raises ValueError or SyntaxError for another format.
+    """
+    from datetime import datetime
+    from xml.etree import ElementTree
+
+    for one in ElementTree.fromstring(history).iter("fence_event"):  # noqa: S314
+        if one.get("status") == "success" and one.get("action") in ("off", "reboot"):
+            text = _COMPLETED.sub(r"\1\2", one.get("completed", ""))
+            if datetime.strptime(text, "%Y-%m-%d %H:%M:%S%z").timestamp() >= since_s:
+                return True
+    return False
+
+
+def pacemaker_age_s(pid: int, proc: str = "/proc") -> float | None:
+    """Return how long a process has run if it is Pacemaker's executor (proc(5))."""
+    try:
+        with open(f"{proc}/{pid}/stat", encoding="utf-8", errors="replace") as file:
+            name, _, rest = file.read().rpartition(")")
+    except OSError:
+        return None
+    if not name.endswith(f"({EXECUTOR}"):
+        return None
+    began_s = int(rest.split()[19]) / os.sysconf("SC_CLK_TCK")
+    return time.clock_gettime(time.CLOCK_BOOTTIME) - began_s
