@@ -70,9 +70,9 @@ def test_when_the_partner_is_fenced_and_that_a_failure_refuses_the_start(
     monkeypatch.setattr(pacemaker, "answer", answer)
     if order:
         with pytest.raises(Refused, match=f"stonith_admin {order} n2"):
-            partner.require_fenced(operation("start"), ours)
+            partner.require_fenced(operation("start", {}), ours)
     else:
-        partner.require_fenced(operation("start"), ours)
+        partner.require_fenced(operation("start", {}), ours)
 
 
 @pytest.mark.parametrize(
