@@ -118,10 +118,10 @@ class Leaving:
         """Return why the node cannot be emptied now; ``text`` is the cluster file."""
         if self._witness:
             return [WITNESSED]
-        if self._phase():
-            return []
         if not is_applied(self._nodes, self._others[0], text):
             return [DIFFERS.format(path)]
+        if self._phase():
+            return []
         script = MAINTAIN.format(f"{self._word} --dry-run --uncovered")
         return [one["text"] for one in self._ask(script, ASKS_S)["refused"]]
 

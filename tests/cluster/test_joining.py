@@ -27,7 +27,21 @@ def stop_pacemaker(node: Node) -> None:
     until(STEP_S, lambda: not node.pids("pacemakerd"), "Pacemaker does not stop")
 
 
+def test_a_partner_that_has_stopped_in_order_is_not_fenced(pair: Lab) -> None:
+    """It comes first: after a fencing the agent asks no more."""
+    home = pair.node(pair.cluster.wait_running(GUEST))
+    began_s = time.monotonic()
+    stop_pacemaker(other(pair, home))
+    other(pair, home).service("stop", "corosync")
+    until(STEP_S, lambda: not other(pair, home).pids("corosync"), "it does not stop")
+    home.run(["stonith_admin", "--history", "*", "--cleanup"])
+    home.run(["crm_resource", "--restart", "--resource", GUEST], STEP_S)
+    assert home.guests() == [GUEST]
+    assert cut_since(pair, began_s) == []
+
+
 def test_the_partner_is_fenced_before_its_guest_starts_a_second_time(pair: Lab) -> None:
+    pair.recover()
     home = pair.node(pair.cluster.wait_running(GUEST))
     joiner = other(pair, home)
     stop_pacemaker(joiner)
@@ -44,16 +58,3 @@ def test_the_partner_is_fenced_before_its_guest_starts_a_second_time(pair: Lab) 
         watch.wait_tick(GUEST, time.monotonic(), STEP_S, node=joiner.name)
     assert watch.most_copies(GUEST) == 1
     assert [node for _, node in cut_since(pair, began_s)] == [home.name]
-
-
-def test_a_partner_that_has_stopped_in_order_is_not_fenced(pair: Lab) -> None:
-    pair.recover()
-    home = pair.node(pair.cluster.wait_running(GUEST))
-    began_s = time.monotonic()
-    stop_pacemaker(other(pair, home))
-    other(pair, home).service("stop", "corosync")
-    until(STEP_S, lambda: not other(pair, home).pids("corosync"), "it does not stop")
-    home.run(["stonith_admin", "--history", "*", "--cleanup"])
-    home.run(["crm_resource", "--restart", "--resource", GUEST], STEP_S)
-    assert home.guests() == [GUEST]
-    assert cut_since(pair, began_s) == []

@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 import re
 import time
+from contextlib import suppress
 
 from vmha.agents import pacemaker
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -25,41 +26,64 @@ EXECUTOR = "pacemaker-execd"
 RECENT_S = 900.0
 """Only so long after Pacemaker's start: later somebody may have cleared its history."""
 HISTORY_S = 5.0
+START_S = 15.0  # are left for the start itself
+OPEN, SETTLED = "unfenced", "fenced"  # marks among the records
 NEEDED = ("stonith-enabled", "fencing-enabled", "startup-fencing")
 ACTIONS = ("fencing-action", "stonith-action")
 _COMPLETED = re.compile(r"(\S+ [\d:]{8})(?:\.\d+)? ?(\S+)")
 
 
 def require_fenced(operation: Operation, ours: Claims) -> None:
-    """Have a forgotten partner fenced; raises Refused if that fails."""
-    age_s = pacemaker_age_s(os.getppid())
-    if age_s is None or age_s > RECENT_S:
+    """Have a forgotten partner fenced; raises Refused if that fails.
+
+    The first answer is kept for as long as this Pacemaker runs, which joins only once.
+    """
+    age_s, life = pacemaker_age_s(os.getppid()), f"{EXECUTOR} {os.getppid()}"
+    if age_s is None or ours.store.is_marked(life, SETTLED):
+        return
+    was_open = ours.store.is_marked(life, OPEN)
+    if age_s > RECENT_S and not was_open:
         return
     try:
         cib = ours.configuration()
         node = without_status(cib)
-        if not node:
-            return
-        words = ["stonith_admin", "--history", node, "--verbose", "--output-as=xml"]
-        history = pacemaker.answer(words, operation.deadline.part(HISTORY_S), {})
-        if was_fenced(history, time.time() - age_s):
-            return
+        is_open = bool(node) and not _is_off(operation, node, time.time() - age_s)
     except (AgentError, ValueError, SyntaxError) as error:
-        operation.log.warning(f"it is not checked whether Pacemaker fenced: {error}")
+        unknown = f"it is unknown whether the other node was fenced: {error}"
+        if was_open:
+            raise Refused(unknown) from error
+        operation.log.warning(unknown)
         return
+    if is_open:
+        with suppress(OSError):
+            ours.store.mark(life, OPEN)
+        _fence(operation, cib, node)
+    if node or was_open:
+        with suppress(OSError):
+            ours.store.mark(life, SETTLED)
+
+
+def _is_off(operation: Operation, node: str, since_s: float) -> bool:
+    words = ["stonith_admin", "--history", node, "--verbose", "--output-as=xml"]
+    history = pacemaker.answer(words, operation.deadline.part(HISTORY_S), {})
+    return was_fenced(history, since_s)
+
+
+def _fence(operation: Operation, cib: Configuration, node: str) -> None:
     operation.log.warning(
         f"{node} was lost before this node had joined it, and may still run guests: "
         "it is fenced now"
     )
     is_off = any(cib.options.get(name) in ("off", "poweroff") for name in ACTIONS)
     words = ["stonith_admin", "--fence" if is_off else "--reboot", node]
-    limit = operation.deadline.part(operation.deadline.remaining_s() / 2)
+    left_s = operation.deadline.remaining_s()
+    limit = operation.deadline.part(max(left_s / 2, left_s - START_S))
     try:
         pacemaker.answer(words, limit, {})
     except AgentError as error:
         raise Refused(
-            f"{node} may still run the guest, and was not fenced: switch it off, then "
-            f"run stonith_admin --confirm {node} and crm_resource --cleanup ({error})"
+            f"{node} may still run the guest, and is not fenced yet: fence it with "
+            f"stonith_admin --reboot {node}, then run crm_resource --cleanup ({error})"
         ) from error
 
 

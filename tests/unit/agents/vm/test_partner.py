@@ -14,6 +14,7 @@ from unit.agents.world import operation
 from vmha.agents import cib, pacemaker
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence import partner
+from vmha.agents.vm.presence.record import RecordStore
 
 CIB = """\
 <cib><configuration><crm_config><cluster_property_set>{option}</cluster_property_set>
@@ -29,6 +30,11 @@ OPTION = '<nvpair name="{}" value="{}"/>'
 def event(ago_s: float, status: str = "success", action: str = "reboot") -> str:
     then = time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(time.time() - ago_s))
     return EVENT.format(action, status, then)
+
+
+def claims(folder: Path, **different: str) -> Any:
+    found = cib.parse(CIB.format(**{**FORGOTTEN, **different}))
+    return SimpleNamespace(configuration=lambda: found, store=RecordStore(str(folder)))
 
 
 @pytest.mark.parametrize(
@@ -54,6 +60,7 @@ def event(ago_s: float, status: str = "success", action: str = "reboot") -> str:
 )
 def test_when_the_partner_is_fenced_and_that_a_failure_refuses_the_start(
     monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
     different: dict[str, str],
     age_s: float | None,
     history: Any,
@@ -64,8 +71,7 @@ def test_when_the_partner_is_fenced_and_that_a_failure_refuses_the_start(
             raise Refused(" ".join(words))
         return history if isinstance(history, str) else event(*history)
 
-    found = cib.parse(CIB.format(**{**FORGOTTEN, **different}))
-    ours: Any = SimpleNamespace(configuration=lambda: found)
+    ours = claims(tmp_path, **different)
     monkeypatch.setattr(partner, "pacemaker_age_s", lambda _: age_s)
     monkeypatch.setattr(pacemaker, "answer", answer)
     if order:
@@ -73,6 +79,31 @@ def test_when_the_partner_is_fenced_and_that_a_failure_refuses_the_start(
             partner.require_fenced(operation("start", {}), ours)
     else:
         partner.require_fenced(operation("start", {}), ours)
+
+
+def test_a_refusal_does_not_expire_and_a_fencing_outlasts_the_history(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    def start(age_s: float, history: str) -> bool:
+        def answer(words: list[str], *_: object) -> str:
+            if "--history" not in words:
+                raise Refused("no device answers")
+            return history
+
+        monkeypatch.setattr(partner, "pacemaker_age_s", lambda _: age_s)
+        monkeypatch.setattr(pacemaker, "answer", answer)
+        try:
+            partner.require_fenced(operation("start", {}), claims(tmp_path))
+        except Refused:
+            return False
+        return True
+
+    assert not start(30, "<r/>")
+    assert not start(2000, "<r/>")
+    assert not start(2000, "no XML")
+    assert start(2100, event(5))
+    assert start(2200, "<r/>")
+    assert RecordStore(str(tmp_path)).claims() == []
 
 
 @pytest.mark.parametrize(

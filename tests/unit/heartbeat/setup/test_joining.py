@@ -204,7 +204,7 @@ def test_a_node_of_another_cluster_keeps_its_accounts_for_fencing() -> None:
 def test_an_old_cluster_file_lets_no_node_leave_or_join(tmp_path: Path) -> None:
     """It would be applied at the end, and take back what others have changed."""
     differs = {"changes": [{"subject": "resource web"}], "conflicts": []}
-    (refusal,) = Servers([], differs).leaving().obstacles(FILE, "f")
+    (refusal,) = Servers(differs).leaving().obstacles(FILE, "f")
     assert refusal == fencing.DIFFERS.format("f")
     file = tmp_path / "f"
     file.write_text(FILE)
