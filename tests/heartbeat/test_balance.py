@@ -7,9 +7,9 @@ from random import Random
 from typing import TYPE_CHECKING
 
 import pytest
-from lab.clusters.examples import deadline
 from lab.clusters.loaded import Loaded
 
+from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.corosync import quorum
 from vmha.heartbeat.forecast.failures import Forecast
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 CLUSTERS, MANY = 8, 200
 MOST_REFUSED = 8
+ALL_S = 3600.0  # for all moves of a cluster; the command has a limit for each one
 PAIR = """\
 cluster: {name: pair}
 nodes:
@@ -45,7 +46,7 @@ guests:
 
 def of(text: str) -> Forecast:
     file = parse(text, "vmha.yaml")
-    return Forecast(of_file(file), quorum.of_file(file), deadline()).settled()
+    return Forecast(of_file(file), quorum.of_file(file), Deadline(ALL_S)).settled()
 
 
 def to(guest: str, source: str, target: str) -> Move:
