@@ -139,18 +139,19 @@ class Life:
         for loss in self._losses:
             off_s = loss.off.at_s if loss.off else loss.began_s
             is_soon = loss.began_s <= start.began_s < off_s + INFERRED_S
-            is_its = self._node == loss.node or self._is_unseen(loss)
+            is_its = self._node == loss.node or self._is_unseen(loss, start)
             if loss.node != start.node and is_its and is_soon:
                 found = loss
         return found
 
-    def _is_unseen(self, loss: Loss) -> bool:
+    def _is_unseen(self, loss: Loss, start: Event) -> bool:
         """Return whether it may have run on a lost node that has its records.
 
         Pacemaker starts it again only if it did. It may have come there after an
-        earlier outage.
+        earlier outage. A start after the node's return is that of a new guest.
         """
-        if self._node or not loss.is_fenced:
+        is_back = loss.back_s is not None and loss.back_s < start.began_s
+        if self._node or not loss.is_fenced or is_back:
             return False
         return not self._is_down or loss.began_s > self._down_since_s() + STARTS_S
 

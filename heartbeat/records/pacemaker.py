@@ -47,9 +47,9 @@ PROGRAMS = (
     "pacemaker-execd",
 )
 OPERATIONS = (START, STOP, MIGRATE_TO, MIGRATE_FROM)
-CODES = {"not running": "7", "error": "1", "unknown error": "1", "Timed Out": "timeout"}
+CODES = {"not running": "7", "error": "1", "unknown error": "1", "timed out": "timeout"}
 """Exit codes in Pacemaker's words, for the results that decide about a cause."""
-WELL = ("ok", "OCF_DEGRADED", "degraded")
+WELL = ("ok", "ocf_degraded", "degraded")
 REPORTED = "Simulated failure"
 """What Pacemaker writes if ``crm_resource --fail`` reports a failure, as GuestWatch
 does. It was not simulated."""
@@ -155,11 +155,12 @@ class Reader:
         words, reason = outcome.groups("") if outcome else (said.strip(), "")
         operation = MONITOR if operation == "asyncmon" else operation
         is_monitor = operation == MONITOR
-        if words == "Cancelled" or (is_monitor and words in WELL):
+        lower = words.lower()  # Pacemaker 3 writes "OK" and "Not running"
+        if lower == "cancelled" or (is_monitor and lower in WELL):
             return None
         if not is_monitor and operation not in OPERATIONS:
             return None
-        code = OK if words == "ok" else CODES.get(words, words)
+        code = OK if lower == "ok" else CODES.get(lower, words)
         reason = "" if reason == REPORTED else reason
         interval = _INTERVAL.search(details) if is_monitor else None
         event = self._made(line, operation, resource, node, code, reason)

@@ -196,3 +196,22 @@ def test_only_the_end_of_a_long_log_is_read(tmp_path: Path) -> None:
 def test_a_missing_log_is_said(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         in_files(tmp_path / "pacemaker.log")
+
+
+@pytest.mark.parametrize(
+    ("operation", "words", "results"),
+    [
+        ("migrate_from", "OK", ["ok"]),
+        ("monitor", "OK", []),
+        ("monitor", "Degraded", []),
+        ("monitor", "Not running", ["7"]),
+    ],
+)
+def test_pacemaker_3_writes_its_results_with_capitals(
+    operation: str, words: str, results: list[str]
+) -> None:
+    text = (
+        "node1 pacemaker-controld  [158] (log_executor_event) \tnotice: Result of "
+        f"{operation} operation for web on node1: {words} | graph action confirmed"
+    )
+    assert [one.result for one in told(text)] == results
