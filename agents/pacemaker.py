@@ -264,7 +264,7 @@ def refusal(tool: str, exit_code: int, reason: str) -> Refused:
     if exit_code == DISCONNECTED:
         return Refused(
             "Pacemaker does not answer on this node: start it (pcs cluster start), or "
-            "log in as root"
+            "log in as root on a node of the cluster"
         )
     return Refused(f"{tool} failed: {reason}")
 

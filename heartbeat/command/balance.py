@@ -83,6 +83,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     own = pacemaker.Cluster({}).node_name(Deadline(ASKS_S))
     nodes = Nodes(own, streams.environ)
     made: list[dict[str, object]] = []
+    if not (arguments.timer or arguments.json):
+        streams.say(f"measuring the load takes {arguments.measure} s")
     while True:
         code = _once(nodes, made, arguments, streams)
         if code is not None:

@@ -38,6 +38,7 @@ EXAMPLES = """\
 
 NO = 1
 MOST = 10**8  # MiB, as in a cluster file
+MEANT_AS_GIB = 64  # no guest lives on so few MiB
 UNITS = {"M": 1024**2, "G": 1024**3, "T": 1024**4}
 MAC = r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}"  # an odd first byte is for a group
 
@@ -112,6 +113,10 @@ def mib(text: str) -> int:
     number, unit = (text, "M") if text[-1:].isdecimal() else (text[:-1], text[-1:])
     if number.isascii() and number.isdecimal() and unit.upper() in UNITS:
         found = int(number) * UNITS[unit.upper()] // UNITS["M"]
+        if number == text and 1 <= found <= MEANT_AS_GIB:
+            raise argparse.ArgumentTypeError(
+                f"{text} would be {text} MiB: write {text}G, or {text}M if you mean it"
+            )
         if 1 <= found <= MOST:
             return found
     raise argparse.ArgumentTypeError(

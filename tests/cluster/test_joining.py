@@ -36,6 +36,7 @@ def test_a_partner_that_has_stopped_in_order_is_not_fenced(pair: Lab) -> None:
     until(STEP_S, lambda: not other(pair, home).pids("corosync"), "it does not stop")
     home.run(["stonith_admin", "--history", "*", "--cleanup"])
     home.run(["crm_resource", "--restart", "--resource", GUEST], STEP_S)
+    pair.wait_idle()
     assert home.guests() == [GUEST]
     assert cut_since(pair, began_s) == []
 

@@ -42,3 +42,7 @@ def test_it_says_how_long_a_change_takes(monkeypatch: pytest.MonkeyPatch) -> Non
     )
     assert 0 == same < small < large
     assert f"{small} s" in dry_run("--cpu=2")[1]
+
+
+def test_a_size_that_can_only_mean_gib_needs_its_unit() -> None:
+    assert dry_run("--memory=4")[0] == 2
