@@ -46,15 +46,14 @@ def require_fenced(operation: Operation, ours: Claims) -> None:
         return
     try:
         cib = ours.configuration()
-        node = without_status(cib)
-        is_open = bool(node) and not _is_off(operation, node, time.time() - age_s)
-    except (AgentError, ValueError, SyntaxError) as error:
+    except AgentError as error:
         unknown = f"it is unknown whether the other node was fenced: {error}"
         if was_open:
             raise Refused(unknown) from error
         operation.log.warning(unknown)
         return
-    if is_open:
+    node = without_status(cib)
+    if node and not _is_off(operation, node, time.time() - age_s):
         with suppress(OSError):
             ours.store.mark(life, OPEN)
         _fence(operation, cib, node)
@@ -64,15 +63,20 @@ def require_fenced(operation: Operation, ours: Claims) -> None:
 
 
 def _is_off(operation: Operation, node: str, since_s: float) -> bool:
+    """Return whether the fencer proves it; an unreadable history proves nothing."""
     words = ["stonith_admin", "--history", node, "--verbose", "--output-as=xml"]
-    history = pacemaker.answer(words, operation.deadline.part(HISTORY_S), {})
-    return was_fenced(history, since_s)
+    try:
+        history = pacemaker.answer(words, operation.deadline.part(HISTORY_S), {})
+        return was_fenced(history, since_s)
+    except (AgentError, ValueError, SyntaxError) as error:
+        operation.log.warning(f"the fencing history of {node} cannot be read: {error}")
+        return False
 
 
 def _fence(operation: Operation, cib: Configuration, node: str) -> None:
     operation.log.warning(
-        f"{node} was lost before this node had joined it, and may still run guests: "
-        "it is fenced now"
+        f"{node} is gone and may still run guests, because no fencing of it is on "
+        "record: asking Pacemaker to fence it"
     )
     is_off = any(cib.options.get(name) in ("off", "poweroff") for name in ACTIONS)
     words = ["stonith_admin", "--fence" if is_off else "--reboot", node]

@@ -47,7 +47,7 @@ def claims(folder: Path, **different: str) -> Any:
         ({}, 600, (5, "failed"), "--reboot"),
         ({}, 600, (5,), ""),
         ({}, 600, (5, "success", "off"), ""),
-        ({}, 30, "no XML", ""),
+        ({}, 30, "no XML", "--reboot"),
         ({}, 901, "<r/>", ""),
         ({}, None, "<r/>", ""),
         ({"lrm": "<lrm/>"}, 30, "<r/>", ""),
