@@ -29,6 +29,7 @@ from .outcome import Counts, Outcome, failures, of_pytest
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/tests"
+REASON_WIDTH = 400
 TYPED = (
     "tests",
     "tests/all",
@@ -185,8 +186,10 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
 
 def _name_failures(tier: Tier, console: Console) -> None:
     for part in _parts(tier):
-        for name in failures(BUILD / f"{part.name}.xml"):
+        for name, reason in failures(BUILD / f"{part.name}.xml").items():
             console.line(f"   failed: {name}")
+            for line in reason:
+                console.line(f"      {line[:REASON_WIDTH]}")
 
 
 def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:

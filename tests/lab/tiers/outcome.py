@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree as ET
+
+FAULTS = {"failure", "error"}
+REASON_LINES = 8
+_PLACE = re.compile(r"^tests/\S+\.py:\d+", re.MULTILINE)
 
 
 class Counts(NamedTuple):
@@ -47,15 +52,23 @@ def of_pytest(report: Path, exit_code: int) -> tuple[Counts, tuple[str, ...]]:
     return counts, ()
 
 
-def failures(report: Path) -> tuple[str, ...]:
-    """Name the tests that failed; none where pytest left no report."""
+def failures(report: Path) -> dict[str, list[str]]:
+    """Name the tests that failed, each with the lines that say why and where.
+
+    The end of the output may be all that is kept of a run on another machine.
+    """
     try:
         cases = ET.parse(report).getroot().iter("testcase")  # noqa: S314 — as above
     except (OSError, ET.ParseError):
-        return ()
-    failed = (case for case in cases if _result(case) == "failed")
-    names = (f"{case.get('classname')}::{case.get('name')}" for case in failed)
-    return tuple(dict.fromkeys(names))
+        return {}
+    found: dict[str, list[str]] = {}
+    for case in cases:
+        for fault in (child for child in case if child.tag in FAULTS):
+            why = fault.get("message", "").splitlines()[:REASON_LINES]
+            where = _PLACE.findall(fault.text or "")[:REASON_LINES]
+            name = f"{case.get('classname')}::{case.get('name')}"
+            found.setdefault(name, why + where)
+    return found
 
 
 def _count(root: ET.Element) -> Counts:
@@ -73,6 +86,6 @@ def _count(root: ET.Element) -> Counts:
 
 def _result(case: ET.Element) -> str:
     found = {child.tag for child in case}
-    if found & {"failure", "error"}:
+    if found & FAULTS:
         return "failed"
     return "skipped" if "skipped" in found else "passed"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from lab.tiers.outcome import Counts, of_pytest
+from lab.tiers.outcome import Counts, failures, of_pytest
 
 
 @pytest.fixture
@@ -60,3 +60,15 @@ def test_an_exit_code_that_the_report_does_not_explain_is_a_failure(
 ) -> None:
     _write(report, _case("fine"))
     assert of_pytest(report, 2) == (Counts(1, 1, 0), ("pytest exit code 2",))
+
+
+def test_a_failure_is_named_with_its_first_reason_and_its_place(report: Path) -> None:
+    text = "def test():\nE  assert 1 > 2\n\ntests/cluster/test_a.py:7: AssertionError"
+    _write(
+        report,
+        _case("fine"),
+        _case("bad", f'<failure message="late&#10;assert 1 > 2">{text}</failure>'),
+        _case("bad", '<error message="the clean-up failed too"/>'),
+    )
+    reason = ["late", "assert 1 > 2", "tests/cluster/test_a.py:7"]
+    assert failures(report) == {"m::bad": reason}
