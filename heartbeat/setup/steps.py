@@ -42,8 +42,16 @@ ONLINE_S = 120
 
 PING = "for a in {}; do (ping -c 2 -W 2 $a >/dev/null 2>&1 && echo $a) & done; wait"
 
-UNWANTED = ("fence-agents", "qemu-system-gui")
-"""Recommended by other packages, large, and of no use on these servers."""
+UNWANTED = (
+    "fence-agents",
+    "qemu-system-gui",
+    *(f"gstreamer1.0-{name}" for name in ("libav", "plugins-base", "plugins-good")),
+)
+"""Recommended by other packages, large, and of little use on these servers.
+
+SPICE recommends GStreamer to compress video, and works without it. On Debian 12 it
+brings 188 packages with 500 MB.
+"""
 
 # The sandbox user of apt must read the files. An installation that was interrupted is
 # completed first; what a person has changed in /etc stays.
