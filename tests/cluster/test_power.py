@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
     from lab.commands import Result
     from lab.embedded.node import Node
+    from lab.embedded.watch import Watch
 
 pytestmark = pytest.mark.long
 
@@ -37,6 +38,7 @@ BOOT_S = 4.0
 NEVER_S = 36000.0
 STEP_S = 150.0
 FAILOVER_S = 120.0
+USUAL = 1.5  # times another failover: only one of the two may need an election
 SYSTEMCTL = """\
 #!/bin/sh
 order() { echo "$1 $2" >/run/lab/control; }
@@ -126,10 +128,22 @@ def tick(lab: Lab) -> None:
                 continue
 
 
+def failover_s(lab: Lab, watch: Watch) -> float:
+    """Cut the power of a guest's node; return when the guest counts elsewhere."""
+    home = lab.node(lab.cluster.wait_running(GUESTS[0]))
+    watch.wait_tick(GUESTS[0], time.monotonic(), FAILOVER_S)
+    began_s = time.monotonic()
+    home.power_off()
+    back = watch.wait_tick(GUESTS[0], began_s, FAILOVER_S, not_on=home.name)
+    return back.time_s - began_s
+
+
 def test_a_sleeping_node_wakes_when_another_one_dies(
     five: Lab, figures: list[str]
 ) -> None:
     with five.watch() as watch:
+        usual_s = failover_s(five, watch)
+        five.recover()
         homes = {five.cluster.wait_running(guest) for guest in GUESTS}
         free = [node for node in five.nodes if node.name not in homes]
         own, sleeper = free[0], free[-1]
@@ -141,12 +155,10 @@ def test_a_sleeping_node_wakes_when_another_one_dies(
         five.cluster.pcs("node", "attribute", free[1].name, "vmha-power=never")
         check_refused(own, free[1], "excluded")
 
-        home = five.node(five.cluster.wait_running(GUESTS[0]))
-        began_s = time.monotonic()
-        home.bmc.set_boot_delay(NEVER_S)
-        home.power_off()
-        back = watch.wait_tick(GUESTS[0], began_s, FAILOVER_S, not_on=home.name)
-        figures.append(f"failover beside a sleeper: {back.time_s - began_s:.1f} s")
+        five.node(five.cluster.wait_running(GUESTS[0])).bmc.set_boot_delay(NEVER_S)
+        took_s = failover_s(five, watch)
+        figures.append(f"failover: {usual_s:.1f} s, beside a sleeper {took_s:.1f} s")
+        assert took_s < USUAL * usual_s
 
         def is_awake() -> bool:
             tick(five)
