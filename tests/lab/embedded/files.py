@@ -49,21 +49,22 @@ uri_default = "qemu:///system"
 def corosync_conf(plan: Plan) -> str:
     """corosync.conf(5) for the lab; an opening brace ends its line, as it must.
 
-    The link has the ping timers that ``vmha render`` writes for this token.
+    The link has the ping timers that ``vmha render`` writes for this token. Without a
+    token, all timers are Corosync's own.
     """
     interface = {
         "linknumber": "0",
         "knet_ping_interval": "200",
         "knet_ping_timeout": str(-(-plan.token_ms // 4) + 400),
     }
+    token = {"token": str(plan.token_ms), "token_coefficient": "0"}
     text = _sections(
         {
             "totem": {
                 "version": "2",
                 "cluster_name": plan.name,
                 "transport": "knet",
-                "token": str(plan.token_ms),
-                "token_coefficient": "0",
+                **(token if plan.token_ms else {}),
                 "crypto_cipher": "aes256",
                 "crypto_hash": "sha256",
             },
@@ -80,7 +81,7 @@ def corosync_conf(plan: Plan) -> str:
             },
         }
     )
-    link = _sections({"interface": interface})
+    link = _sections({"interface": interface}) if plan.token_ms else ""
     return text.replace("totem {\n", f"totem {{\n{link}", 1) + _nodelist(plan)
 
 

@@ -46,9 +46,10 @@ class Lab:
     """A named lab; see the package's docstring for how it is used.
 
     ``debs`` are the suite's packages, installed in every node. ``boot_delay_s`` is the
-    self-test of a node that is switched on; ``token_ms`` is Corosync's token. ``bare``
-    machines have systemd and sshd, no cluster and no hypervisor, and the addresses of
-    the guides. ``qemu_conf`` are further lines for libvirt's file of that name.
+    self-test of a node that is switched on; ``token_ms`` is Corosync's token, and 0
+    leaves all timers of the cluster untuned. ``bare`` machines have systemd and sshd,
+    no cluster and no hypervisor, and the addresses of the guides. ``qemu_conf`` are
+    further lines for libvirt's file of that name.
     """
 
     def __init__(
@@ -327,7 +328,8 @@ class Lab:
             with self.progress.step("waiting for the cluster to form"):
                 self.cluster.wait_online(seen=self.progress.life)
                 self.cluster.ignore_load()
-                self.cluster.hear_all_first()
+                if asked.token_ms:
+                    self.cluster.hear_all_first()
         (self.directory / "ready").touch()
 
     def _prepare(self, node: Node) -> None:

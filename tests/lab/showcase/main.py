@@ -69,6 +69,11 @@ def _options(argv: Sequence[str] | None) -> argparse.Namespace:
         "--runs", type=int, default=1, metavar="N", help="failovers with each"
     )
     parser.add_argument(
+        "--untuned",
+        action="store_true",
+        help="leave the timers of Corosync and Pacemaker at their defaults",
+    )
+    parser.add_argument(
         "--suite",
         choices=("bookworm", "trixie"),
         default="bookworm",
@@ -98,7 +103,7 @@ def _tell(options: argparse.Namespace, progress: Progress) -> int:
         options.name,
         suite=options.suite,
         debs=debs,
-        token_ms=TOKEN_MS,
+        token_ms=0 if options.untuned else TOKEN_MS,
         progress=progress,
     )
     if lab.directory.exists():  # from a run that was killed

@@ -35,12 +35,17 @@ PEERS = Suite(
 
 
 def fencing_words(lab: Lab, suite: Suite, node: str) -> list[str]:
-    """Return the words of ``pcs`` that make a node's fencing device."""
+    """Return the words of ``pcs`` that make a node's fencing device.
+
+    It is sticky, as in a cluster from a cluster file: otherwise Pacemaker restarts the
+    devices of healthy nodes elsewhere during each failover, only for balance.
+    """
     bmc = lab.node(node).bmc
     access = [f"ip={bmc.address}", f"username={bmc.user}", f"password={bmc.password}"]
     options = [f"pcmk_host_list={node}", *access, *suite.fencing_options]
     watching = ["op", "monitor", "interval=60s"]
-    return ["stonith", "create", f"fence-{node}", suite.fencing, *options, *watching]
+    head = ["stonith", "create", f"fence-{node}", suite.fencing]
+    return [*head, *options, *watching, "meta", "resource-stickiness=1"]
 
 
 def guest_words(lab: Lab, suite: Suite, guest: str) -> list[str]:
