@@ -36,6 +36,7 @@ FILE = "/etc/vmha.yaml"
 SECRET = "/etc/pacemaker/bmc.secret"
 GUESTS = ("app", "web1", "web2")
 SETTLED_S = 90.0
+MOMENTS = ("asked", "begun")
 LATE = ["utilization", "host_memory"]
 SETTLE = ("--yes", "--wait", "90")
 TOO_MANY = "  huge: {{config: {path}, cpu: 1, memory_mib: 250}}\n"
@@ -159,18 +160,33 @@ def configured(lab: Lab) -> str:
     return lab.cluster.run(words).stdout
 
 
+def held_s(lab: Lab, guest: str, since_s: float) -> float:
+    """Return for how long a guest's node has held its start back.
+
+    The moments of two nodes cannot be compared: on a busy machine their probes end
+    seconds apart, and a start takes several times the delay.
+    """
+    story = lab.story()
+    asked, begun = (story.first(f"start {x}", guest, since_s) for x in MOMENTS)
+    assert asked
+    assert begun
+    return begun.time_s - asked.time_s
+
+
 def test_one_file_brings_up_an_empty_cluster_and_undo_empties_it(
     empty: Lab, figures: list[str]
 ) -> None:
     put(empty, written(empty, orders={"web2": 1, "web1": 2, "app": 2}))
     before = configured(empty)
+    began_s = time.monotonic()
     with empty.watch() as witness:
         applied(empty)
     running = places(empty)
     begun_s = {name: witness.copies(name)[0].began_s for name in GUESTS}
     head_s = min(begun_s["web1"], begun_s["app"]) - begun_s["web2"]
     figures.append(f"start order: web2 executes {head_s:.1f} s before the others")
-    assert head_s > STEP_S / 2, begun_s
+    steps = {name: round(held_s(empty, name, began_s) / STEP_S) for name in GUESTS}
+    assert steps == {"web2": 0, "web1": 1, "app": 1}
     assert running.keys() == set(GUESTS)
     assert running["web1"] != running["web2"], "they are to be spread"
     devices = [f"vmha-fence-{node.name}" for node in empty.nodes]

@@ -67,6 +67,11 @@ KINDS = [
         r"Operation '\w+' \[\d+\] targeting (\S+) using (\S+ returned \d+)",
     ),
     ("agent said", "pacemaker-fenced", r"(fence_\w+)\[\d+\] stderr: \[ (.*) \]"),
+    (
+        "start asked",
+        "pacemaker-controld",
+        r"Requesting local execution of start operation for (\S+)",
+    ),
     ("start begun", "pacemaker-execd", r"executing - rsc:(\S+) action:start"),
     ("stop begun", "pacemaker-execd", r"executing - rsc:(\S+) action:stop"),
     ("migrate_to begun", "pacemaker-execd", r"executing - rsc:(\S+) action:migrate_to"),
