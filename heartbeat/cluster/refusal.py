@@ -45,7 +45,7 @@ def of_cluster(
     away = {n: word for n, word in nodes.items() if word not in (ONLINE, ASLEEP)}
     if away:
         said = ", ".join(f"{name} is {word}" for name, word in sorted(away.items()))
-        yield Refusal("not-whole", f"{said}: {what} needs all nodes online")
+        yield Refusal("not-whole", f"{said}: {what} needs all nodes in service")
     if not is_idle:
         text = "Pacemaker has an operation under way: wait until it has finished"
         yield Refusal("not-idle", text)

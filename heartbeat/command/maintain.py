@@ -230,7 +230,7 @@ def _time(found: Sequence[Situation], arguments: argparse.Namespace) -> str:
 
     moving_s = sum(estimate.moving_s(now, not arguments.no_return) for now in found)
     if not arguments.command:
-        return f"Emptying the nodes takes about {duration(moving_s)}."
+        return f"Emptying takes about {duration(round(moving_s))}."
     try:
         with open(events.PATH, encoding="utf-8", errors="replace") as log:
             known = of_agents(log, "")
@@ -239,8 +239,8 @@ def _time(found: Sequence[Situation], arguments: argparse.Namespace) -> str:
     away_s = estimate.away_s(known, [now.node for now in found])
     if away_s is None:
         return (
-            f"Emptying the nodes takes about {duration(moving_s)}. How long the nodes "
-            "are away is not known yet."
+            f"Emptying takes about {duration(round(moving_s))}. How long a node is "
+            "away is not known yet."
         )
     whole_s = moving_s + away_s * len(found)
     return f"About {duration(whole_s)} in all; a node is away for {duration(away_s)}."
@@ -313,7 +313,7 @@ def _tell(stage: Stage, streams: Streams) -> None:
     took = duration(stage.after_s)
     said = {
         conduct.EMPTIED: f"is empty, after {took}",
-        conduct.WORKED: f"was worked on, and is a member again after {took}",
+        conduct.WORKED: f"is a member again, after {took}",
         conduct.BACK: f"is healthy, after {took}",
         conduct.RETURNED: f"is done, after {took}",
     }[stage.kind]
@@ -338,8 +338,10 @@ def _ended(
         told = [one._asdict() for one in stages]
         is_done = end.kind == conduct.DONE
         streams.json({"done": is_done, **end._asdict(), "by": other, "stages": told})
+    elif end.kind == conduct.DONE and arguments.undo:
+        streams.line("Taken back. A command that had failed was not run again.")
     elif end.kind == conduct.DONE:
-        streams.line("Done.")
+        streams.line("Done." if stages else "Nothing to do: no maintenance is open.")
     elif end.kind == conduct.BY_HAND:
         streams.line(
             f"{end.node} is empty and on standby. Do your work there; then: vmha "

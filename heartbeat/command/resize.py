@@ -117,7 +117,9 @@ def mib(text: str) -> int:
             raise argparse.ArgumentTypeError(
                 f"{text} would be {text} MiB: write {text}G, or {text}M if you mean it"
             )
-        if 1 <= found <= MOST:
+        if found > MOST:
+            raise argparse.ArgumentTypeError(f"{text} is too much: at most {MOST} MiB")
+        if found:
             return found
     raise argparse.ArgumentTypeError(
         f"{text!r} is not a size: give MiB, or a whole number with M, G or T, such as "

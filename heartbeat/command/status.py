@@ -44,6 +44,7 @@ EXAMPLES = """\
 ANSWERS_S = 60.0
 FENCINGS = 5
 DONE = "success"  # of a fencing
+MAINTAINED = " Its maintenance has not ended: see vmha maintain."
 NO_QUORUM = "No quorum: nothing runs. If other nodes do not come back: vmha unblock."
 CLEAR = "\x1b[H\x1b[2J"
 
@@ -240,7 +241,7 @@ def problems(found: Overview) -> list[str]:
             f"stay down until it is proven off. {lines}"
         )
     said += [
-        f"Node {node.name} is {node.state}."
+        f"Node {node.name} is {node.state}.{MAINTAINED if node.is_maintained else ''}"
         for node in found.nodes
         if not node.is_as_wanted
     ]

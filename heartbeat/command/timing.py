@@ -41,7 +41,8 @@ LIMITS = {
     "(journalctl -u corosync says why it is missing), then measure again.",
     "unmeasured": "Not everything could be measured on {node}. Measure again when it "
     "answers.",
-    "unloaded": "{node} was not busy. Measure with --load: less may be possible.",
+    "unloaded": "{node} was not busy. Measure with --load, for an hour or more: less "
+    "may be possible.",
     "brief": "The measurement was short. Measure over a busy day (--seconds 86400): "
     "less may be possible.",
     "pause": "Corosync did not get a processor on {node} for too long. Leave a "
@@ -52,6 +53,10 @@ LIMITS = {
     "nodes can lose each other as well.",
 }
 
+UNCONFIRMED = (
+    "The shorter time has held during this measurement, but that does not prove it "
+    'safe: see "Limit".'
+)
 CAREFUL = (
     "Stop the cluster on all nodes before you set a shorter time. Loaded into a "
     "running cluster (corosync-cfgtool -R), it can get healthy nodes fenced."
@@ -130,6 +135,8 @@ def _show(
         "red" if too_short else "green",
         f"Now it takes {now_s:.1f} s{', which is too short' if too_short else ''}.",
     )
+    if running.token_ms < timers.token_ms and not too_short:
+        tables.paragraph(streams, UNCONFIRMED)
     streams.line()
     for name, text in _rows(advice, seconds):
         tables.paragraph(streams, f"{name + ':':<15}{text}")

@@ -23,7 +23,7 @@ from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
 from vmha.heartbeat.forecast.guests import CPU, memory_name
 from vmha.heartbeat.records.protection import Protection
-from vmha.heartbeat.render.marks import MARK, MARKED
+from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
 from vmha.heartbeat.render.scores import written_priority
 
 RUNS, DOWN, STOPPED, MOVING = "running", "down", "stopped", "moving"
@@ -33,6 +33,7 @@ class NodeRow(NamedTuple):
     """A node: its state, and what its guests take of its capacity, None: not known.
 
     ``leaving`` is how many guests are still to move, because the node is sick.
+    ``is_maintained``: ``vmha maintain`` or ``vmha power`` has a record of it.
     """
 
     name: str
@@ -44,6 +45,7 @@ class NodeRow(NamedTuple):
     memory_mib: int | None
     health: Verdict = Verdict()
     leaving: int = 0
+    is_maintained: bool = False
 
     @property
     def is_as_wanted(self) -> bool:
@@ -196,6 +198,7 @@ def _node(name: str, now: Situation) -> NodeRow:
         number(offered[memory]) if memory in offered else None,
         found,
         len(managed) if found.word == LEAVE else 0,
+        bool(now.cib.node_attributes(name).get(MAINTENANCE)),
     )
 
 

@@ -152,7 +152,7 @@ def obstacles(
             yield Refusal(
                 "no-network",
                 f"{one.link} is missing or inactive on {', '.join(lacking)}: {guest} "
-                f"could not run there (on every node: {listed(common)})",
+                f"could not run there. Networks that all have: {listed(common)}",
             )
         users = sorted(n for n, has in nodes.items() if one.mac and one.mac in has.macs)
         if users:

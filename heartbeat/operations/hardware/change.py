@@ -179,6 +179,13 @@ def _of_memory(guest: str, wanted_kib: int, now: Running) -> Iterator[Refusal]:
             f"{guest} uses its memory: it can give away {now.spare_kib // KIB} MiB, "
             f"not {less_kib // KIB}",
         )
+    elif now.has_balloon and now.spare_kib < 0 and less_kib > wanted_kib:
+        half_mib = -(-has.memory_kib // (2 * KIB))
+        yield Refusal(
+            "memory-unknown",
+            f"{guest} does not report how much memory it uses, so at most half is "
+            f"taken at once: ask for {half_mib} MiB or more",
+        )
 
 
 def _of_disk(

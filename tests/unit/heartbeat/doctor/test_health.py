@@ -161,3 +161,11 @@ def test_what_is_missing_is_reported_once_and_not_for_a_virtual_machine() -> Non
     assert len(about) == 2, "the memory by its driver, the controller by the agent"
     ill.tell("n1", "health", value={"unwatched": [], "is_virtual": True})
     assert ill.found() == []
+
+
+def test_status_points_to_the_maintenance_of_a_node_on_standby() -> None:
+    (node,) = WELL.nodes
+    for is_maintained in (True, False):
+        away = node._replace(state="standby", is_maintained=is_maintained)
+        text, _ = shown(WELL._replace(nodes=(away,)))
+        assert ("vmha maintain" in " ".join(text.split())) == is_maintained

@@ -41,6 +41,8 @@ class Maintenance:
             raise self.end
         return self.end
 
+    undo = resume
+
 
 @pytest.fixture
 def now(monkeypatch: pytest.MonkeyPatch) -> list[Situation]:
@@ -91,6 +93,16 @@ def test_a_refusal_is_for_programs_as_well(now: list[Situation]) -> None:
     found = json.loads(answer)
     assert (code, found["done"]) == (1, False)
     assert [one["code"] for one in found["refused"]] == ["not-idle"]
+
+
+def test_only_work_that_was_done_is_called_done(
+    now: list[Situation], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert now
+    assert "Done" in said("--resume")[1]
+    assert "Done" not in said("--undo")[1]
+    monkeypatch.setattr(Maintenance, "resume", lambda _: End(conduct.DONE))
+    assert "Done" not in said("--resume")[1]
 
 
 def test_a_dry_run_does_nothing(now: list[Situation]) -> None:

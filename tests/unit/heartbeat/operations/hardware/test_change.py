@@ -65,6 +65,8 @@ def codes(asked: Asked, now: Running) -> list[str]:
         ),
         (Asked(memory_mib=1024), GUEST._replace(spare_kib=GIB), ""),
         (Asked(memory_mib=1023), GUEST._replace(spare_kib=GIB), "memory-in-use"),
+        (Asked(memory_mib=1023), GUEST, "memory-unknown"),
+        (Asked(memory_mib=512), GUEST._replace(spare_kib=2 * GIB), ""),
         (Asked(disks={"vda": 11 * BYTES}), GUEST, ""),
         (Asked(disks={"vda": 10 * BYTES}), GUEST, ""),
         (Asked(disks={"vda": 9 * BYTES}), GUEST, "disk-shrinks"),
