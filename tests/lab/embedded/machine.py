@@ -1,7 +1,7 @@
 """The machine around a node: from the power switch to the node's PID 1.
 
-Started by the chassis program (the BMC's hand on the power switch) as a process of its
-own:
+Started by the chassis program (the BMC's hand on the power switch) after the self-test,
+as a process of its own, and by itself after a reset:
 
     machine.py NODE_DIR [--after SECONDS]
 

@@ -37,12 +37,13 @@ PEERS = Suite(
 def fencing_words(lab: Lab, suite: Suite, node: str) -> list[str]:
     """Return the words of ``pcs`` that make a node's fencing device.
 
-    It is sticky, as in a cluster from a cluster file: otherwise Pacemaker restarts the
-    devices of healthy nodes elsewhere during each failover, only for balance.
+    The action limit is the README's. The device is sticky, as in a cluster from a
+    cluster file: otherwise Pacemaker moves it during a failover, only for balance.
     """
     bmc = lab.node(node).bmc
     access = [f"ip={bmc.address}", f"username={bmc.user}", f"password={bmc.password}"]
-    options = [f"pcmk_host_list={node}", *access, *suite.fencing_options]
+    fencer = [f"pcmk_host_list={node}", "pcmk_action_limit=-1"]
+    options = [*fencer, *access, *suite.fencing_options]
     watching = ["op", "monitor", "interval=60s"]
     head = ["stonith", "create", f"fence-{node}", suite.fencing]
     return [*head, *options, *watching, "meta", "resource-stickiness=1"]
