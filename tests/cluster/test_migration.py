@@ -157,11 +157,12 @@ def after_the_loss(
     events = [e for e in lab.story().since(cut_s) if e.by != target]
     told = {e.kind: e for e in reversed(events) if kinds.get(e.kind) == e.subject}
     times = [f"{kind} {e.time_s - cut_s:.1f} s" for kind, e in told.items()]
-    boots = {one.tick.boot for one in watch.sightings(GUEST)}
+    boots = {one.tick.boot: one for one in reversed(watch.sightings(GUEST))}
+    begun = [f"{one.node} at {one.time_s - cut_s:.0f} s" for one in boots.values()]
     pause_s = watch.blackout_s(GUEST, cut_s)
     return (
         f"target lost by {fault}: {', '.join(reversed(times))}; "
-        f"{len(boots)} boots, longest pause {pause_s:.1f} s"
+        f"boots seen on {', '.join(reversed(begun))}; longest pause {pause_s:.1f} s"
     )
 
 

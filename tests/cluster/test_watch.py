@@ -88,3 +88,23 @@ def test_a_dead_or_frozen_listener_is_replaced(
     figures.append(f"listener after SIG{signal_name}: replaced after {seconds:.1f} s")
     watched.wait_idle()
     assert len(listeners()) == 1
+
+
+@pytest.mark.long
+def test_a_guest_that_dies_beside_a_frozen_listener_is_recovered_within_an_interval(
+    watched: Lab, watch: Watch, figures: list[str]
+) -> None:
+    home = watched.node(watched.cluster.wait_running(GUEST))
+    watch.wait_tick(GUEST, time.monotonic(), 60)
+    pid = next(c.pid for c in watch.copies(GUEST)[::-1] if c.ended_s is None)
+    frozen = home.run(["pgrep", "-f", "GuestWatch listen$"]).stdout.strip()
+    home.run(["kill", "-STOP", frozen])
+    killed_s = time.monotonic()
+    os.kill(pid, signal.SIGKILL)
+    watch.wait_tick(GUEST, killed_s + 1, BOOTS_S)
+    watched.wait_idle()
+    stopped = watched.story().first("stop begun", GUEST, killed_s)
+    assert stopped is not None
+    delay_s = stopped.time_s - killed_s
+    figures.append(f"guest killed, listener frozen: recovery after {delay_s:.1f} s")
+    assert delay_s < INTERVAL_S
