@@ -71,7 +71,8 @@ def _options(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--untuned",
         action="store_true",
-        help="leave the timers of Corosync and Pacemaker at their defaults",
+        help="leave the timers of Corosync and Pacemaker at their defaults; they add "
+        "seconds to both sides, so the total may miss its ratio",
     )
     parser.add_argument(
         "--suite",
