@@ -163,7 +163,7 @@ def configured(lab: Lab) -> str:
 def held_s(lab: Lab, guest: str, since_s: float) -> float:
     """Return for how long a guest's node has held its start back.
 
-    The moments of two nodes cannot be compared: on a busy machine their probes end
+    The moments of two nodes cannot be compared: on a busy machine they are asked
     seconds apart, and a start takes several times the delay.
     """
     story = lab.story()
