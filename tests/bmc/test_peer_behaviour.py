@@ -17,10 +17,12 @@ from lab.fence_behaviour.judge import OK
 from lab.fence_behaviour.play import Agent, Cell, ours, play, theirs
 from lab.fence_behaviour.scenarios import CYCLE, SITUATIONS, Given
 from lab.fence_behaviour.scene import Scene, staged
-from lab.fencing.calls import Caller
+from lab.fencing.calls import Caller, Outcome
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+Said = dict[tuple[str, str, str], Outcome]  # by place, action and agent
 
 AT_ONCE = 8
 NAMES = [f"{s.name}, {s.action}" for s in SITUATIONS]
@@ -90,8 +92,10 @@ class Difference(NamedTuple):
 
 HEALTHY = Scene()
 ALWAYS = 1000
-# Both wait for four seconds only, and theirs not in addition after each order.
-SHORT: Given = {"power_timeout": 4, "power_wait": 0}
+# Theirs does not wait in addition after each order.
+BOTH: Given = {"power_wait": 0}
+# Only where the wait is in vain: on a busy machine, a success can take longer.
+SHORT: Given = {"power_timeout": 4}
 ALL = ("on", "off", "reboot", "status", "monitor")
 FENCE = ("off", "reboot")
 PLACES = {
@@ -99,12 +103,12 @@ PLACES = {
     "on": Place(HEALTHY, {}, (*ALL, "ON", "validate-all")),
     "off": Place(Scene(is_on=False), {}, ALL),
     "takes 1 s to go off": Place(Scene(chassis={"off_takes_s": 1}), {}, FENCE),
-    "ignores every off": Place(Scene(chassis={"ignore_offs": ALWAYS}), {}, FENCE),
+    "ignores every off": Place(Scene(chassis={"ignore_offs": ALWAYS}), SHORT, FENCE),
     "ignores every on": Place(
-        Scene(chassis={"ignore_ons": ALWAYS}, is_on=False), {}, ("on", "reboot")
+        Scene(chassis={"ignore_ons": ALWAYS}, is_on=False), SHORT, ("on", "reboot")
     ),
     "fails at every on": Place(
-        Scene(chassis={"refuse_on": True}, is_on=False), {}, ("on", "reboot")
+        Scene(chassis={"refuse_on": True}, is_on=False), SHORT, ("on", "reboot")
     ),
     "operator": Place(
         HEALTHY, {"username": "operator", "privlvl": "operator"}, ("off", "monitor")
@@ -133,11 +137,9 @@ PLACES = {
     ),
     # Where it is not, or where ours is another agent; see DIFFERENCES.
     "one false off at first": Place(Scene(chassis={"false_reads": [0]}), {}, ("off",)),
-    "ignores the first off": Place(
-        Scene(chassis={"ignore_offs": 1}), {"power_timeout": 12}, ("off",)
-    ),
+    "ignores the first off": Place(Scene(chassis={"ignore_offs": 1}), {}, ("off",)),
     "cycle that is ignored": Place(
-        Scene(scripted=Plan(ignored={"cycle": ALWAYS})), CYCLE, ("reboot",)
+        Scene(scripted=Plan(ignored={"cycle": ALWAYS})), {**CYCLE, **SHORT}, ("reboot",)
     ),
     "cycle, node is off": Place(
         Scene(scripted=Plan(codes={"cycle": (0xD5,) * ALWAYS}), is_on=False),
@@ -217,8 +219,14 @@ CELLS = [(place, action) for place, each in PLACES.items() for action in each.ac
 
 
 @pytest.fixture(scope="module")
+def said() -> Said:
+    """Return where each call is kept with its stderr, to explain a failure."""
+    return {}
+
+
+@pytest.fixture(scope="module")
 def answers(
-    own: Agent, tmp_path_factory: pytest.TempPathFactory
+    own: Agent, said: Said, tmp_path_factory: pytest.TempPathFactory
 ) -> dict[tuple[str, str], tuple[Answer, Answer]]:
     """Return theirs and ours for every cell."""
     folder = tmp_path_factory.mktemp("answers")
@@ -228,8 +236,9 @@ def answers(
         # ipmi_sim splits the command line of its chassis at every blank.
         where = folder / f"{agent.name}-{place}-{action}".replace(" ", "-")
         with staged(scene, where) as (face, _):
-            caller = Caller(agent.executable, face, **{**agent.standard, **SHORT})
+            caller = Caller(agent.executable, face, **{**agent.standard, **BOTH})
             outcome = caller(action, None, **given)
+        said[place, action, agent.name] = outcome
         return Answer(outcome.exit_code, outcome.stdout)
 
     with ThreadPoolExecutor(AT_ONCE) as pool:
@@ -245,15 +254,17 @@ def test_the_answer_is_that_of_fence_ipmilan_or_a_difference_with_a_reason(
     place: str,
     action: str,
     answers: dict[tuple[str, str], tuple[Answer, Answer]],
+    said: Said,
 ) -> None:
     peer, own = answers[place, action]
+    why = {call[2]: end for call, end in said.items() if call[:2] == (place, action)}
     found = [d for d in DIFFERENCES if (d.place, d.action) == (place, action)]
     if not found:
-        assert own == peer
+        assert own == peer, why
         return
     (difference,) = found
     assert difference.reason
-    assert (peer, own) == (difference.theirs, difference.ours)
+    assert (peer, own) == (difference.theirs, difference.ours), why
     assert peer != own
 
 
