@@ -54,4 +54,4 @@ def of_cluster(
 def unknown(kind: str, name: str, known: Collection[str]) -> Refused:
     """Return the error for a "node" or "guest" that the cluster does not have."""
     guess = Guesser().meant(name, known)
-    return Refused(f"there is no {kind} {name}{guess}; known: {listed(known)}")
+    return Refused(f"there is no {kind} {name}{guess} (known: {listed(known)})")

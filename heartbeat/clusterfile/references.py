@@ -136,7 +136,7 @@ class _Check:
         self, path: Path, kind: str, name: str, known: Collection[str]
     ) -> Problem:
         guess = self._guesser.meant(name, known)
-        sentence = f"there is no {kind} {name!r}{guess}; known: {listed(known)}"
+        sentence = f"there is no {kind} {name!r}{guess} (known: {listed(known)})"
         return self._root.problem(path, sentence)
 
     def _twice(self, owner: Section, path: Path) -> Iterator[Problem]:

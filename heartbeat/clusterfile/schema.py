@@ -116,7 +116,7 @@ class _Finding:
             if secrets.is_secret(key):
                 continue
             guess = self._guesser.meant(key, known)
-            sentence = f"unknown key {key!r}{guess}; accepted: {', '.join(known)}"
+            sentence = f"unknown key {key!r}{guess} (accepted: {', '.join(known)})"
             yield self._root.problem((*self._path, key), sentence)
 
     def _missing(self) -> Iterator[Problem]:

@@ -338,6 +338,11 @@ def _ended(
         told = [one._asdict() for one in stages]
         is_done = end.kind == conduct.DONE
         streams.json({"done": is_done, **end._asdict(), "by": other, "stages": told})
+    elif end.kind == conduct.DONE and end.node:
+        streams.line(
+            f"Taken back, but {end.node} is away and stays on standby. When it is "
+            f"repaired: pcs node unstandby {end.node}"
+        )
     elif end.kind == conduct.DONE and arguments.undo:
         streams.line("Taken back. A command that had failed was not run again.")
     elif end.kind == conduct.DONE:

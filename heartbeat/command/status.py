@@ -44,7 +44,7 @@ EXAMPLES = """\
 ANSWERS_S = 60.0
 FENCINGS = 5
 DONE = "success"  # of a fencing
-MAINTAINED = " Its maintenance has not ended: see vmha maintain."
+MAINTAINED = " Its maintenance or sleep has not ended: see vmha maintain, vmha power."
 NO_QUORUM = "No quorum: nothing runs. If other nodes do not come back: vmha unblock."
 CLEAR = "\x1b[H\x1b[2J"
 

@@ -169,7 +169,7 @@ def _guess(name: str, known: list[str]) -> str:
     """Say which names there are, and which is near."""
     from vmha.heartbeat.clusterfile.guesses import Guesser, listed
 
-    return f"{Guesser().meant(name, known)}; known: {listed(known)}"
+    return f"{Guesser().meant(name, known)} (known: {listed(known)})"
 
 
 def _priority(text: str) -> int:

@@ -172,3 +172,20 @@ def test_a_guest_restarts_in_place(kept: Lab, watch: Watch) -> None:
     assert watch.wait_tick(GUEST, began_s + 1.0, 60.0).node == source
     assert kept.cluster.status().find("./failures/failure") is None
     assert watch.breaks(OTHER) == []
+
+
+@pytest.mark.long
+def test_taking_back_names_a_node_that_is_away(kept: Lab, watch: Watch) -> None:
+    source = kept.node(kept.cluster.wait_running(GUEST))
+    own = other(kept, source.name)
+    assert maintain(own, source.name, *AGREED).code == 0
+    source.service("stop", "pacemaker")
+    until(STEP_S, lambda: not source.pids("pacemakerd"), "Pacemaker does not end")
+    remedy = ["pcs", "node", "unstandby", source.name]
+    assert " ".join(remedy) in " ".join(maintain(own, "--undo").stdout.split())
+    kept.recover()
+    standing_by = "./nodes/node[@standby='true']"
+    assert kept.cluster.status().find(standing_by) is not None
+    own.run(remedy)
+    assert kept.cluster.status().find(standing_by) is None
+    check_untouched(watch)

@@ -21,6 +21,7 @@ MODELS = ("virtio", "e1000e")
 """Those that fit into a PCI slot as well as into a PCI Express port."""
 OWN_MAC = "52:54:00"  # QEMU's
 _CARDS = "devices/interface"
+NONE_IN_COMMON = "The nodes have no network in common"
 
 
 class Card(NamedTuple):
@@ -149,10 +150,11 @@ def obstacles(
         lacking = sorted(node for node, has in links.items() if one.link not in has)
         if lacking:
             common = set.intersection(*links.values())
+            usable = f"All nodes have {listed(common)}" if common else NONE_IN_COMMON
             yield Refusal(
                 "no-network",
                 f"{one.link} is missing or inactive on {', '.join(lacking)}: {guest} "
-                f"could not run there. Networks that all have: {listed(common)}",
+                f"could not run there. {usable}",
             )
         users = sorted(n for n, has in nodes.items() if one.mac and one.mac in has.macs)
         if users:

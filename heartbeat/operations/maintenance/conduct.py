@@ -83,7 +83,8 @@ class End(NamedTuple):
     """Why nothing further is done: all is DONE, or a node waits.
 
     BY_HAND: it is empty, and the administrator works there. OWN: this command runs on
-    it, and would not survive its reboot.
+    it, and would not survive its reboot. With DONE, ``node`` stays on standby: its
+    maintenance was taken back while it was away.
     """
 
     kind: str
@@ -127,12 +128,16 @@ class Maintenance:
 
     def undo(self) -> End:
         """Begin nothing new, and bring the node back that is being worked on."""
+        away = ""
 
         def make(cib: etree._Element) -> etree._Element:
+            nonlocal away
             found = records.records(cib, self._sleeper)
-            return records.taken_back(cib, self._is_away(found), self._sleeper)
+            away = found[0].node if self._is_away(found) else ""
+            return records.taken_back(cib, bool(away), self._sleeper)
 
-        return self._carry_out(make)
+        end = self._carry_out(make)
+        return End(DONE, away) if away else end
 
     def _is_away(self, found: Sequence[Record]) -> bool:
         """Return whether the first node is offline; raises Refused if its job runs."""
