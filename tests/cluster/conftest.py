@@ -17,7 +17,6 @@ from lab import Lab, LabError, Progress
 from lab.checkout.builds import built_once
 from lab.errors import TimedOut
 from lab.images.cache import CACHE, hold
-from lab.images.emulator import QUICK_START
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -78,7 +77,7 @@ def _up(name: str, suite: str, debs: list[Path]) -> Iterator[Lab]:
         debs=debs,
         token_ms=TOKEN_MS,
         progress=show,
-        qemu_conf=QUICK_START,
+        quick=True,
     )
     lab.down()
     try:

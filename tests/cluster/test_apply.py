@@ -63,7 +63,15 @@ def lab(debs: list[Path], suite: str) -> Iterator[Lab]:
     if os.geteuid() != 0:
         pytest.skip("needs root: namespaces and mounts")
     name = f"apply-{os.getpid()}"
-    made = Lab(name, 3, suite, debs, boot_delay_s=4.0, progress=Progress(sys.stderr))
+    made = Lab(
+        name,
+        3,
+        suite,
+        debs,
+        boot_delay_s=4.0,
+        progress=Progress(sys.stderr),
+        quick=True,
+    )
     try:
         with made:
             for node in made.nodes:

@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -48,7 +49,8 @@ RESIZE = ("vmha", "resize", GUEST, "--yes", "--json")
 @pytest.fixture
 def roomy(lab: Lab) -> Iterator[Lab]:
     """A lab with a guest that has room for more processors and memory."""
-    yield from placed(lab, lab.guest(GUEST).xml())
+    guest = replace(lab.guest(GUEST), image=lab.image(linux=True))
+    yield from placed(lab, guest.xml())
 
 
 @pytest.fixture

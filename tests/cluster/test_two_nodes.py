@@ -45,7 +45,7 @@ def pair(debs: list[Path], suite: str) -> Iterator[Lab]:
     if os.geteuid() != 0:
         pytest.skip("needs root: namespaces and mounts")
     name, progress = f"pair-{os.getpid()}", Progress(sys.stderr)
-    lab = Lab(name, 2, suite, debs, boot_delay_s=BOOT_S, progress=progress)
+    lab = Lab(name, 2, suite, debs, boot_delay_s=BOOT_S, progress=progress, quick=True)
     try:
         with lab:
             lab.configure([GUEST])

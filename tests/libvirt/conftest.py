@@ -52,7 +52,7 @@ def agent(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def pool(pair: Pair) -> Pool:
-    """Guests that have booted on alpha."""
+    """Guests for alpha and beta."""
     return Pool(pair.alpha, pair.beta)
 
 
@@ -71,8 +71,8 @@ def made(pair: Pair) -> Iterator[list[Guest]]:
 def fresh(pool: Pool, made: list[Guest]) -> Callable[..., Guest]:
     """Make guests that are defined on both hosts and run nowhere."""
 
-    def make(deaf: bool = False, append: str = "") -> Guest:
-        made.append(pool.defined(deaf, append=append))
+    def make(deaf: bool = False, append: str = "", linux: bool = False) -> Guest:
+        made.append(pool.defined(deaf, append=append, linux=linux))
         return made[-1]
 
     return make

@@ -78,7 +78,7 @@ def test_a_guest_that_needs_long_is_left_to_shut_down(
 def test_a_guest_in_its_first_second_of_boot_is_asked_again(
     alpha: Host, agent: Path, fresh: Fresh
 ) -> None:
-    guest = fresh()
+    guest = fresh(linux=True)
     resource = guests.resource(agent, guest)
     assert resource.call(alpha, "start").code == 0
 

@@ -91,7 +91,7 @@ class Node:
 
 @pytest.fixture
 def node(alpha: Host, agent: Path, pool: Pool, made: list[Guest]) -> Iterator[Node]:
-    made.append(pool.defined())
+    made.append(pool.defined(linux=True))
     one = Node(alpha, agent.parents[2] / "sbin/vmha", made[-1])
     one.start()
     yield one

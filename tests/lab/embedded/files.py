@@ -126,7 +126,8 @@ def texts(plan: Plan, name: str) -> dict[str, str]:
         "/etc/hosts": hosts(plan),
         "/etc/corosync/corosync.conf": corosync_conf(plan),
         "/etc/corosync/authkey": hashlib.sha512(plan.name.encode()).hexdigest(),
-        "/etc/libvirt/qemu.conf": QEMU_CONF + plan.qemu_conf,
+        "/etc/libvirt/qemu.conf": QEMU_CONF
+        + (emulator.QUICK_START if plan.quick else ""),
         "/etc/libvirt/libvirtd.conf": LIBVIRTD_CONF.format(uuid=own),
         "/etc/libvirt/libvirt.conf": CLIENT_CONF,
     }

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from lab.commands import run
 from lab.errors import LabError, NotUp
-from lab.images import root
+from lab.images import counter, root
 from lab.images.cache import CACHE, hold
 from lab.images.guest import Guest, Image, image
 from lab.progress import Progress
@@ -48,8 +48,8 @@ class Lab:
     ``debs`` are the suite's packages, installed in every node. ``boot_delay_s`` is the
     self-test of a node that is switched on; ``token_ms`` is Corosync's token, and 0
     leaves all timers of the cluster untuned. ``bare`` machines have systemd and sshd,
-    no cluster and no hypervisor, and the addresses of the guides. ``qemu_conf`` are
-    further lines for libvirt's file of that name.
+    no cluster and no hypervisor, and the addresses of the guides. In a ``quick`` lab
+    a guest starts with little processor time: see ``lab.images.counter``.
     """
 
     def __init__(
@@ -62,7 +62,7 @@ class Lab:
         token_ms: int = 500,
         progress: Progress | None = None,
         bare: bool = False,
-        qemu_conf: str = "",
+        quick: bool = False,
     ) -> None:
         plans.check(name, nodes, bare)
         self.progress = progress or Progress(None)
@@ -74,7 +74,7 @@ class Lab:
             token_ms=token_ms,
             debs=[str(Path(deb).resolve()) for deb in debs],
             bare=bare,
-            qemu_conf=qemu_conf,
+            quick=quick,
         )
         self._use(self._plan)
 
@@ -146,9 +146,10 @@ class Lab:
         with self._alone(), self.progress.step(f"removing the lab {self.name}"):
             sweep.sweep(self.directory)
 
-    def image(self) -> Image:
+    def image(self, linux: bool = False) -> Image:
         """The guest's kernel and initramfs as the nodes see them."""
-        return Image(Path("/shared/guest/vmlinuz"), Path("/shared/guest/initrd.img"))
+        kernel = "counter" if self._plan.quick and not linux else "vmlinuz"
+        return Image(Path("/shared/guest", kernel), Path("/shared/guest/initrd.img"))
 
     def guest(self, name: str, deaf: bool = False, append: str = "") -> Guest:
         """A guest, defined by a file of its own on every node (see ``guest_file``)."""
@@ -312,6 +313,8 @@ class Lab:
             tmpfs = ["mount", "-t", "tmpfs", "-o", "mode=755", "vmha-lab"]
             run([*tmpfs, str(self.directory)], 20)
             shutil.copytree(own.kernel.parent, self._plan.shared / "guest")
+            if asked.quick:
+                shutil.copy(counter.kernel(), self._plan.shared / "guest/counter")
             here = Path(__file__).parent
             shutil.copy(here / "chassis", self.directory / "chassis")
             network.build(self._plan)

@@ -38,7 +38,7 @@ class Plan:
 
     ``token_ms`` is the shortest that a cluster file may ask for.
     ``bare``: its nodes are fresh Debian machines with systemd, and no cluster.
-    ``qemu_conf`` are further lines for libvirt's file of that name.
+    ``quick``: its guests start with little processor time, because they have no Linux.
     """
 
     name: str
@@ -49,7 +49,7 @@ class Plan:
     token_ms: int = 500
     debs: list[str] = field(default_factory=list)
     bare: bool = False
-    qemu_conf: str = ""
+    quick: bool = False
 
     @property
     def directory(self) -> Path:

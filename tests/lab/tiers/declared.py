@@ -45,6 +45,9 @@ QEMU = (
     "qemu-utils",
 )
 
+# The guest without Linux is built with it.
+COMPILER = "gcc"
+
 # The tests' guests get a copy of it; it is not started on this machine.
 GUEST_AGENT = "qemu-guest-agent"
 
@@ -109,6 +112,7 @@ TIERS = (
         "contract + libvirt",
         (
             "python3-cryptography",
+            COMPILER,
             GUEST_AGENT,
             *QEMU,
             *LXC,
@@ -148,7 +152,7 @@ TIERS = (
     Tier(
         "cluster",
         "cluster",
-        (*BUILD, *LAB, GUEST_AGENT, "busybox-static", "iputils-ping"),
+        (*BUILD, *LAB, COMPILER, GUEST_AGENT, "busybox-static", "iputils-ping"),
         verbose=True,
         workers=3,
         by_file=True,
