@@ -126,10 +126,9 @@ def test_shutdown_modes_are_used_in_their_order(
 def test_a_guest_that_dies_right_after_its_creation_fails_the_start_at_once(
     alpha: Host, agent: Path, fresh: Fresh
 ) -> None:
-    guest = fresh()
-    shy = guest.xml().replace("<name>", "<name>", 1)
+    guest = fresh(linux=True)
     # A machine without devices to boot from, told to leave at its first reset.
-    shy = shy.replace("<on_reboot>restart<", "<on_reboot>destroy<")
+    shy = guest.xml().replace("<on_reboot>restart<", "<on_reboot>destroy<")
     shy = shy.replace("console=ttyS0", "console=ttyS0 panic=1 rdinit=/nothing init=/no")
     guests.put_config(alpha, guest, shy)
     resource = guests.resource(agent, guest)
