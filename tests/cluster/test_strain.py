@@ -8,6 +8,7 @@ sees hundreds of migrations and stops on nodes that are not strained.
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 import time
@@ -18,6 +19,7 @@ from typing import TYPE_CHECKING
 import pytest
 from cluster.conftest import GUESTS
 from cluster.test_doctor import add_ring, conf
+from lab.embedded.files import ROUNDS
 
 if TYPE_CHECKING:
     from lab import Lab
@@ -77,11 +79,18 @@ def _guests(lab: Lab, names: Sequence[str]) -> Iterator[None]:
 
 @contextmanager
 def _lossy_link(lab: Lab) -> Iterator[None]:
-    """Give Corosync two links; the one that it uses loses one packet in twenty."""
+    """Give Corosync two links; the one that it uses loses one packet in twenty.
+
+    The token goes round as often as in a real cluster, so that it is lost as often.
+    """
     plain = [conf(node).read_text() for node in lab.nodes]
     try:
+        for node, text in zip(lab.nodes, plain):
+            conf(node).write_text(re.sub(f" *{ROUNDS}:.*\n", "", text))
         add_ring(lab)
         for node in lab.nodes:
+            rounds = ["corosync-cmapctl", "-g", f"runtime.config.totem.{ROUNDS}"]
+            assert node.run(rounds).stdout.split()[-1] == "30"
             node.run(["iptables", "-A", *LOSS.split()])
         yield
     finally:

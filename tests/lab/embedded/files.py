@@ -23,6 +23,9 @@ if TYPE_CHECKING:
 GUESTS = "/etc/vmha-lab/guests"
 SERIALS = "/var/log/vmha-lab"
 PROGRAMS = "/usr/local/bin"
+# After each message the token goes round 30 times before it rests. Without a cable to
+# slow it down, that takes a seventh of the processors that all nodes share.
+ROUNDS = "seqno_unchanged_const"
 
 QEMU_CONF = """\
 security_driver = "none"
@@ -65,6 +68,7 @@ def corosync_conf(plan: Plan) -> str:
                 "cluster_name": plan.name,
                 "transport": "knet",
                 **(token if plan.token_ms else {}),
+                **({ROUNDS: "2"} if plan.quick else {}),
                 "crypto_cipher": "aes256",
                 "crypto_hash": "sha256",
             },

@@ -38,7 +38,7 @@ class Plan:
 
     ``token_ms`` is the shortest that a cluster file may ask for.
     ``bare``: its nodes are fresh Debian machines with systemd, and no cluster.
-    ``quick``: its guests start with little processor time, because they have no Linux.
+    ``quick``: it saves processor time; above all, its guests have no Linux.
     """
 
     name: str
