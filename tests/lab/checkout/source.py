@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,8 +20,12 @@ class Module(NamedTuple):
     text: str
     tree: ast.Module
 
-    def imports(self) -> Iterator[str]:
+    @cache  # noqa: B019 - the modules live to the end
+    def imports(self) -> tuple[str, ...]:
         """Name every module this one imports, also inside functions."""
+        return tuple(self._imports())
+
+    def _imports(self) -> Iterator[str]:
         for node in ast.walk(self.tree):
             if isinstance(node, ast.Import):
                 yield from (alias.name for alias in node.names)
@@ -69,6 +74,7 @@ def _first_line(path: Path) -> bytes:
         return file.readline(80)
 
 
+@cache
 def _parse(path: Path) -> Module:
     relative = path.relative_to(ROOT)
     dotted = ".".join(relative.with_suffix("").parts)
