@@ -105,7 +105,7 @@ def _by_walking(follows: Follows, most: int) -> dict[str, int]:
 
 def _ways(start: str, follows: Follows, most: int) -> Iterator[str]:
     """Yield the end of each way from a guest on, no more than so many."""
-    path = [start]
+    path = dict.fromkeys([start])  # in order, and quick to search
     left = [iter(follows[start])]
     for _ in range(most):
         while left:
@@ -113,9 +113,9 @@ def _ways(start: str, follows: Follows, most: int) -> Iterator[str]:
             if step is not None:
                 break
             left.pop()
-            path.pop()
+            path.popitem()
         else:
             return
         yield step
-        path.append(step)
+        path[step] = None
         left.append(iter(follows.get(step, ())))
