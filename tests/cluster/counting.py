@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     from lab.embedded.node import Node
 
 GUEST, DISK = "data1", "/shared/data1.qcow2"
-COUNT = re.compile(r"^disk (\d+)\s*$", re.M)
+# A loss of power may leave half a line before it; without its end it is not whole yet.
+COUNT = re.compile(r"disk (\d+)\r?\n")
 
 
 def definition(lab: Lab, name: str, disk: str) -> Guest:

@@ -192,7 +192,7 @@ def test_all_errors_of_a_file_are_told_with_lines_and_nothing_else(vmha: Vmha) -
         (
             ["whatif", "FILE", "--kill", "n9"],
             "--kill",
-            "there is no node n9 (known: n1)",
+            "there is no node n9 (known: n1, n2, n3)",
         ),
         (["whatif", "FILE", "--kill", ","], "--kill", "at least one node"),
         (["whatif", "FILE", "--add", "a=1,1"], "--add", "there is already a guest"),

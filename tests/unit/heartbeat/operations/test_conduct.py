@@ -164,7 +164,7 @@ def test_a_node_that_does_not_come_back_ends_everything(
         begin("n1", "n2")(Maintenance(town, 0.2, lambda _: None))
     assert [node for node, _ in town.jobs] == ["n1"]
     assert "n1" not in town.places.values()
-    assert maintain(town, lambda work: work.undo()) == End(DONE)
+    assert maintain(town, lambda work: work.undo()) == End(DONE, "n1")
     assert record.is_on_standby(town.cib, "n1"), "it takes no guests when it is back"
     assert not record.records(town.cib)
     assert not moves.kept(town.cib)
