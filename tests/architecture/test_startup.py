@@ -6,7 +6,6 @@ import os
 import resource
 import subprocess
 from pathlib import Path
-from statistics import median
 
 import pytest
 from lab.checkout.source import ROOT
@@ -67,8 +66,8 @@ def test_metadata_costs_little_more_than_the_interpreter(
     for name, command in commands.items():
         _run(command)  # the first run writes the bytecode
         pairs = [(_milliseconds(bare), _milliseconds(command)) for _ in range(PAIRS)]
-        bare_ms = median(pair[0] for pair in pairs)
-        metadata_ms = median(pair[1] for pair in pairs)
+        # A busy neighbour on the same core only adds time, and to some runs only.
+        bare_ms, metadata_ms = map(min, zip(*pairs))
         print(f"{name}: interpreter {bare_ms:.1f} ms, metadata {metadata_ms:.1f} ms")
         if metadata_ms > 2 * bare_ms + OWN_MS:
             slow[name] = (bare_ms, metadata_ms)

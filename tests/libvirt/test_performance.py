@@ -39,7 +39,7 @@ def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
     ]
     measured(alpha, 2, commands)
 
-    spent = measured(alpha, 21 if is_long else 5, commands)
+    spent = measured(alpha, 21 if is_long else 11, commands)
 
     own, peer, tuned, metadata, bare = (1000 * one.cpu_s for one in spent)
     figures.append(
@@ -48,7 +48,7 @@ def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
         f"; meta-data {metadata:.0f} ms, bare python {bare:.0f} ms"
     )
     assert own <= OF_THE_PEER * peer
-    assert own <= tuned
+    assert spent[0].least_cpu_s <= spent[2].least_cpu_s
     assert spent[0].processes in (1, None)
 
 
@@ -56,7 +56,7 @@ def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
 def test_a_monitor_does_not_cost_more_when_the_node_has_many_guests(
     alpha: Host, figures: list[str]
 ) -> None:
-    rows = {row.what: row for row in cost.compared(alpha, 100, rounds=5)}
+    rows = {row.what: row for row in cost.compared(alpha, 100, rounds=11)}
 
     share, theirs, tuned = (
         100 * rows[what].share_of_a_core for what in (OURS, THEIRS, THEIRS_TUNED)
@@ -66,7 +66,8 @@ def test_a_monitor_does_not_cost_more_when_the_node_has_many_guests(
         f"{theirs:.0f} %, without utilization {tuned:.0f} %"
     )
     assert share <= OF_THE_PEER * theirs
-    assert share <= tuned
+    least_s = {w: r.cost.least_cpu_s + r.cost.daemon_cpu_s for w, r in rows.items()}
+    assert least_s[OURS] <= least_s[THEIRS_TUNED]
     assert rows[OURS].cost.processes in (1, None)
 
 

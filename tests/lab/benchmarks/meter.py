@@ -66,12 +66,17 @@ class Command:
 
 @dataclass(frozen=True)
 class Cost:
-    """Medians of one command; ``processes`` is None where the kernel does not count."""
+    """Medians of one command; ``processes`` is None where the kernel does not count.
+
+    ``least_cpu_s`` is that of the cheapest round. A busy neighbour on the same core
+    adds up to half to some rounds, so medians cannot tell close contenders apart.
+    """
 
     cpu_s: float
     wall_s: float
     processes: int | None
     daemon_cpu_s: float
+    least_cpu_s: float
 
 
 def measured(
@@ -104,6 +109,7 @@ def _cost(row: list[tuple[float, float, int | None, float]]) -> Cost:
         int(statistics.median_low(counted)) if counted else None,
         # The daemon answers from threads whose work falls into any round.
         statistics.mean(served),
+        min(cpu),
     )
 
 
