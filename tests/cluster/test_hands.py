@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from lab.embedded.sightings import by_counter
 from lab.embedded.watch import overlap_s
 
 if TYPE_CHECKING:
@@ -130,5 +131,6 @@ def test_the_predecessor_lets_two_copies_of_such_guests_execute(
             while overlap_s(witness.copies(guest)) < TWICE_S:
                 assert time.monotonic() < ends_s, f"{guest} does not execute twice"
                 time.sleep(0.5)
+            assert by_counter(witness.sightings(guest)) == 2
             twice_s = overlap_s(witness.copies(guest))
             figures.append(f"VirtualDomain, {guest}: two copies for {twice_s:.0f} s")

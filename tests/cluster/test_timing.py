@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 from cluster.conftest import TOKEN_MS
 from cluster.test_doctor import conf, connect
+from lab.embedded.files import ROUNDS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,11 +26,15 @@ TAKES_S = 10.0
 
 @pytest.fixture
 def connected(lab: Lab) -> Iterator[Lab]:
-    """A lab whose nodes reach each other over ssh."""
+    """A lab whose nodes reach each other over ssh; its token is as busy as usual."""
     connect(lab)
+    rounds = ["corosync-cmapctl", "-s", f"totem.{ROUNDS}", "u32"]
+    for node in lab.nodes:
+        node.run([*rounds, "30"])
     yield lab
     for node in lab.nodes:
         node.run(["sh", "-c", "kill $(cat /run/sshd.pid)"], check=False)
+        node.run([*rounds, "2"], check=False)
 
 
 def token_ms(node: Node) -> int:

@@ -84,8 +84,8 @@ def running(
 ) -> Callable[..., tuple[Resource, Guest]]:
     """Give booted guests on alpha, each in the hands of a resource."""
 
-    def take(**parameters: str) -> tuple[Resource, Guest]:
-        made.append(pool.running())
+    def take(*, linux: bool = False, **parameters: str) -> tuple[Resource, Guest]:
+        made.append(pool.running(linux))
         resource = guests.resource(agent, made[-1], **parameters)
         assert resource.call(alpha, "start").code == 0
         return resource, made[-1]
@@ -99,8 +99,8 @@ def writing(
 ) -> Callable[..., tuple[Resource, Guest]]:
     """Give a guest on alpha that writes to 16 MiB of its memory over and over."""
 
-    def take(**parameters: str) -> tuple[Resource, Guest]:
-        made.append(pool.defined(dirty_mib=16))
+    def take(*, linux: bool = False, **parameters: str) -> tuple[Resource, Guest]:
+        made.append(pool.defined(dirty_mib=16, linux=linux))
         resource = guests.resource(agent, made[-1], **parameters)
         assert resource.call(alpha, "start").code == 0
         guests.await_tick(alpha, made[-1])

@@ -16,10 +16,10 @@ PAGE = 4096  # bytes
 def test_a_guest_that_writes_counts_on_after_each_migration(
     alpha: Host,
     beta: Host,
-    writing: Callable[[], tuple[Resource, Guest]],
+    writing: Callable[..., tuple[Resource, Guest]],
     is_long: bool,
 ) -> None:
-    _, guest = writing()
+    _, guest = writing(linux=True)  # the other guest never reads what it writes
     said = alpha.virsh("qemu-monitor-command", guest.name, "query-memory-size-summary")
     size = json.loads(said)["return"]["base-memory"]
     assert size % (64 * PAGE), "lab.images.emulator has not started this QEMU"

@@ -156,7 +156,7 @@ def test_a_guest_crosses_over_parallel_connections_and_back_compressed(
 def test_a_guest_crosses_by_the_daemons_and_back_through_their_own_connection(
     alpha: Host, beta: Host, running: Running
 ) -> None:
-    resource, guest = running(**TCP)
+    resource, guest = running(linux=True, **TCP)  # with memory that is hard to compress
 
     by_threads = {"migration_mode": "p2p", "migration_compression": "mt"}
     seen = cross(alpha, beta, resource.but(**by_threads), guest)

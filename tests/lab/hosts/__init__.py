@@ -6,7 +6,7 @@
 - ``pair``       two of them with a cable
 - ``guests``     guests on a host: definition, counter on the serial console
 - ``containers``  containers of libvirt's lxc driver, and what is left of them
-- ``pool``       guests that boot ahead of the tests
+- ``pool``       the guests of a run, each with its own name
 - ``installed``  the agents as a package would install them
 
 A host is a set of namespaces (mount, network, PID, UTS, IPC) over the machine's own

@@ -34,9 +34,9 @@ class Pool:
             guests.put_config(host, guest)
         return guest
 
-    def running(self) -> Guest:
+    def running(self, linux: bool = False) -> Guest:
         """Return a guest that counts; it was started behind the agent's back."""
-        guest = self.defined()
+        guest = self.defined(linux=linux)
         self._host.virsh("create", guests.config_path(guest))
         guests.await_tick(self._host, guest)
         return guest

@@ -13,8 +13,8 @@ enum {
     PIT_DIVISOR = 59659,                        /* 20 interrupts a second */
     FIRST_IRQ = 32,
     MIB = 1 << 20,
-    /* As in the Linux guest: a migration has as much to send, and the witness sees a
-     * virtual CPU that works as long for each tick. */
+    /* As in the Linux guest: a migration without compression has as much to send, and
+     * the witness sees a virtual CPU that works as long for each tick. */
     USED_MIB = 48, WORK_MS = 2,
 };
 
@@ -93,21 +93,23 @@ static void start_timer(void)
     __asm__ volatile("lidt %0; sti" : : "m"(table) : "memory");
 }
 
-static void pass_a_tenth(void)
+/* Returns the milliseconds that have passed: more than 100 on a busy machine. */
+static int pass_a_tenth(void)
 {
     word began = IN(word, PM_TIMER);
 
     while (((IN(word, PM_TIMER) - began) & PM_TIMER_MASK) < WORK_MS * PM_TIMER_MS)
         ;
     __asm__ volatile("hlt; hlt");
+    return ((IN(word, PM_TIMER) - began) & PM_TIMER_MASK) / PM_TIMER_MS;
 }
 
 void count(const word *multiboot)
 {
     const char *line = (const char *)multiboot[4];
-    int slow_s = argument(line, "vmha.slow=");
+    int slow_ms = 1000 * argument(line, "vmha.slow="), is_ending = 0;
     int dirty_mib = argument(line, "vmha.dirty=");
-    word boot = __builtin_ia32_rdtsc(), off_at = 0;
+    word boot = __builtin_ia32_rdtsc();
 
     write_memory(USED_MIB, 1);
     word more = IN(word, PM_TIMER); /* both halves of the boot's id vary by chance */
@@ -120,13 +122,14 @@ void count(const word *multiboot)
         if (IN(short, PM_STATUS) & POWER_BUTTON) {
             OUT(short, PM_STATUS, POWER_BUTTON);
             say("power button\r\n");
-            if (!off_at)
-                off_at = n + (slow_s > 0 ? 10 * slow_s : 0);
+            is_ending = 1;
         }
-        if (off_at && n >= off_at)
+        if (is_ending && slow_ms <= 0)
             say("Power down\r\n"), OUT(short, PM_CONTROL, SLEEP);
         if (n % 3 == 0)
             write_memory(dirty_mib, n);
-        pass_a_tenth();
+        int passed_ms = pass_a_tenth();
+        if (is_ending)
+            slow_ms -= passed_ms;
     }
 }
