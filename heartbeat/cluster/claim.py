@@ -39,6 +39,8 @@ CLOCKS_S = 600.0  # by which the clocks of two nodes may differ
 # By the guard of a killed process; the next one on this node may hold the lock already.
 RELEASE = f"flock --nonblock {LOCK} attrd_updater --name {ATTRIBUTE} --delete"
 RELEASE_S = 8.0
+GUARD_S = 3.0  # that guard has the lock for a moment, which is no reason to refuse
+POLL_S = 0.1
 
 
 class Claimed(Refused):
@@ -79,12 +81,13 @@ class Claim:
         """
         os.makedirs(os.path.dirname(self._path), mode=0o700, exist_ok=True)
         self._file = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            what = os.pread(self._file, 80, 0).decode(errors="replace")
-            self._close()
-            raise Claimed(self._own, what) from None
+        patience = deadline.part(GUARD_S)
+        while not _is_locked_now(self._file):
+            if patience.expired():
+                what = os.pread(self._file, 80, 0).decode(errors="replace")
+                self._close()
+                raise Claimed(self._own, what)
+            patience.sleep(POLL_S)
         os.truncate(self._file, 0)
         os.pwrite(self._file, self._what.encode(), 0)
         guard()
@@ -105,6 +108,15 @@ class Claim:
     def _close(self) -> None:
         os.close(self._file)
         self._file = -1
+
+
+def _is_locked_now(file: int) -> bool:
+    """Lock a file; return False if somebody else has it."""
+    try:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
 
 
 def rivals(found: Mapping[str, str], own: str, now_s: float) -> dict[str, str]:

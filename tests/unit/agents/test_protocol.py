@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 from typing import Callable
@@ -12,6 +13,7 @@ from typing import Callable
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from lab.waiting import until
 from lxml import etree
 from unit.agents.world import Clock
 
@@ -78,10 +80,11 @@ def test_the_watchdog_leaves_with_the_last_sentence() -> None:
 
 def test_a_cancelled_watchdog_is_silent() -> None:
     said: list[str] = []
-    watchdog = Watchdog(Deadline(0.05), said.append)
+    watchdog, before = Watchdog(Deadline(600), said.append), {*sys._current_frames()}
     watchdog.start()
+    until(60, lambda: bool({*sys._current_frames()} - before), "it does not begin")
     watchdog.cancel()
-    time.sleep(0.15)
+    until(60, lambda: {*sys._current_frames()} <= before, "it goes on")
     assert said == []
 
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import fcntl
 from pathlib import Path
 
 import pytest
+from unit.agents.world import Clock
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import claim
@@ -31,7 +33,8 @@ class Attributes:
 
 
 def quick() -> Deadline:
-    return Deadline(5, sleep=lambda _: None)
+    clock = Clock()
+    return Deadline(5, clock, clock.sleep)
 
 
 def taken(cluster: Attributes, path: Path) -> Claim:
@@ -71,3 +74,13 @@ def test_a_claim_that_has_outlived_its_time_counts_no_more() -> None:
         "n4": "unreadable",
     }
     assert rivals(found, "n1", NOW_S) == {"n3": "maintain", "n4": ""}
+
+
+def test_the_guard_of_a_killed_operation_is_waited_for(tmp_path: Path) -> None:
+    cluster, lock = Attributes(), tmp_path / "lock"
+    made = Claim(cluster, "n1", "maintain", str(lock))  # type: ignore[arg-type]
+    with lock.open("w") as guard:
+        fcntl.flock(guard, fcntl.LOCK_EX)
+        made.take(60.0, lambda: None, Deadline(600, sleep=lambda _: guard.close()))
+    assert "n1" in cluster.values
+    made.release(quick())
