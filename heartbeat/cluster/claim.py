@@ -82,7 +82,7 @@ class Claim:
         os.makedirs(os.path.dirname(self._path), mode=0o700, exist_ok=True)
         self._file = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         patience = deadline.part(GUARD_S)
-        while not _is_locked_now(self._file):
+        while not try_lock(self._file):
             if patience.expired():
                 what = os.pread(self._file, 80, 0).decode(errors="replace")
                 self._close()
@@ -110,7 +110,7 @@ class Claim:
         self._file = -1
 
 
-def _is_locked_now(file: int) -> bool:
+def try_lock(file: int) -> bool:
     """Lock a file; return False if somebody else has it."""
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import os
 from typing import NamedTuple
 
@@ -19,6 +18,7 @@ from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.vm import configuration
 from vmha.agents.vm.presence import identity as identities
+from vmha.heartbeat.cluster.claim import try_lock
 from vmha.heartbeat.operations.hardware import cards, slots
 from vmha.heartbeat.operations.hardware.cards import BRIDGE, NETWORK, Networks
 from vmha.heartbeat.operations.hardware.change import Definition, Running
@@ -58,7 +58,7 @@ def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
     os.makedirs(os.path.dirname(LOCK), mode=0o700, exist_ok=True)
     file = os.open(LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
-        while not _is_locked(file):
+        while not try_lock(file):
             if deadline.expired():
                 raise Refused("an earlier step has not ended yet")
             deadline.sleep(POLL_S)
@@ -71,14 +71,6 @@ def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
         yield
     finally:
         os.close(file)
-
-
-def _is_locked(file: int) -> bool:
-    try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
 
 
 class Guest:
