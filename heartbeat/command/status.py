@@ -44,7 +44,7 @@ EXAMPLES = """\
 ANSWERS_S = 60.0
 FENCINGS = 5
 DONE = "success"  # of a fencing
-MAINTAINED = " Its maintenance or sleep has not ended: see vmha maintain, vmha power."
+MAINTAINED = " Work on it has not ended: see vmha maintain or vmha power."
 NO_QUORUM = "No quorum: nothing runs. If other nodes do not come back: vmha unblock."
 CLEAR = "\x1b[H\x1b[2J"
 

@@ -24,7 +24,7 @@ GUESTS = "/etc/vmha-lab/guests"
 SERIALS = "/var/log/vmha-lab"
 PROGRAMS = "/usr/local/bin"
 # After each message the token goes round 30 times before it rests. Without a cable to
-# slow it down, that takes a seventh of the processors that all nodes share.
+# slow it down, that only takes time from the processors that all nodes share.
 ROUNDS = "seqno_unchanged_const"
 
 QEMU_CONF = """\
