@@ -6,6 +6,7 @@ import os
 import resource
 import subprocess
 from pathlib import Path
+from statistics import median
 
 import pytest
 from lab.checkout.source import ROOT
@@ -31,7 +32,7 @@ NOT_LOADED = {
     "typing",
     "xml",
 }
-PAIRS = 15
+PAIRS = 25
 OWN_MS = 5.0
 
 
@@ -66,10 +67,10 @@ def test_metadata_costs_little_more_than_the_interpreter(
     for name, command in commands.items():
         _run(command)  # the first run writes the bytecode
         pairs = [(_milliseconds(bare), _milliseconds(command)) for _ in range(PAIRS)]
-        # A busy neighbour on the same core only adds time, and to some runs only.
-        bare_ms, metadata_ms = map(min, zip(*pairs))
+        bare_ms, metadata_ms = map(median, zip(*pairs))
         print(f"{name}: interpreter {bare_ms:.1f} ms, metadata {metadata_ms:.1f} ms")
-        if metadata_ms > 2 * bare_ms + OWN_MS:
+        # Pair by pair: the machine's speed changes by half within a second.
+        if median(own - 2 * interpreter for interpreter, own in pairs) > OWN_MS:
             slow[name] = (bare_ms, metadata_ms)
     assert slow == {}
 

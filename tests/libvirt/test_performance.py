@@ -32,23 +32,23 @@ def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
     guests.await_tick(alpha, guest)
     commands = [
         [cost.monitor(alpha, ours)],
-        [cost.monitor(alpha, theirs)],
         [cost.monitor(alpha, theirs.but(**cost.TUNED))],
+        [cost.monitor(alpha, theirs)],
         [Command((str(ours.agent), "meta-data"), {})],
         [Command(("/usr/bin/python3", "-I", "-c", "pass"), {})],
     ]
     measured(alpha, 2, commands)
 
-    spent = measured(alpha, 21 if is_long else 11, commands)
+    spent = measured(alpha, 41 if is_long else 21, commands)
 
-    own, peer, tuned, metadata, bare = (1000 * one.cpu_s for one in spent)
+    own, tuned, peer, metadata, bare = (1000 * one.cpu_s for one in spent)
     figures.append(
         f"CPU of a monitor: {own:.0f} ms, VirtualDomain {peer:.0f} ms "
         f"({own / peer:.2f}), without utilization {tuned:.0f} ms ({own / tuned:.2f})"
         f"; meta-data {metadata:.0f} ms, bare python {bare:.0f} ms"
     )
     assert own <= OF_THE_PEER * peer
-    assert spent[0].least_cpu_s <= spent[2].least_cpu_s
+    assert spent[0].more_than_s(spent[1]) <= 0
     assert spent[0].processes in (1, None)
 
 
@@ -56,7 +56,7 @@ def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
 def test_a_monitor_does_not_cost_more_when_the_node_has_many_guests(
     alpha: Host, figures: list[str]
 ) -> None:
-    rows = {row.what: row for row in cost.compared(alpha, 100, rounds=11)}
+    rows = {row.what: row for row in cost.compared(alpha, 100, rounds=21)}
 
     share, theirs, tuned = (
         100 * rows[what].share_of_a_core for what in (OURS, THEIRS, THEIRS_TUNED)
@@ -66,8 +66,8 @@ def test_a_monitor_does_not_cost_more_when_the_node_has_many_guests(
         f"{theirs:.0f} %, without utilization {tuned:.0f} %"
     )
     assert share <= OF_THE_PEER * theirs
-    least_s = {w: r.cost.least_cpu_s + r.cost.daemon_cpu_s for w, r in rows.items()}
-    assert least_s[OURS] <= least_s[THEIRS_TUNED]
+    own, close = rows[OURS].cost, rows[THEIRS_TUNED].cost
+    assert own.more_than_s(close) + own.daemon_cpu_s <= close.daemon_cpu_s
     assert rows[OURS].cost.processes in (1, None)
 
 

@@ -68,15 +68,21 @@ class Command:
 class Cost:
     """Medians of one command; ``processes`` is None where the kernel does not count.
 
-    ``least_cpu_s`` is that of the cheapest round. A busy neighbour on the same core
-    adds up to half to some rounds, so medians cannot tell close contenders apart.
+    ``rounds_s`` is the processor time of each round.
     """
 
     cpu_s: float
     wall_s: float
     processes: int | None
     daemon_cpu_s: float
-    least_cpu_s: float
+    rounds_s: tuple[float, ...]
+
+    def more_than_s(self, other: Cost) -> float:
+        """Return how much more processor time it takes than the command beside it.
+
+        Round by round: the machine's speed changes by half within a second.
+        """
+        return statistics.median(a - b for a, b in zip(self.rounds_s, other.rounds_s))
 
 
 def measured(
@@ -109,7 +115,7 @@ def _cost(row: list[tuple[float, float, int | None, float]]) -> Cost:
         int(statistics.median_low(counted)) if counted else None,
         # The daemon answers from threads whose work falls into any round.
         statistics.mean(served),
-        min(cpu),
+        cpu,
     )
 
 
