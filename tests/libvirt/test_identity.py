@@ -105,7 +105,7 @@ def test_a_stale_record_does_not_keep_a_guest_from_starting_or_stopping(
     before = guests.resource(agent, old, force_stop="yes")
     before.instance = instance
     assert before.call(alpha, "start").code == 0
-    guests.end(alpha, old)
+    guests.crash(alpha, old)
     resource = guests.resource(agent, guest, force_stop="yes")
 
     assert resource.call(alpha, "monitor").code == 7

@@ -156,7 +156,7 @@ class Trial:
 
     def fenced(self, host: Host) -> None:
         """Take the power of a node away: its guest and its record are gone."""
-        guests.end(host, self.guest)
+        guests.crash(host, self.guest)
         record = host.path(f"/run/vmha/guests/{self.guest.name}.guest")
         record.unlink(missing_ok=True)
 

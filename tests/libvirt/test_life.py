@@ -194,7 +194,7 @@ def test_a_crash_of_the_emulator_is_seen_by_the_next_monitor(
     guest = fresh()
     resource = guests.resource(agent, guest)
     assert resource.call(alpha, "start").code == 0
-    guests.end(alpha, guest)
+    guests.crash(alpha, guest)
 
     assert resource.call(alpha, "monitor", interval_s=10).code == 7
     assert resource.call(alpha, "stop").code == 0

@@ -82,7 +82,7 @@ def test_a_migration_left_half_done_ends_with_one_guest(
     if left.moved:
         assert resource.migrate_to(alpha, beta).answer().code == 0
     if left.offline:
-        guests.end(hosts[left.offline], guest)
+        guests.crash(hosts[left.offline], guest)
     document = cib((STARTED, PROBED, *left.history), left.offline, left.standby)
 
     actions = next_actions(tmp_path, document)

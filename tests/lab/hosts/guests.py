@@ -79,6 +79,16 @@ def end(host: Host, guest: Guest) -> None:
     )
 
 
+def crash(host: Host, guest: Guest) -> None:
+    """End a guest, and wait until libvirt knows: for a moment it has it running."""
+    end(host, guest)
+    until(
+        15,
+        lambda: guest.uuid not in host.virsh("list", "--uuid"),
+        f"libvirt of {host.name} lists the dead {guest.name}",
+    )
+
+
 def other_uuid(guest: Guest) -> str:
     """Return the definition of a guest with the same name and another UUID."""
     stranger = replace(guest, name=guest.name + "-stranger")
