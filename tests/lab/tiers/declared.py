@@ -1,25 +1,12 @@
-"""Which tiers there are, in which order, and what each may cost and needs.
-
-Read by main. A budget belongs to a stage, because two quick tiers share one.
-"""
+"""Which tiers there are, in which order, how long each takes and what it needs."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import NamedTuple
 
-BUDGET_S: Mapping[str, int] = {
-    "static + unit": 120,
-    "contract + libvirt": 720,
-    "bmc": 300,
-    "heartbeat": 180,
-    "cluster": 1200,
-    "packages": 180,
-}
-
-# A budget is a promise about a quiet two-core machine; a busy one takes several times
-# as long and has found nothing wrong. What hangs is known by its silence: each test has
-# a limit of its own, after which the next one is shown.
+# A busy machine takes several times as long as a quiet one and has found nothing wrong.
+# What hangs is known by its silence: each test has a limit of its own, after which the
+# next one is shown.
 ONE_TEST_S = 600  # the first of the cluster tier builds the nodes as well
 SILENT_S = 2 * ONE_TEST_S
 
@@ -77,7 +64,7 @@ class Tier(NamedTuple):
     """One folder of tests (or the static checks) with what it needs."""
 
     name: str
-    stage: str
+    minutes: int  # by itself, on two free processors
     packages: tuple[str, ...] = ()
     verbose: bool = False
     # Its tests run in this many processes; those marked "alone" follow by themselves.
@@ -92,12 +79,12 @@ class Tier(NamedTuple):
 
 
 TIERS = (
-    Tier("static", "static + unit"),
+    Tier("static", 1),
     # One process: handing a test to a worker takes longer than most of these do.
-    Tier("unit", "static + unit"),
+    Tier("unit", 3),
     Tier(
         "contract",
-        "contract + libvirt",
+        1,
         (
             "fence-agents",
             "libxml2-utils",
@@ -109,7 +96,7 @@ TIERS = (
     ),
     Tier(
         "libvirt",
-        "contract + libvirt",
+        9,
         (
             "python3-cryptography",
             COMPILER,
@@ -126,7 +113,7 @@ TIERS = (
     ),
     Tier(
         "bmc",
-        "bmc",
+        5,
         (
             "crmsh",
             "fence-agents",
@@ -144,14 +131,14 @@ TIERS = (
     ),
     Tier(
         "heartbeat",
-        "heartbeat",
+        2,
         (*CONFIGURED, "iputils-ping", "qemu-utils", "restic"),
         verbose=True,
         workers=2,
     ),
     Tier(
         "cluster",
-        "cluster",
+        14,
         (*BUILD, *LAB, COMPILER, GUEST_AGENT, "busybox-static", "iputils-ping"),
         verbose=True,
         workers=3,
@@ -159,7 +146,7 @@ TIERS = (
     ),
     Tier(
         "packages",
-        "packages",
+        5,
         (
             "crmsh",
             "debootstrap",

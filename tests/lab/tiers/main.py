@@ -166,8 +166,9 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
             before.result()
         if console.interrupted.is_set():
             return
-        ended.append(_tier(tier, plan, console))
-        console.line(report.tier_line(ended, tier.name))
+        outcome = _tier(tier, plan, console)
+        ended.append(outcome)
+        console.line(report.tier_line(outcome))
         _name_failures(tier, console)
 
     with ThreadPoolExecutor(len(plan.tiers)) as pool:
@@ -220,7 +221,7 @@ def _tier(tier: Tier, plan: Plan, console: Console) -> Outcome:
         tested, more = _pytest(tier, part, plan, console)
         counts, remarks = counts.plus(tested), remarks + more
     seconds = time.monotonic() - started
-    return Outcome(tier.name, tier.stage, seconds, counts, remarks)
+    return Outcome(tier.name, seconds, counts, remarks)
 
 
 def _static(plan: Plan, console: Console) -> tuple[Counts, tuple[str, ...]]:

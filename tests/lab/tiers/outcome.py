@@ -33,7 +33,6 @@ class Outcome(NamedTuple):
     """What one tier came to."""
 
     name: str
-    stage: str
     seconds: float
     counts: Counts
     remarks: tuple[str, ...] = ()

@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
-from .declared import BESIDE, BUDGET_S, TIMED, Tier
+from .declared import BESIDE, TIMED, Tier
 from .outcome import Counts, Outcome
 
 
@@ -24,35 +24,23 @@ def minutes(seconds: float) -> str:
 
 
 def expected(tiers: Sequence[Tier]) -> str:
-    """Say how long these tiers take: their stages' budgets, on a quiet machine.
+    """Say how long these tiers take.
 
-    One tier runs beside the others and before the timed ones: the longer way counts.
+    Beside the labs, a tier adds half of its time; the timed ones follow side by side.
     """
-    stages = {tier.stage for tier in tiers}
-    others_s = sum(BUDGET_S[stage] for stage in stages if stage != BESIDE)
-    timed_s = max((BUDGET_S[t.stage] for t in tiers if t.name in TIMED), default=0)
-    most_s = max(others_s, BUDGET_S[BESIDE] + timed_s if BESIDE in stages else 0)
-    return (
-        f"up to {round(most_s / 60)} minutes on two processors that are free, "
-        "longer on busy ones"
-    )
+    takes = sum(tier.minutes for tier in tiers)
+    labs = sum(tier.minutes for tier in tiers if tier.name == BESIDE)
+    if labs:
+        timed = [tier.minutes for tier in tiers if tier.name in TIMED]
+        takes = labs + (takes - labs - sum(timed)) // 2 + max(timed, default=0)
+    unit = "minute" if takes == 1 else "minutes"
+    return f"about {takes} {unit} on two processors, longer on slow or busy ones"
 
 
-def spent(outcomes: Sequence[Outcome], stage: str) -> float:
-    """Add up the seconds that the tiers of one stage have used."""
-    return sum(outcome.seconds for outcome in outcomes if outcome.stage == stage)
-
-
-def tier_line(outcomes: Sequence[Outcome], name: str) -> str:
-    """Sum up the tier that has just ended, against the budget of its stage."""
-    last = next(outcome for outcome in outcomes if outcome.name == name)
-    used, budget = spent(outcomes, last.stage), BUDGET_S[last.stage]
-    over = ", slower than planned" if used > budget else ""
-    return (
-        f"== {last.name}: {words(last.counts)} in {minutes(last.seconds)}; {last.stage}"
-        f" {minutes(used)} of {minutes(budget)}{over}"
-        + "".join(f"; {remark}" for remark in last.remarks)
-    )
+def tier_line(outcome: Outcome) -> str:
+    """Sum up a tier that has just ended."""
+    line = f"== {outcome.name}: {words(outcome.counts)} in {minutes(outcome.seconds)}"
+    return "; ".join((line, *outcome.remarks))
 
 
 def words(counts: Counts) -> str:
@@ -61,26 +49,17 @@ def words(counts: Counts) -> str:
 
 
 def table(outcomes: Sequence[Outcome], set_up_s: float) -> list[str]:
-    """Lay out one line per tier, with its stage's budget beside the stage's last."""
-    lines = [f"{'tier':<10}{'passed':>8}{'failed':>8}{'skipped':>9}{'time':>8}  budget"]
+    """Lay out one line per tier."""
+    lines = [f"{'tier':<10}{'passed':>8}{'failed':>8}{'skipped':>9}{'time':>8}"]
     lines.append(f"{'set-up':<10}{'':>25}{minutes(set_up_s):>8}")
-    for place, outcome in enumerate(outcomes):
+    for outcome in outcomes:
         counts = outcome.counts
         line = (
             f"{outcome.name:<10}{counts.passed:>8}{counts.failed:>8}"
             f"{counts.skipped:>9}{minutes(outcome.seconds):>8}"
         )
-        later = {other.stage for other in outcomes[place + 1 :]}
-        if outcome.stage not in later:
-            line += f"  {_against_budget(outcomes, outcome.stage)}"
         lines.append(line + "".join(f"  ({remark})" for remark in outcome.remarks))
     return lines
-
-
-def _against_budget(outcomes: Sequence[Outcome], stage: str) -> str:
-    used, budget = spent(outcomes, stage), BUDGET_S[stage]
-    shown = f"{stage} {minutes(used)} of {minutes(budget)}"
-    return f"{shown}, slower than planned" if used > budget else shown
 
 
 def write_json(
@@ -95,8 +74,6 @@ def write_json(
                 "name": outcome.name,
                 "seconds": round(outcome.seconds, 1),
                 **outcome.counts._asdict(),
-                "stage": outcome.stage,
-                "stage_budget_s": BUDGET_S[outcome.stage],
                 "remarks": list(outcome.remarks),
             }
             for outcome in outcomes

@@ -1,43 +1,45 @@
-"""What a run shows: each tier against the budget of its stage, and the last line."""
+"""What a run shows: how long it will take, a line for each tier, and the last line."""
 
 from __future__ import annotations
 
 import json
 from pathlib import Path
 
+import pytest
 from lab.tiers import report
-from lab.tiers.declared import BUDGET_S, LEFT_OUT_BY_FAST, TIERS
+from lab.tiers.declared import BESIDE, LEFT_OUT_BY_FAST, TIERS, TIMED, Tier
 from lab.tiers.outcome import Counts, Outcome
 
 RUN = [
-    Outcome("static", "static + unit", 50.0, Counts(30, 0, 0)),
-    Outcome("unit", "static + unit", 80.0, Counts(200, 1, 2), ("one remark",)),
+    Outcome("static", 50.0, Counts(30, 0, 0)),
+    Outcome("unit", 80.0, Counts(200, 1, 2), ("one remark",)),
 ]
+QUEUE = [Tier("unit", 4), Tier("libvirt", 9), Tier("bmc", 5)]
 
 
-def test_tiers_of_one_stage_share_its_budget() -> None:
-    assert report.tier_line(RUN[:1], "static") == (
-        "== static: 30 passed, 0 failed, 0 skipped in 0:50; static + unit 0:50 of 2:00"
-    )
-    assert report.tier_line(RUN, "unit") == (
-        "== unit: 200 passed, 1 failed, 2 skipped in 1:20; static + unit 2:10 of 2:00, "
-        "slower than planned; one remark"
-    )
+def test_a_tier_that_has_ended_gets_one_line() -> None:
+    assert [report.tier_line(outcome) for outcome in RUN] == [
+        "== static: 30 passed, 0 failed, 0 skipped in 0:50",
+        "== unit: 200 passed, 1 failed, 2 skipped in 1:20; one remark",
+    ]
 
 
-def test_a_run_says_first_what_its_stages_may_take() -> None:
-    quick = [tier for tier in TIERS if tier.stage in ("static + unit", "bmc")]
-    assert len(quick) == 3
-    assert report.expected(quick).startswith("up to 7 minutes")
+@pytest.mark.parametrize(
+    ("tiers", "takes"),
+    [
+        ([Tier("static", 1)], "1 minute"),
+        (QUEUE, "18 minutes"),
+        ([*QUEUE, Tier("cluster", 14)], "25 minutes"),
+    ],
+)
+def test_a_run_says_first_how_long_it_takes(tiers: list[Tier], takes: str) -> None:
+    assert report.expected(tiers).startswith(f"about {takes} on two processors")
 
 
-def test_the_table_names_the_budget_once_per_stage() -> None:
+def test_the_table_has_a_line_for_the_set_up_and_for_each_tier() -> None:
     lines = report.table(RUN, set_up_s=61)
     assert [line.split()[0] for line in lines] == ["tier", "set-up", "static", "unit"]
-    assert "2:00" not in lines[2]
-    assert lines[3].endswith(
-        "static + unit 2:10 of 2:00, slower than planned  (one remark)"
-    )
+    assert lines[3].endswith("1:20  (one remark)")
 
 
 def test_the_last_line_adds_everything_up() -> None:
@@ -48,9 +50,8 @@ def test_the_json_holds_the_same_numbers(tmp_path: Path) -> None:
     report.write_json(tmp_path / "run.json", RUN, seed=7, set_up_s=61)
     facts = json.loads((tmp_path / "run.json").read_text())
     assert (facts["seed"], facts["passed"], facts["failed"]) == (7, 230, 1)
-    assert facts["tiers"][1]["stage_budget_s"] == 120
+    assert facts["tiers"][1]["seconds"] == 80
 
 
-def test_every_tier_belongs_to_a_stage_with_a_budget() -> None:
-    assert {tier.stage for tier in TIERS} == set(BUDGET_S)
-    assert set(LEFT_OUT_BY_FAST) <= {tier.name for tier in TIERS}
+def test_the_schedule_names_only_tiers_that_exist() -> None:
+    assert {BESIDE, *TIMED, *LEFT_OUT_BY_FAST} <= {tier.name for tier in TIERS}
