@@ -113,6 +113,8 @@ class Nodes:
 def _check_login(result: Result) -> None:
     if result.exit_code == _OF_SSH:
         said = " ".join(result.stderr.split())
+        if said.startswith("ssh: "):  # no name, or no connection
+            raise Refused(f"ssh cannot reach it: {said.rpartition(': ')[2]}")
         raise Refused(f"ssh cannot log in as root: {said or 'it gave no reason'}")
 
 

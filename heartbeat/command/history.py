@@ -161,7 +161,7 @@ def _show(
         if arguments.last not in (None, "drill"):
             streams.line("Failures that a drill has caused: vmha history --last drill")
     for node, reason in found.unasked.items():
-        paragraph(streams, f"Without the records of {node}: {reason}")
+        paragraph(streams, f"Some events may be missing. {node}: {reason}")
     for source, reason in found.unread.items():
         paragraph(streams, f"Not read on {source}: {reason}")
 

@@ -23,7 +23,7 @@ from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import Event
 
 TOGETHER_S = 10.0
-"""Guests that fail within this time of each other fail together."""
+"""Guests that fail or start within this time of each other share a line."""
 MOVING_S = 120.0
 DRILL_S = 900.0
 """The longest drill; one whose end is not recorded counts so long."""
@@ -59,7 +59,7 @@ def incidents(
     moves = [move for life in lives for move in life.moves]
     found += [_of_moves(few) for few in _together(moves, _of_move, MOVING_S)]
     starts = [start for life in lives for start in life.starts]
-    found += [_of_starts(few) for few in _together(starts, _of_start, MOVING_S)]
+    found += [_of_starts(few) for few in _together(starts, _of_start, TOGETHER_S)]
     return sorted(_with_drills(found, known, now_s), key=lambda one: one.at_s)
 
 
@@ -144,11 +144,13 @@ def _of_starts(starts: Sequence[Event]) -> Incident:
     """Return guests that started and had not failed before."""
     guests = [one.subject for one in starts]
     nodes = sorted({one.node for one in starts})
+    # Two lists side by side would be read as pairs.
+    where = f"{len(nodes)} nodes" if nodes[1:] else nodes[0]
     return Incident(
         starts[0].began_s,
         GUEST,
         guests[0] if len(guests) == 1 else "",
-        f"{wording.named(guests)} started on {wording.named(nodes, 'node')}",
+        f"{wording.named(guests)} started on {where}",
         guests=tuple(guests),
         nodes=tuple(nodes),
     )
