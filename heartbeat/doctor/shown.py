@@ -103,7 +103,8 @@ def _sources(evidence: Evidence) -> str:
         kind = "a running cluster" if evidence.cib.has_status else "a configuration"
         parts.append(f"{kind} of {notes.counted(len(evidence.cib.nodes), 'node')}")
     if evidence.facts:
-        parts.append(f"facts of {', '.join(sorted(evidence.facts))}")
+        kind = "the machines" if len(evidence.facts) > 1 else "the machine"
+        parts.append(f"{kind} {', '.join(sorted(evidence.facts))}")
     return f"Checked {' and '.join(parts) or 'nothing'}."
 
 
@@ -117,7 +118,7 @@ def _finding_lines(result: Result, width: int) -> Iterator[str]:
         first, *rest = _wrapped(body, width, " " * (MARGIN + 2))
         yield f"  {word:{MARGIN}}{first.strip()}"
         yield from rest
-    note = f"{result.check.id}: {result.check.remedy}"
+    note = f"Remedy ({result.check.id}): {result.check.remedy}"
     yield from _wrapped(note, width, " " * (MARGIN + 4))
 
 

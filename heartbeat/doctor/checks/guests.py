@@ -180,8 +180,8 @@ OLD, OURS = "ocf:heartbeat:VirtualDomain", "ocf:vmha:VirtualMachine"
     Severity.WARNING,
     "Pacemaker notices a dead guest at its next monitor. ocf:vmha:GuestWatch reports "
     "it at once, but only on a node where it runs.",
-    "pcs resource create guest-watch ocf:vmha:GuestWatch clone. If it exists and does "
-    "not run: pcs resource refresh guest-watch. Without it, monitor guests every 10 s.",
+    "Add the listener: pcs resource create guest-watch ocf:vmha:GuestWatch clone. "
+    "If you have it already, start it again: pcs resource refresh guest-watch.",
     (CIB,),
 )
 def dead_guest_late(evidence: Evidence) -> Iterator[Finding]:

@@ -171,8 +171,7 @@ def health_restarts_clone(evidence: Evidence) -> Iterator[Finding]:
     Severity.INFO,
     "ocf:vmha:NodeHealth moves guests away before a node fails. It can only judge what "
     "the node's drivers and programs report.",
-    "Without the agent: vmha apply adds it (policy.health), or see docs/health.md. "
-    "Otherwise install, load or repair the driver or program in the finding.",
+    "Add what the finding names. For ocf:vmha:NodeHealth, see docs/health.md.",
     (CIB, FACTS + "health"),
 )
 def health_unwatched(evidence: Evidence) -> Iterator[Finding]:

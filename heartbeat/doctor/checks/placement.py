@@ -29,9 +29,9 @@ from vmha.heartbeat.render import chains
     Severity.WARNING,
     "With placement-strategy=default Pacemaker ignores memory: after a failure it "
     "may start more guests on a node than fit, and the node swaps or kills them.",
-    "First set the capacity of every node, for example with a clone of "
-    "ocf:vmha:NodeCapacity; without it, this stops all guests. Then run pcs "
-    "property set placement-strategy=utilization.",
+    "First give every node its capacity, for example with a clone of "
+    "ocf:vmha:NodeCapacity. Only then run pcs property set "
+    "placement-strategy=utilization. In the other order, all guests stop.",
     (CIB,),
 )
 def placement_strategy(evidence: Evidence) -> Iterator[Finding]:
