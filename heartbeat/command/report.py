@@ -46,7 +46,7 @@ def _headroom(free: Mapping[str, Free], kept: Mapping[str, Free]) -> Table:
         ]
         for node, has in free.items()
     ]
-    title = "Free now, and what must stay free for the failures above (keep)"
+    title = "Free capacity, and how much of it to keep for a failover"
     return Table(title, ["node", *SIZES], rows, NUMBERS)
 
 
@@ -80,8 +80,9 @@ def _first(plan: Plan, forecast: Forecast, unit: str) -> str:
     if not failed:
         return f"There is no second {unit} that could take over."
     said = failed[0].cost() or "nothing runs"
-    lost = ", ".join(failed[0].lost)
-    return f"Not every {unit} may fail: without {lost}, {said}."
+    lost = " and ".join(failed[0].lost)
+    verb = "fail" if failed[0].lost[1:] else "fails"
+    return f"Not every {unit} may fail: if {lost} {verb}, {said}."
 
 
 def _lost(outcome: Outcome) -> str:

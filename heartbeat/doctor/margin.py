@@ -109,7 +109,8 @@ def summed_up(plan: Plan, wanted: int) -> Margin:
         count = "one node" if wanted == 1 else f"{wanted} nodes"
         text = f"any {count} may fail, and all guests run again"
     elif failed is not None:
-        text = f"without {' and '.join(failed.lost)}, {failed.cost()}"
+        verb = "fail" if failed.lost[1:] else "fails"
+        text = f"if {' and '.join(failed.lost)} {verb}, {failed.cost()}"
     return Margin(plan.tolerates, wanted, text)
 
 

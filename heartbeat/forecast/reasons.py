@@ -61,11 +61,11 @@ def unmanaged() -> Reason:
 
 def no_quorum(left: int, nodes: int, remedy: str) -> Reason:
     """The nodes that are left may not run anything."""
-    verb = "has" if left == 1 else "have"
+    verb = "is" if left == 1 else "are"
     return Reason(
         NO_QUORUM,
-        f"{left} of {nodes} nodes {verb} no quorum, so nothing runs there; {remedy} "
-        "would change that.",
+        f"{left} of {nodes} nodes {verb} too few for quorum; {remedy} would change "
+        "that.",
     )
 
 
