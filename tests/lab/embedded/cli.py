@@ -54,9 +54,11 @@ Try:  sudo tests/lab/lab shell{0} node1    opens a shell on the node; then: vmha
       sudo tests/lab/lab heal{0} node1     it returns
       sudo tests/lab/lab down{0}           removes the lab
 
-The `pcs` and `crm` commands in README.md work here: the guest's definition, the BMCs'
-passwords and SSH between the nodes are there. With --guests, skip the stonith lines.
-Otherwise change ip= and username= in them: for node1 ip={1} username={2}"""
+The lab is not tuned: `vmha check` shows what a real cluster should add.
+You can type README.md's "Five minutes" into a node's shell. The files are there.
+{1}"""
+FENCED = "Skip the three fence-node lines: fencing is set up."
+UNFENCED = "In the fence-node lines, use the controllers above and username={0}."
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -159,8 +161,8 @@ def _run_up(arguments: argparse.Namespace) -> int:
         with lab.progress.step(f"configuring fencing and {', '.join(names)}"):
             lab.configure(names, peers=not lab.has_suite())
     name = "" if arguments.name == NAME else f" --name {arguments.name}"
-    bmc = lab.nodes[0].bmc
-    print(f"\n{table(lab.status())}\n\n{NEXT.format(name, bmc.address, bmc.user)}")
+    fencing = FENCED if arguments.guests else UNFENCED.format(lab.nodes[0].bmc.user)
+    print(f"\n{table(lab.status())}\n\n{NEXT.format(name, fencing)}")
     return 0
 
 

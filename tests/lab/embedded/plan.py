@@ -116,7 +116,7 @@ def read(name: str) -> Plan:
     try:
         found = json.loads((RUN / name / "lab.json").read_text())
     except (OSError, ValueError):
-        raise NotUp(f"the lab {name} is not up; start it with `lab up`") from None
+        raise NotUp(f"the lab {name} is not up; run tests/lab/lab up") from None
     return Plan(**found)
 
 

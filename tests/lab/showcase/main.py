@@ -191,7 +191,7 @@ def _failure(
     progress.say(report.moments(failover, width))
     if not is_compared:
         progress.say(
-            "   VirtualDomain with fence_ipmilan takes about twice as long: --peers"
+            "   To compare with VirtualDomain and fence_ipmilan: tests/demo --peers"
         )
     with progress.step(f"{failover.dead} returns"):
         took_s = story.come_back(failover.dead)
