@@ -53,6 +53,8 @@ ENVIRONMENT = {
     "GLIBC_TUNABLES": "glibc.malloc.mxfast=0",
 }
 STARTED = ("Started", "Promoted", "Unpromoted", "Master", "Slave")
+# With a node, the scheduler takes these for started there, and lists no action.
+UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
 SCHEMAS = "/usr/share/pacemaker"
 FEATURES = "3.0.14"
 ONLINE, STANDBY, MAINTENANCE = "online", "standby", "maintenance"
@@ -248,8 +250,8 @@ def read(text: str) -> Decision:
         name = _plain(one.get("id"))
         if one.get("managed") == "false":
             unmanaged.add(name)
-        if one.get("role") in STARTED:
-            places = (str(node.get("name")) for node in one.iterfind("node"))
+        places = [str(node.get("name")) for node in one.iterfind("node")]
+        if places and one.get("role") in (*STARTED, *UNDER_WAY):
             before[name] = (*before.get(name, ()), *places)
     actions = tuple(map(_action, root.iterfind("actions/rsc_action")))
     scores: dict[str, dict[str, str]] = {}
