@@ -47,6 +47,8 @@ def _headroom(free: Mapping[str, Free], kept: Mapping[str, Free]) -> Table:
         for node, has in free.items()
     ]
     title = "Free capacity, and how much of it to keep for a failover"
+    if any(size is None for has in free.values() for size in has):
+        title += " (?: no capacity is configured)"
     return Table(title, ["node", *SIZES], rows, NUMBERS)
 
 

@@ -87,7 +87,7 @@ def _of_lost_nodes(guest: Resource, now: Situation) -> str:
     count = unproven.attempts(lost, now)
     if count:
         return f"{text}; fencing {lost} {unproven.failures(count)}"
-    return f"{text}: the cluster is fencing it"
+    return f"{text}; the cluster is fencing it"
 
 
 def _of_operations(guest: Resource, now: Situation) -> str:

@@ -225,7 +225,7 @@ def _device(device: Resource, observed: Observed) -> DeviceRow:
     state = observed.resources.get(device.id)
     runs = state is not None and bool(state.nodes) and not state.is_failed
     failure = _failure(device.id, observed)
-    said = failure or ("" if runs else "it is not running")
+    said = failure or ("" if runs else "not running")
     if runs and not failure and state is not None:
         said = f"monitored by {state.nodes[0]}"
     targets = tuple(sorted(devices.targets(device) or ()))

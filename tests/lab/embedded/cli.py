@@ -50,8 +50,9 @@ exit codes: 0 done; 1 it failed (the message says why); 2 wrong usage, or no suc
 NAME = "vmha"
 NEXT = """\
 Try:  sudo tests/lab/lab shell{0} node1    opens a shell on the node; then: vmha status
-      sudo tests/lab/lab cut{0} node1      its guests start on another node
-      sudo tests/lab/lab heal{0} node1     it returns
+      sudo tests/lab/lab cut{0} node2      its guests start on another node
+      sudo tests/lab/lab heal{0} node2     it returns
+      sudo tests/lab/lab status{0}         shows where the guests run
       sudo tests/lab/lab down{0}           removes the lab
 
 The lab is not tuned: `vmha check` shows what a real cluster should add.
@@ -221,7 +222,8 @@ def _cable(arguments: argparse.Namespace) -> int:
         node.cut()
     else:
         node.heal()
-    print(f"{node.name}: cable {'cut' if node.is_cut() else 'in'}")
+    cable = "cut" if node.is_cut() else "in"
+    print(f"{node.name}: cable {cable}. In a few seconds, `status` shows what follows.")
     return 0
 
 
