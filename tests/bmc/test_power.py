@@ -147,7 +147,8 @@ def test_a_flapping_state_is_not_off_until_it_stays_off(
     fence: Caller, bmc: Simulator
 ) -> None:
     # One look before the order, one that some make for it; then it flaps.
-    flaps = [1, 1, 0, 1, 0, 1, 0, 1]
+    # A read whose answer is late is sent again, and its copies use up the next entries.
+    flaps = [1, 1, *[0, 1, 1, 1, 1] * 3]
     bmc.plan(false_reads=flaps, off_takes_s=0.1)
     outcome = fence("off")
     assert outcome.stdout == "Success: Powered OFF\n"
