@@ -322,7 +322,8 @@ def test_a_guest_with_an_operation_under_way_does_not_count_as_down(
         "migrate_source": "node2",
         "migrate_target": "node3",
     }
-    last.attrib.update(under_way)
+    for key, value in under_way.items():
+        last.set(key, value)
     found = forecast(cib)
     assert found.now.where("web2") == "node2"
     assert found.plan(1).tolerates == 1
