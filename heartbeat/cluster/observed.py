@@ -22,6 +22,8 @@ from vmha.heartbeat.cluster import answers
 from vmha.heartbeat.cluster.live import ENVIRONMENT
 
 CRM_MON = "/usr/sbin/crm_mon"
+UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
+"""Pacemaker shows these as the role; its attribute ``pending`` is only for monitors."""
 WORDS = ("--output-as=xml", "--one-shot", "--inactive", "--include=all")
 
 
@@ -190,12 +192,13 @@ def _node(element: etree._Element) -> NodeState:
 
 
 def _resource(element: etree._Element) -> ResourceState:
+    role = str(element.get("role"))
     return ResourceState(
         str(element.get("id")).partition(":")[0],
-        str(element.get("role")),
+        role,
         tuple(str(node.get("name")) for node in element.iterfind("node")),
         str(element.get("target_role") or ""),
-        str(element.get("pending") or ""),
+        role if role in UNDER_WAY else str(element.get("pending") or ""),
         _is(element, "managed"),
         _is(element, "failed"),
         _is(element, "blocked"),

@@ -45,7 +45,7 @@ def why_here(guest: str, node: str, now: Situation) -> str:
     """
     state = now.observed.resources.get(guest)
     if state is not None and state.pending:
-        return f"it is being moved: {state.pending}"
+        return f"an operation is under way: {state.pending}"
     if state is not None and not state.is_managed:
         return "it is not managed, so Pacemaker leaves it there"
     elsewhere = [name for name in now.nodes if name != node]

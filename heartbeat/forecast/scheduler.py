@@ -30,6 +30,7 @@ from lxml import etree
 from vmha.agents.protocol.errors import NotInstalled, Refused, Unreachable
 from vmha.agents.protocol.process import PATH, Result
 from vmha.heartbeat.cluster import answers
+from vmha.heartbeat.cluster.observed import UNDER_WAY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -53,8 +54,6 @@ ENVIRONMENT = {
     "GLIBC_TUNABLES": "glibc.malloc.mxfast=0",
 }
 STARTED = ("Started", "Promoted", "Unpromoted", "Master", "Slave")
-# With a node, the scheduler takes these for started there, and lists no action.
-UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
 SCHEMAS = "/usr/share/pacemaker"
 FEATURES = "3.0.14"
 ONLINE, STANDBY, MAINTENANCE = "online", "standby", "maintenance"
@@ -251,6 +250,7 @@ def read(text: str) -> Decision:
         if one.get("managed") == "false":
             unmanaged.add(name)
         places = [str(node.get("name")) for node in one.iterfind("node")]
+        # The scheduler takes what is under way for started, and lists no action.
         if places and one.get("role") in (*STARTED, *UNDER_WAY):
             before[name] = (*before.get(name, ()), *places)
     actions = tuple(map(_action, root.iterfind("actions/rsc_action")))

@@ -119,7 +119,7 @@ def settled(cib: etree._Element, decision: Decision) -> etree._Element:
         is_known = any(name in histories for histories in held.values())
         if old == new and is_known:
             continue
-        ran = next((held[n][name] for n in old if name in held.get(n, ())), None)
+        ran = _to_take_along([held[n][name] for n in old if name in held.get(n, ())])
         for node, place in places.items():
             if name in held[node]:
                 place.remove(held[node][name])
@@ -133,6 +133,12 @@ def settled(cib: etree._Element, decision: Decision) -> etree._Element:
             for key, value in DOWN.items():
                 state.set(key, value)
     return whole
+
+
+def _to_take_along(histories: list[etree._Element]) -> etree._Element | None:
+    """Return the first history, but none that says that the guest has migrated away."""
+    sent = "lrm_rsc_op[@operation='migrate_to'][@rc-code='0']"
+    return next((one for one in histories if one.find(sent) is None), None)
 
 
 def _node_state(status: etree._Element, ident: str, name: str) -> etree._Element:

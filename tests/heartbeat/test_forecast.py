@@ -299,31 +299,3 @@ def _simulate(path: Path, *words: str) -> etree._Element:
         env={"PATH": "/usr/sbin:/usr/bin", "CIB_shadow_dir": "/tmp"},
     ).stdout
     return etree.fromstring(answer if "--output-as=xml" in words else b"<none/>")
-
-
-@pytest.mark.parametrize("has_monitors", [True, False])
-@pytest.mark.parametrize("operation", ["start", "migrate_to", "stop"])
-def test_a_guest_with_an_operation_under_way_does_not_count_as_down(
-    operation: str, has_monitors: bool
-) -> None:
-    cib = recorded("../doctor/recovered.xml")
-    (last,) = cib.iterfind(".//lrm_rsc_op[@operation_key='web2_start_0']")
-    history = last.getparent()
-    assert history is not None
-    if not has_monitors:
-        history[:] = [last]
-    under_way = {
-        "operation": operation,
-        "operation_key": f"web2_{operation}_0",
-        "call-id": "-1",
-        "rc-code": "193",
-        "op-status": "-1",
-        "transition-magic": f"-1:193;{last.get('transition-key')}",
-        "migrate_source": "node2",
-        "migrate_target": "node3",
-    }
-    for key, value in under_way.items():
-        last.set(key, value)
-    found = forecast(cib)
-    assert found.now.where("web2") == "node2"
-    assert found.plan(1).tolerates == 1

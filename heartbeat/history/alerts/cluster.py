@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
 ATTRIBUTE = "vmha-alerts"
 ANSWERS_S = 10.0
-_AT_WORK = ("Starting", "Stopping", "Migrating", "Promoting", "Demoting")
 
 
 class State(NamedTuple):
@@ -93,7 +92,7 @@ def of(state: State, seen: Observed) -> State:
         dc=seen.dc,
         has_quorum=seen.has_quorum,
         is_busy=bool(unclean)
-        or any(one.pending in _AT_WORK for one in resources.values()),
+        or any(one.pending in observed.UNDER_WAY for one in resources.values()),
         down=tuple(
             name
             for name in sorted(state.guests)
