@@ -183,7 +183,7 @@ def _show(
     name = f"Cluster {found.cluster}" if found.cluster else "This cluster"
     if faults:
         count = "1 problem" if len(faults) == 1 else f"{len(faults)} problems"
-        headline(streams, f"{name}: {count}.", "bold red", _all_run(found))
+        headline(streams, f"{name}: {count}.", "bold red")
         for fault in faults:
             paragraph(streams, fault, "  ")
     else:
@@ -217,7 +217,10 @@ def _show_rest(found: Overview, failover: Incident | None, streams: Streams) -> 
     from vmha.heartbeat.forecast.notes import listed
 
     shown = (failover.subject, DONE) if failover else ()
-    for state, title in (("moving", "Moving now"), ("stopped", "Stopped on purpose")):
+    for state, title in (
+        ("moving", "Starting, moving or stopping now"),
+        ("stopped", "Stopped on purpose"),
+    ):
         names = [guest.name for guest in found.guests if guest.state == state]
         if names:
             paragraph(streams, f"{title}: {listed(names)}.")
@@ -295,20 +298,11 @@ def _margin(found: Overview) -> str:
     text = f"{margin.text[:1].upper()}{margin.text[1:]}"
     if margin.holds and margin.tolerates:
         nodes = "one node" if margin.tolerates == 1 else f"{margin.tolerates} nodes"
-        text = f"Any {nodes} may fail; {_guests_run(found)} again"
+        count = sum(guest.state != "stopped" for guest in found.guests)
+        few = {1: "the guest runs", 2: "both guests run"}
+        again = few.get(count, f"all {count} guests run")
+        text = f"Any {nodes} may fail; {again} again"
     return f"{text}.{_age(margin)}"
-
-
-def _guests_run(found: Overview) -> str:
-    count = sum(guest.state != "stopped" for guest in found.guests)
-    few = {1: "the guest runs", 2: "both guests run"}
-    return few.get(count, f"all {count} guests run")
-
-
-def _all_run(found: Overview) -> str:
-    """Say that the problems have cost no guest; "" if that is not certain."""
-    is_sure = found.has_quorum and {one.state for one in found.guests} == {"running"}
-    return f"{_guests_run(found).capitalize()}." if is_sure else ""
 
 
 def _age(margin: Margin) -> str:

@@ -127,17 +127,6 @@ def test_whatever_asks_for_somebody_makes_exit_code_1(ill: Overview) -> None:
     assert shown(ill)[1] == 1
 
 
-def test_beside_problems_the_first_line_says_only_if_it_is_so_that_all_run() -> None:
-    ill = WELL._replace(unfenced=("n1",))
-    assert shown(ill)[0].splitlines()[0].endswith("1 problem. Both guests run.")
-    lost = GuestRow("zoo", "", 1, "down", None, "no node can run it")
-    for worse in (
-        ill._replace(guests=(*ill.guests, lost)),
-        ill._replace(has_quorum=False),
-    ):
-        assert shown(worse)[0].splitlines()[0].endswith("2 problems.")
-
-
 def test_a_node_that_sleeps_to_save_power_is_no_problem() -> None:
     sleeper = WELL.nodes[0]._replace(name="n2", state="asleep")
     text, code = shown(WELL._replace(nodes=(*WELL.nodes, sleeper)))
