@@ -73,7 +73,7 @@ def verdict(plan: Plan, forecast: Forecast, unit: str) -> str:
     if not any(managed):
         return f"{lost}; there is no guest that Pacemaker would restart."
     excepted = "" if all(managed) else ", except unmanaged ones (ha: false)"
-    return f"{lost}; all guests run again{excepted}."
+    return f"{lost}; all guests would run again{excepted}."
 
 
 def _first(plan: Plan, forecast: Forecast, unit: str) -> str:

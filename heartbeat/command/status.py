@@ -299,9 +299,9 @@ def _margin(found: Overview) -> str:
     if margin.holds and margin.tolerates:
         nodes = "one node" if margin.tolerates == 1 else f"{margin.tolerates} nodes"
         count = sum(guest.state != "stopped" for guest in found.guests)
-        few = {1: "the guest runs", 2: "both guests run"}
-        again = few.get(count, f"all {count} guests run")
-        text = f"Any {nodes} may fail; {again} again"
+        few = {1: "the guest", 2: "both guests"}
+        guests = few.get(count, f"all {count} guests")
+        text = f"Any {nodes} may fail; {guests} would run again"
     return f"{text}.{_age(margin)}"
 
 

@@ -107,7 +107,7 @@ def summed_up(plan: Plan, wanted: int) -> Margin:
         )
     elif plan.tolerates >= wanted:
         count = "one node" if wanted == 1 else f"{wanted} nodes"
-        text = f"any {count} may fail, and all guests run again"
+        text = f"any {count} may fail, and all guests would run again"
     elif failed is not None:
         verb = "fail" if failed.lost[1:] else "fails"
         text = f"if {' and '.join(failed.lost)} {verb}, {failed.cost()}"

@@ -202,7 +202,8 @@ def _of_guests(
         found += _reached("execute", "libvirt", runs, kinds.EXECUTES)
     else:  # without GuestWatch: it began to execute at some moment of its start
         ends = {o.subject: o._replace(error_s=o.error_s + o.took_s) for o in starts}
-        found += _reached("run", "pacemaker", ends, kinds.EXECUTES)
+        source = "pacemaker, when the start had ended"
+        found += _reached("run", source, ends, kinds.EXECUTES)
     answers = back.get(kinds.ANSWERS, {})
     return [*found, *_reached("answer", "guest agent", answers, kinds.ANSWERS)]
 

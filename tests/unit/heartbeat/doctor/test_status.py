@@ -54,7 +54,7 @@ def test_the_first_line_says_that_a_cluster_is_healthy_and_what_may_fail() -> No
     text, code = shown(WELL._replace(cluster="web"))
     assert code == 0
     assert text.splitlines()[0] == (
-        "Cluster web: healthy. Any one node may fail; both guests run again."
+        "Cluster web: healthy. Any one node may fail; both guests would run again."
     )
     assert "8/64 GiB" in text
     assert "gold" not in text, "guests that run well are shown with --all"

@@ -86,7 +86,7 @@ SAFE = Contents(
         Server("node3", "online", ("web1", "web2"), 32768, 131072),
     ),
     tolerates=1,
-    margin="Any one node may fail, and all guests run again",
+    margin="Any one node may fail, and all guests would run again",
     devices=tuple(
         Device(f"fence-node{n}", (f"node{n}",), True, "monitored by node1")
         for n in (1, 2, 3)
