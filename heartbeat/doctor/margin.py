@@ -18,6 +18,7 @@ from lxml import etree
 
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.forecast.failures import Forecast
+from vmha.heartbeat.forecast.notes import listed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -111,6 +112,10 @@ def summed_up(plan: Plan, wanted: int) -> Margin:
     elif failed is not None:
         verb = "fail" if failed.lost[1:] else "fails"
         text = f"if {' and '.join(failed.lost)} {verb}, {failed.cost()}"
+        singles = [one for one in plan.failures if len(one.lost) == 1]
+        others = [one.lost[0] for one in singles if one.down() and one is not failed]
+        if others:
+            text += f". Guests also stay down without {listed(others)}"
     return Margin(plan.tolerates, wanted, text)
 
 

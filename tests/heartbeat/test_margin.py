@@ -13,6 +13,7 @@ from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.doctor import margin
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.margin import Margin
+from vmha.heartbeat.forecast.state import DOWN
 
 PLAIN = Path(__file__).resolve().parents[1] / "data/forecast/plain-pcs-cluster.xml"
 
@@ -72,3 +73,14 @@ def test_what_is_remembered_holds_nothing_of_the_cib(tmp_path: Path) -> None:
 
 def test_a_saved_cib_does_not_replace_what_is_known_of_the_cluster() -> None:
     assert margin.place({"CIB_file": "saved.xml"}) == ""
+
+
+def test_every_node_whose_loss_leaves_guests_down_is_named(tmp_path: Path) -> None:
+    status = Status(tmp_path)
+    (third,) = status.cib.iterfind("status/node_state[@uname='node3']")
+    third[:] = []
+    for key, value in DOWN.items():
+        third.set(key, value)
+    found = status()
+    assert found.tolerates == 0
+    assert ("node1" in found.text, "node2" in found.text) == (True, True)
