@@ -186,7 +186,7 @@ def _failure(
     width = _width()
     with progress.step("a node dies"):
         failover = story.cut(suite)
-    text = f"{failover.dead}'s network is cut while it runs {failover.guest}"
+    text = f"{failover.dead}'s network is cut; we follow its guest {failover.guest}"
     progress.say(report.act(2, "A node dies", text, width))
     progress.say(report.moments(failover, width))
     if not is_compared:
