@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 from typing import Callable
@@ -70,11 +71,19 @@ def test_a_part_ends_no_later_than_the_whole(
 
 def test_the_watchdog_leaves_with_the_last_sentence() -> None:
     said: list[str] = []
-    watchdog = Watchdog(Deadline(0.05), said.append)
+    is_due = threading.Event()
+
+    class Due(Deadline):
+        def remaining_s(self) -> float:
+            """Let no time pass before the test says so: the machine may be busy."""
+            is_due.wait(60)
+            return 0.05
+
+    watchdog = Watchdog(Due(0.05), said.append)
     watchdog.start()
     watchdog.say("it waited for a disk")
-    while not said:
-        time.sleep(0.01)
+    is_due.set()
+    until(60, lambda: said, "it does not leave")
     assert said == ["it waited for a disk"]
 
 
