@@ -30,11 +30,9 @@ from .outcome import Counts, Outcome, failures, of_pytest
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/tests"
 REASON_WIDTH = 400
+# The source; tests need no annotations.
 TYPED = (
-    "tests",
-    "tests/all",
-    "tests/bench",
-    "tests/demo",
+    "tests/path/vmha",
     "packaging/build-deb",
     "packaging/build-rpm",
     "packaging/installed/assemble",
