@@ -21,6 +21,7 @@ settings.load_profile("vmha")
 
 FIGURES = pytest.StashKey[list[str]]()
 ALONE = "alone: run it when nothing else runs, since it measures or counts on time"
+BENCH = "bench: it is about speed, and only tests/bench speed runs it"
 LONG = "long: it belongs to the full counts, and is left out without --long"
 
 
@@ -36,6 +37,7 @@ SUITES = ("bookworm", "trixie")
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--long", action="store_true", help="run the full counts")
+    parser.addoption("--bench", action="store_true", help="run the tests of speed")
     parser.addoption(
         "--suite", choices=SUITES, default=SUITES[0], help="the lab's nodes' Debian"
     )
@@ -45,6 +47,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[FIGURES] = []
     config.addinivalue_line("markers", ALONE)
+    config.addinivalue_line("markers", BENCH)
     config.addinivalue_line("markers", LONG)
     if config.getoption("--seed") is None:
         config.option.seed = random.SystemRandom().randrange(1_000_000)
@@ -53,12 +56,19 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collection_modifyitems(
     config: pytest.Config, items: list[pytest.Item]
 ) -> None:
-    """Leave the full counts out where they are not wanted; they count as deselected."""
-    if config.getoption("--long"):
-        return
-    left_out = [item for item in items if item.get_closest_marker("long")]
-    items[:] = [item for item in items if item not in left_out]
+    """Leave out what this run does not want; it counts as deselected."""
+    left_out = [item for item in items if not _is_wanted(item, config)]
+    items[:] = [item for item in items if _is_wanted(item, config)]
     config.hook.pytest_deselected(items=left_out)
+
+
+def _is_wanted(item: pytest.Item, config: pytest.Config) -> bool:
+    if item.get_closest_marker("long") and not config.getoption("--long"):
+        return False
+    is_only_speed = bool(item.get_closest_marker("bench"))
+    if config.getoption("--bench"):
+        return is_only_speed or "is_bench" in getattr(item, "fixturenames", ())
+    return not is_only_speed
 
 
 def pytest_collection_finish() -> None:
@@ -117,6 +127,13 @@ def figures(request: pytest.FixtureRequest) -> list[str]:
 def is_long(request: pytest.FixtureRequest) -> bool:
     """Tell whether the full counts are wanted."""
     wanted: bool = request.config.getoption("--long")
+    return wanted
+
+
+@pytest.fixture
+def is_bench(request: pytest.FixtureRequest) -> bool:
+    """Tell whether times may be asserted: tests/bench runs the test, by itself."""
+    wanted: bool = request.config.getoption("--bench")
     return wanted
 
 

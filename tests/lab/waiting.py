@@ -6,13 +6,15 @@ import time
 from typing import Callable
 
 STEP_S = 0.05
+# A timeout of which no share is waited out: the limit of the test comes first.
+ENDLESS_S = 86_400
 BUSY = 4  # times as long may anything take on a busy machine
 
 
 def until(limit_s: float, holds: Callable[[], object], complaint: str) -> float:
     """Wait until ``holds`` and return the seconds it took; else fail.
 
-    The limit is for a quiet machine. Who promises a time compares it with the seconds.
+    The limit is for a quiet machine. It ends a wait in vain, and promises no time.
     """
     started = time.monotonic()
     while not holds():

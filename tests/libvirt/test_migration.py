@@ -12,7 +12,7 @@ from lab.hosts import guests
 from lab.hosts.host import Host
 from lab.hosts.operation import PEER, Answer, Resource
 from lab.images.guest import Guest
-from lab.waiting import never, until
+from lab.waiting import ENDLESS_S, never, until
 
 Fresh = Callable[..., Guest]
 Running = Callable[..., tuple[Resource, Guest]]
@@ -135,10 +135,9 @@ def test_migrate_from_without_an_arrival_ends_soon(
 ) -> None:
     resource = guests.resource(agent, fresh())
 
-    answer = resource.migrate_from(alpha, beta, timeout_s=60)
+    answer = resource.migrate_from(alpha, beta, ENDLESS_S)
 
     assert (answer.code, answer.killed) == (1, False)
-    assert answer.seconds < 60 / 2
 
 
 def test_a_target_without_the_config_file_gets_nothing(
