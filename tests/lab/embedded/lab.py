@@ -50,6 +50,7 @@ class Lab:
     leaves all timers of the cluster untuned. ``bare`` machines have systemd and sshd,
     no cluster and no hypervisor, and the addresses of the guides. In a ``quick`` lab
     a guest starts with little processor time: see ``lab.images.counter``.
+    ``more_packages`` of Debian give the nodes a base root of their own.
     """
 
     def __init__(
@@ -63,6 +64,7 @@ class Lab:
         progress: Progress | None = None,
         bare: bool = False,
         quick: bool = False,
+        more_packages: Sequence[str] = (),
     ) -> None:
         plans.check(name, nodes, bare)
         self.progress = progress or Progress(None)
@@ -75,6 +77,7 @@ class Lab:
             debs=[str(Path(deb).resolve()) for deb in debs],
             bare=bare,
             quick=quick,
+            more_packages=list(more_packages),
         )
         self._use(self._plan)
 
@@ -296,7 +299,8 @@ class Lab:
         return True
 
     def _lower(self, suite: str) -> list[str]:
-        wanted = root.BARE if self._plan.bare else None
+        usual = root.BARE if self._plan.bare else root.packages(suite)
+        wanted = [*usual, *self._plan.more_packages]
         base = root.base(suite, self.progress, wanted=wanted)
         if not self._plan.debs:
             return [str(base)]

@@ -50,6 +50,7 @@ class Plan:
     debs: list[str] = field(default_factory=list)
     bare: bool = False
     quick: bool = False
+    more_packages: list[str] = field(default_factory=list)
 
     @property
     def directory(self) -> Path:
