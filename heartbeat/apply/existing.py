@@ -13,13 +13,22 @@ from vmha.agents.cib import Configuration as Cib
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import health, scores
 from vmha.heartbeat.render.configuration import Configuration, Healthy, Order, Primitive
-from vmha.heartbeat.render.marks import is_marked
+from vmha.heartbeat.render.marks import is_marked, is_own
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from lxml import etree
+
+_REFERENCES = ("rsc", "with-rsc", "first", "then", "id-ref", "reference")
+_REFERRERS = {
+    "constraints/*": "constraint",
+    "fencing-topology/*": "fencing level",
+    "tags/*": "tag",
+    "acls/*": "access rule",
+    "resources/*": "resource",
+}
 
 
 def fitted(
@@ -67,3 +76,28 @@ def twin(present: Mapping[str, etree._Element], wanted: Primitive) -> str | None
         if is_same and not is_marked(element):
             return ident
     return None
+
+
+def named(element: etree._Element) -> set[str]:
+    """Return the ids that an element and its children refer to."""
+    found = set()
+    for one in element.iter("*"):
+        found |= {one.get(name) for name in _REFERENCES}
+        if one.tag in ("resource_ref", "obj_ref"):
+            found.add(one.get("id"))
+        elif one.tag == "fencing-level":
+            found.update(str(one.get("devices")).split(","))
+    return {ident for ident in found if ident}
+
+
+def referrer(configuration: etree._Element, resource: etree._Element) -> str:
+    """Return what of others refers to a resource or to a part of it, "" if nothing.
+
+    Pacemaker accepts no configuration with a reference to an id that is gone.
+    """
+    ids = {one.get("id") for one in resource.iter("*")}
+    for path, kind in _REFERRERS.items():
+        for one in configuration.iterfind(path):
+            if one is not resource and not is_own(one) and ids & named(one):
+                return f"{kind} {one.get('id')}"
+    return ""

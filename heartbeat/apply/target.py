@@ -14,7 +14,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.cib.times import seconds
-from vmha.heartbeat.apply.existing import twin
+from vmha.heartbeat.apply.existing import named, referrer, twin
 from vmha.heartbeat.apply.pairs import Pairs
 from vmha.heartbeat.cluster.options import spellings
 from vmha.heartbeat.render import cib as writing
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 ADOPT, REMOVE = "--adopt", "--remove"
 ADOPTABLE = ("VirtualMachine", "VirtualDomain")
+RESOURCES = ("primitive", "group", "clone", "master", "bundle")
 
 
 class Conflict(NamedTuple):
@@ -196,23 +197,21 @@ class _Work:
             said = f"guest {ident} is no longer in the file: it would be stopped"
             self.conflicts.append(Conflict(f"resource {ident}", said, REMOVE))
             return
-        names = ("rsc", "with-rsc", "first", "then")
-        for one in self._root.iterfind("constraints/*"):
-            named = {one.get(n) for n in names} | {r.get("id") for r in one.iter()}
-            if ident in named and not is_own(one):
-                said = f"{ident} cannot be removed: constraint {one.get('id')} names it"
-                self.conflicts.append(Conflict(f"resource {ident}", said))
-                return
         parent = element.getparent()
         is_only = parent is not None and len(parent.findall("primitive")) == 1
         if is_only and parent is not None and parent.tag in ("group", "clone"):
             element = parent
+        other = referrer(self._root, element)
+        if other:
+            said = f"{ident} cannot be removed: {other} names it"
+            self.conflicts.append(Conflict(f"resource {ident}", said))
+            return
         _drop(element)
 
     def constraints(self, wanted: Configuration) -> None:
-        """Replace vmha's constraints, and leave the others."""
+        """Replace vmha's constraints; a resource that was left out gets none."""
         container = _part(self._root, "resources")
-        known = {str(e.get("id")) for e in container.iter() if e.get("id")}
+        known = {str(one.get("id")) for one in container.iter(*RESOURCES)}
         made = []
         for one in wanted.constraints:
             if isinstance(one, Order) and one.first not in known:
@@ -222,7 +221,9 @@ class _Work:
                 )
                 self.conflicts.append(Conflict(f"resource {one.then}", said))
                 continue
-            made.append(writing.constraint_element(one))
+            element = writing.constraint_element(one)
+            if named(element) <= known:
+                made.append(element)
         self._replace(_part(self._root, "constraints"), made)
 
     def levels(self, wanted: Configuration) -> None:

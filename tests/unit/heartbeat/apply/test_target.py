@@ -65,6 +65,71 @@ def test_a_second_listener_is_not_added() -> None:
     assert any("own" in text for text in made.kept)
 
 
+GUARDED = THREE.replace("after: [app1]", "after: [files]") + "storage: [/srv/guests]\n"
+FILES = '<primitive id="files" class="ocf" provider="heartbeat" type="Filesystem"/>'
+OWN_GUARD = """<clone id="guard-clone">
+    <primitive id="guard" class="ocf" provider="vmha" type="StorageGuard">
+    <instance_attributes id="guard-i">
+    <nvpair id="guard-d" name="directory" value="/srv/guests"/>
+    </instance_attributes></primitive></clone>"""
+GUARD = "vmha-storage-srv-guests-clone"
+
+
+def guarded(cib: etree._Element) -> Target:
+    return target(cib, configuration(parse(GUARDED, "vmha.yaml")))
+
+
+def test_a_guard_that_is_left_out_gets_no_order() -> None:
+    order = f".//rsc_order[@then='{GUARD}']"
+    assert guarded(live(3, FILES)).cib.find(order) is not None
+    made = guarded(live(3, FILES + OWN_GUARD))
+    assert made.conflicts == ()
+    assert GUARD not in etree.tostring(made.cib, encoding="unicode")
+    assert made.cib.find(".//rsc_order[@then='db1']") is not None
+
+
+def test_a_guest_whose_id_is_taken_gets_no_constraint() -> None:
+    cib = live()
+    put(cib, "configuration/crm_config", "cluster_property_set", id="web1")
+    made = target(cib, WANTED)
+    assert [conflict.subject for conflict in made.conflicts] == ["web1"]
+    assert applied().xpath("//constraints/*[@*='web1']")
+    assert not made.cib.xpath("//constraints/*[@*='web1']")
+
+
+@pytest.mark.parametrize(
+    ("section", "xml"),
+    [
+        ("constraints", f'<rsc_order id="mine" first="files" then="{GUARD}"/>'),
+        ("tags", f'<tag id="mine"><obj_ref id="{GUARD}"/></tag>'),
+        (
+            "acls",
+            f'<acl_role id="mine"><acl_permission id="p" reference="{GUARD}"/>'
+            "</acl_role>",
+        ),
+    ],
+)
+def test_a_clone_that_others_name_is_not_removed(section: str, xml: str) -> None:
+    cib = guarded(live(3, FILES)).cib
+    assert target(cib, WANTED).cib.find(f".//clone[@id='{GUARD}']") is None
+    if cib.find(f"configuration/{section}") is None:
+        put(cib, "configuration", section)
+    cib.findall(f"configuration/{section}")[0].append(etree.fromstring(xml))
+    made = target(cib, WANTED)
+    (conflict,) = made.conflicts
+    assert "mine names it" in conflict.sentence
+    assert made.cib.find(f".//clone[@id='{GUARD}']") is not None
+
+
+def test_a_fence_device_in_a_level_of_others_is_not_removed() -> None:
+    cib = applied()
+    words = {"target": "n1", "index": "3", "devices": "other,vmha-fence-n1"}
+    put(cib, "configuration/fencing-topology", "fencing-level", id="mine", **words)
+    rest = tuple(one for one in WANTED.resources if one.id != "vmha-fence-n1")
+    (conflict,) = target(cib, dataclasses.replace(WANTED, resources=rest)).conflicts
+    assert "fencing level mine" in conflict.sentence
+
+
 def test_the_listener_leaves_with_the_last_guest_that_it_watches() -> None:
     """It is no guest: nobody has to confirm that it stops."""
     rest = [one for one in WANTED.resources if one.clone is None]
