@@ -15,8 +15,9 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import identity, images, inside
-from vmha.heartbeat.backup.copying import DEFINITION, GIB, NVRAM, SPARE_BYTES
+from vmha.heartbeat.backup.copying import DEFINITION, NVRAM, SPARE_BYTES
 from vmha.heartbeat.backup.exchange import NEW
+from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -147,8 +148,8 @@ def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
     free = shutil.disk_usage(folder).free
     if free - needed < SPARE_BYTES:
         raise Refused(
-            f"{folder} has {free / GIB:.1f} GiB free, and the new images need up to "
-            f"{needed / GIB:.1f} GiB: other guests there would stop for lack of room"
+            f"{folder} has {size(free)} free, and the new images need up to "
+            f"{size(needed)}: other guests there would stop for lack of room"
         )
 
 
@@ -197,5 +198,5 @@ class RoomWatch:
         """Take the share that is done; raises Refused if too little room is left."""
         folder = os.path.dirname(self._path)
         if shutil.disk_usage(folder).free < SPARE_BYTES:
-            raise Refused(f"{folder} has less than {SPARE_BYTES / GIB:.0f} GiB left")
+            raise Refused(f"{folder} has less than {size(SPARE_BYTES)} left")
         self._say(f"{self._path}: {100 * share:.0f} %")

@@ -23,6 +23,7 @@ from vmha.heartbeat.backup import chain, disks, images
 from vmha.heartbeat.backup.images import Export
 from vmha.heartbeat.backup.safeguard import GaveWay
 from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy, name_of
+from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -65,8 +66,8 @@ class Site(NamedTuple):
         free = shutil.disk_usage(self.scratch).free
         if free < self.spare_bytes:
             raise GaveWay(
-                f"{self.scratch} on {self.node} has only {free / GIB:.1f} GiB free, "
-                f"and a backup needs {self.spare_bytes / GIB:.1f} GiB"
+                f"{self.scratch} on {self.node} has only {size(free)} free, "
+                f"and a backup needs {size(self.spare_bytes)}"
             )
 
 

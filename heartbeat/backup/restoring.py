@@ -24,9 +24,10 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import disks, exchange, images, verification
 from vmha.heartbeat.backup.beside import RoomWatch
-from vmha.heartbeat.backup.copying import GIB, NVRAM, TPM
+from vmha.heartbeat.backup.copying import NVRAM, TPM
 from vmha.heartbeat.backup.exchange import FORMER, NEW, Progress, progress
 from vmha.heartbeat.backup.hold import exclusive, held
+from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -166,8 +167,8 @@ class Restoring:
             free = shutil.disk_usage(self._folder).free
             if free < disk.size_bytes:
                 raise Refused(
-                    f"{self._folder} has {free / GIB:.1f} GiB free, and to keep what "
-                    f"{disk.source} has now may need {disk.size_bytes / GIB:.1f} GiB"
+                    f"{self._folder} has {size(free)} free, and to keep what "
+                    f"{disk.source} has now may need {size(disk.size_bytes)}"
                 )
             exchange.prepare(disk.source, disk.size_bytes, str(file), new)
 

@@ -8,6 +8,7 @@ import time
 
 from vmha.heartbeat.command import clone, consent, trial
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -334,15 +335,6 @@ def _row(copy: Copy, why: str) -> tuple[str, ...]:
         state,
         why,
     )
-
-
-def size(number: float) -> str:
-    """Return a number of bytes for people."""
-    for unit in ("B", "KiB", "MiB", "GiB"):
-        if number < 1024:
-            return f"{number:.0f} {unit}" if unit == "B" else f"{number:.1f} {unit}"
-        number /= 1024
-    return f"{number:.1f} TiB"
 
 
 def summary(copy: Copy) -> str:

@@ -72,12 +72,19 @@ def lines(change: Change) -> Iterator[str]:
         if values != before.limits.get(place, {}):
             yield f"limit of {place}: {limits_in_words(values)}"
     for name, (old, new) in change.disks.items():
-        yield f"disk {name}: {old / GIB:g} → {new / GIB:g} GiB, which cannot be undone"
+        yield f"disk {name}: {_exact(old)} → {_exact(new)}, which cannot be undone"
     differing = [n for n, one in change.definitions.items() if one.differs]
     if differing:
         yield f"its definition on {', '.join(differing)}"
     if not change.is_empty:
         yield f"takes about {duration(change.takes_s)}"
+
+
+def _exact(size_bytes: int) -> str:
+    """Return a size with enough digits to show a small change."""
+    if size_bytes < GIB:
+        return f"{size_bytes / MIB:g} MiB"
+    return f"{size_bytes / GIB:g} GiB"
 
 
 def limits_in_words(values: Mapping[str, int]) -> str:

@@ -321,13 +321,12 @@ def _age(margin: Margin) -> str:
 def _node(node: NodeRow, found: Overview) -> tuple[str, ...]:
     """Return a node's row: what its guests take of it, and whether it can be fenced."""
     cpu = "" if node.cpu is None else f"/{node.cpu}"
-    memory = "" if node.memory_mib is None else f"/{_gib(node.memory_mib)}"
     return (
         node.name,
         node.state if node.is_as_wanted else node.state.upper(),
         str(node.guests),
         f"{node.cpu_used}{cpu}",
-        f"{_gib(node.memory_used_mib)}{memory} GiB",
+        _memory(node.memory_used_mib, node.memory_mib),
         _fencing(node.name, found),
         _health(node),
     )
@@ -339,8 +338,12 @@ def _health(node: NodeRow) -> str:
     return word.upper() if node.is_sick else word
 
 
-def _gib(mib: int) -> str:
-    return f"{mib / 1024:.1f}".removesuffix(".0")
+def _memory(used_mib: int, has_mib: int | None) -> str:
+    """Return what is used, of how much if that is known; in MiB if both are small."""
+    amounts = [used_mib] if has_mib is None else [used_mib, has_mib]
+    mib, unit = (1, "MiB") if 0 < max(amounts) < 1024 else (1024, "GiB")
+    numbers = (f"{one / mib:.1f}".removesuffix(".0") for one in amounts)
+    return f"{'/'.join(numbers)} {unit}"
 
 
 def _fencing(node: str, found: Overview) -> str:

@@ -39,7 +39,15 @@ CAPABILITIES = (
 )
 
 # What they stand on: each imports only those that are named after it.
-FOUNDATIONS = ("forecast", "records", "cluster", "clusterfile", "corosync", "render")
+FOUNDATIONS = (
+    "forecast",
+    "records",
+    "cluster",
+    "clusterfile",
+    "corosync",
+    "render",
+    "text",
+)
 
 # The folder libvirt is not among them: that name is the library's.
 TIERS = ("architecture", *(t.name for t in DECLARED if t.name != "libvirt"))

@@ -10,6 +10,8 @@ import re
 import time
 from typing import NamedTuple
 
+from vmha.heartbeat.text.sizes import size
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -104,5 +106,5 @@ def too_full(disk: str, size_bytes: int, free_bytes: int) -> list[str]:
     """
     if free_bytes >= size_bytes * LEAST_FREE:
         return []
-    free, size = free_bytes / GIB, size_bytes / GIB
-    return [f"disk {disk} has {size:.1f} GiB, but only {free:.1f} are free there"]
+    has, free = size(size_bytes), size(free_bytes)
+    return [f"disk {disk} has {has}, but only {free} are free there"]

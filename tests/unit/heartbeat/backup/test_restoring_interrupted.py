@@ -25,7 +25,7 @@ def test_a_restore_gives_up_before_the_storage_of_other_guests_is_full(
     monkeypatch.setattr(images, "copy", growing)
     monkeypatch.setattr(beside, "SPARE_BYTES", 2**60)
     cluster = Cluster(paths)
-    with pytest.raises(Refused, match="GiB left"):
+    with pytest.raises(Refused, match="has less than"):
         restore_of(cluster, copy, tmp_path).restore(copy)
     assert cluster.started_with == []
     assert sorted(os.listdir(tmp_path)) == ["copies", "vda.img", "vdb.img"]

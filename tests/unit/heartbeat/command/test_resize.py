@@ -8,7 +8,7 @@ import json
 import pytest
 from unit.heartbeat.command.test_limit import NOW, Cluster, cluster
 
-from vmha.heartbeat.command import main, resize
+from vmha.heartbeat.command import hardware, main, resize
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.operations.hardware import situation
 from vmha.heartbeat.operations.hardware.change import Asked, running_after
@@ -46,3 +46,11 @@ def test_it_says_how_long_a_change_takes(monkeypatch: pytest.MonkeyPatch) -> Non
 
 def test_a_size_that_can_only_mean_gib_needs_its_unit() -> None:
     assert dry_run("--memory=4")[0] == 2
+
+
+def test_a_small_disk_is_shown_in_mib():
+    change = Cluster().look("a", Asked()).change
+    disks = {"vda": (64 * 1024**2, 100 * 1024**2), "vdb": (512 * 1024**2, 1024**3)}
+    shown = "".join(hardware.lines(change._replace(disks=disks)))
+    assert "64 MiB → 100 MiB" in shown
+    assert "512 MiB → 1 GiB" in shown

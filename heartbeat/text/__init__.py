@@ -1,0 +1,1 @@
+"""How amounts are printed, the same in every message. It imports nothing of vmha."""
