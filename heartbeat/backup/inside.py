@@ -111,6 +111,8 @@ def sysprep(guest: str, paths: Sequence[str]) -> str:
     words += ["--hostname", host_name(guest), "--format", images.COPIED]
     words += [word for path in paths for word in ("--add", path)]
     words += ["--run-command", "ssh-keygen -A || :"]  # Debian makes none when it boots
+    # Before 1.50 new files get no label without it. It leaves other guests alone.
+    words += ["--selinux-relabel"]
     # Through libvirt its helper would look like a guest, and change the images' owner.
     done = process.run(words, Deadline(SYSPREP_S), {"LIBGUESTFS_BACKEND": "direct"})
     if done.exit_code == 0:

@@ -27,6 +27,7 @@ for clients that still know it; --release removes it sooner if it is unused. To 
 change, exchange the two addresses.
 
 The guest needs qemu-guest-agent, which must be allowed to run programs (guest-exec).
+In a guest with enforcing SELinux the agent cannot change addresses.
 
 Exit codes: 0 the guest has the new address; 1 refused, or not confirmed; 2 bad input,
 or the cluster does not answer."""
