@@ -8,8 +8,9 @@ caller reads back.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+import contextlib
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
 import libvirt
 
@@ -18,6 +19,27 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 
 LIVE = libvirt.VIR_DOMAIN_AFFECT_LIVE
+REPORTS_S, POLL_S = 5.0, 0.1
+ASKED_BEFORE = "is already in the process of unplug"  # QEMU's qmp_device_del
+
+
+class MemoryReport(NamedTuple):
+    """The memory that a guest sees, and what it could give away; -1 is unknown."""
+
+    total_kib: int = -1
+    spare_kib: int = -1
+
+
+@contextlib.contextmanager
+def _unplugging() -> Iterator[None]:
+    """Let all errors pass but those that say that the guest has yet to answer."""
+    try:
+        yield
+    except Refused as error:
+        cause = error.__cause__
+        code = cause.get_error_code() if isinstance(cause, libvirt.libvirtError) else 0
+        if code != libvirt.VIR_ERR_OPERATION_TIMEOUT and ASKED_BEFORE not in str(cause):
+            raise
 
 
 def set_processors(
@@ -26,6 +48,14 @@ def set_processors(
     """Add or remove processors (virDomainSetVcpusFlags)."""
     what = f"change the number of processors to {count}"
     connection.call(what, deadline, domain.setVcpusFlags, count, LIVE)
+
+
+def remove_processors(
+    connection: Connection, deadline: Deadline, domain: Any, count: int
+) -> None:
+    """Ask the guest to give back all processors but ``count``."""
+    with _unplugging():
+        set_processors(connection, deadline, domain, count)
 
 
 def set_balloon(
@@ -43,7 +73,9 @@ def attach(connection: Connection, deadline: Deadline, domain: Any, xml: str) ->
 
 def detach(connection: Connection, deadline: Deadline, domain: Any, xml: str) -> None:
     """Ask the guest to give a device back (virDomainDetachDeviceFlags)."""
-    connection.call("remove a device", deadline, domain.detachDeviceFlags, xml, LIVE)
+    what = "remove a device"
+    with _unplugging():
+        connection.call(what, deadline, domain.detachDeviceFlags, xml, LIVE)
 
 
 def processor_shares(
@@ -109,14 +141,38 @@ def limit_card(
     connection.call(what, deadline, domain.setInterfaceParameters, mac, limits, LIVE)
 
 
-def spare_kib(connection: Connection, deadline: Deadline, domain: Any) -> int:
-    """Return the memory that the guest could give away, -1 if it does not say.
+def memory_report(
+    connection: Connection, deadline: Deadline, domain: Any, period_s: int
+) -> MemoryReport:
+    """Ask the balloon's driver in the guest for a new report on its memory.
 
-    Source: virDomainMemoryStats, "usable"; it needs the balloon's driver in the guest.
+    ``period_s`` is the guest's own <stats period>, which is restored. Without a period
+    libvirt returns the one report that the driver sent when it was loaded, and after a
+    migration with a new time. So only a report that arrives during this call counts.
+    Source: virDomainMemoryStats; QEMU's virtio-balloon.c.
     """
-    what = "read the guest's use of memory"
-    found = connection.call(what, deadline, domain.memoryStats)
-    return int(found.get("usable", -1))
+
+    def read() -> Mapping[str, int]:
+        what = "read the guest's use of memory"
+        return dict(connection.call(what, deadline, domain.memoryStats))
+
+    def ask_every(seconds: int) -> None:
+        what = "ask the guest for its use of memory"
+        connection.call(what, deadline, domain.setMemoryStatsPeriod, seconds, LIVE)
+
+    old = read().get("last_update")
+    if not old:  # it has no driver
+        return MemoryReport()
+    ask_every(1)
+    try:
+        patience = deadline.part(REPORTS_S)
+        while (new := read()).get("last_update", old) == old:
+            if patience.expired():
+                return MemoryReport()
+            patience.sleep(POLL_S)
+        return MemoryReport(new.get("available", -1), new.get("usable", -1))
+    finally:
+        ask_every(period_s)
 
 
 def disk_sizes(

@@ -191,7 +191,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         tuple(Wanted(*one) for one in arguments.add_card),
     )
     if not arguments.json and not (known.refusals and known.change.is_empty):
-        _describe(known.change, streams)
+        _describe(known, streams)
     if any(not (one.can_force and arguments.force) for one in known.refusals):
         return _refused(known, arguments, streams)
     if known.change.is_empty or arguments.dry_run:
@@ -223,11 +223,14 @@ def _asked(arguments: argparse.Namespace) -> Asked:
     )
 
 
-def _describe(change: Change, streams: Streams) -> None:
+def _describe(known: Known, streams: Streams) -> None:
     """Show what would change."""
+    change = known.change
     streams.line(f"{change.guest} on {change.node}:")
     for line in list(hardware.lines(change)) or ["nothing to change"]:
         streams.line(f"  {line}")
+    if known.is_unconfirmed:
+        streams.line("  (it does not report its memory: check there that it has more)")
 
 
 def _refused(known: Known, arguments: argparse.Namespace, streams: Streams) -> int:

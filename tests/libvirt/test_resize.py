@@ -6,6 +6,8 @@ import json
 import signal
 import subprocess
 from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +15,10 @@ import pytest
 from lab.hosts import guests
 from lab.hosts.host import Host
 from lab.hosts.pool import Pool
-from lab.images.guest import Guest
+from lab.images import initramfs
+from lab.images.agent import CHANNEL, shell
+from lab.images.cache import CACHE
+from lab.images.guest import Guest, Image
 
 from vmha.heartbeat.operations.hardware import cards, limits
 from vmha.heartbeat.operations.hardware.asking import (
@@ -35,9 +40,13 @@ ROOM = """<maxMemory slots='2' unit='MiB'>1024</maxMemory>
   <cpu><numa><cell id='0' cpus='0-3' memory='256' unit='MiB'/></numa></cpu>"""
 DISK = """<disk type='file'><driver name='qemu' type='raw'/>
       <source file='{}'/><target dev='vda' bus='virtio'/></disk>"""
+SAME_SLOT = """<rng model='virtio'><backend model='random'>/dev/urandom</backend>
+  <address type='pci' bus='0' slot='11' function='1'/></rng>"""
 TC = "/usr/sbin/tc"
 MODE = 0o640
-MAC = "52:54:00:00:05:01"
+MAC, FIXED_MAC = "52:54:00:00:05:01", "52:54:00:00:05:02"
+BRIDGED = """<network><name>lan6</name>
+  <forward mode='bridge'/><bridge name='lan6'/></network>"""
 LIMITS = Limits(cpu_percent=50, disk_mib_s=10, network_mbit_s=8)
 MIB = 1024 * 1024
 STEP_S = 120.0
@@ -53,13 +62,13 @@ class Node:
         self.image = f"/run/guests/{guest.name}.img"
         self._vmha = vmha
 
-    def start(self) -> None:
+    def start(self, devices: str = "") -> None:
         """Start it from its file; then its definition gets a secret and a mode."""
         self.host.run("truncate", "--size=1M", self.image)
         text = self.guest.xml().replace("<vcpu>1<", "<vcpu current='1'>4<")
         text = text.replace(">128<", ">256<").replace("<os>", f"{ROOM}\n  <os>")
         disk = DISK.format(self.image)
-        text = text.replace("<memballoon model='none'/>", disk)
+        text = text.replace("<memballoon model='none'/>", disk + devices)
         guests.put_config(self.host, self.guest, text)
         create = ("virsh", "-c", "qemu:///system", "create", self.config)
         self.host.run(*create, timeout_s=STEP_S)
@@ -85,17 +94,35 @@ class Node:
         found: dict[str, Any] = json.loads(said.stdout)
         return found
 
+    def inside(self, script: str) -> str:
+        return shell(partial(self.host.virsh, check=False), self.guest.name, script)
+
     def hardware(self, what: str = "running") -> Hardware:
         return Hardware.of(self.ask(LOOK)[what]["hardware"])
 
 
 @pytest.fixture
-def node(alpha: Host, agent: Path, pool: Pool, made: list[Guest]) -> Iterator[Node]:
+def unstarted(alpha: Host, agent: Path, pool: Pool, made: list[Guest]):
     made.append(pool.defined(linux=True))
     one = Node(alpha, agent.parents[2] / "sbin/vmha", made[-1])
-    one.start()
     yield one
     alpha.path(one.image).unlink()
+
+
+@pytest.fixture
+def node(unstarted: Node) -> Node:
+    unstarted.start()
+    return unstarted
+
+
+@pytest.fixture
+def reporting(unstarted: Node) -> Node:
+    """The guest has the balloon's driver, and nobody collects its statistics."""
+    files = initramfs.cached(CACHE, initramfs.ballooned())
+    image = Image(files / "vmlinuz", files / "initrd.img")
+    unstarted.guest = replace(unstarted.guest, image=image)
+    unstarted.start(CHANNEL)
+    return unstarted
 
 
 def test_a_guest_takes_a_new_size_and_gives_memory_back(node: Node) -> None:
@@ -134,6 +161,65 @@ def test_a_guest_that_does_not_follow_its_balloon_is_asked_no_longer(
     assert "refused" in node.ask(RUN, before=before, after=after)
     assert node.ask(RUN, before=after, after=before, undoes=True) == {}
     assert node.hardware() == before
+
+
+def test_only_a_new_report_says_how_much_memory_a_guest_can_give_away(reporting):
+    virsh, name = reporting.host.virsh, reporting.guest.name
+    reporting.inside(
+        "mount -t tmpfs full /mnt; dd if=/dev/zero of=/mnt/f bs=1M count=64"
+    )
+    at_boot = dict(line.split() for line in virsh("dommemstat", name).splitlines())
+    spare_kib = reporting.ask(LOOK)["running"]["spare_kib"]
+    assert 0 <= spare_kib < int(at_boot["usable"]) - 60 * KIB
+    assert "<stats" not in virsh("dumpxml", name)
+
+    virsh("dommemstat", name, "--period", "600", "--live")
+    virsh("suspend", name)
+    assert reporting.ask(LOOK)["running"]["spare_kib"] == -1
+    assert "<stats period='600'/>" in virsh("dumpxml", name)
+
+
+@pytest.mark.long
+def test_memory_that_the_guest_does_not_use_is_refused_until_the_remedy(reporting):
+    reporting.inside("echo offline > /sys/devices/system/memory/auto_online_blocks")
+    before = reporting.hardware()
+    after = before.with_modules((128 * KIB,))._replace(memory_kib=384 * KIB)
+    refusal = reporting.ask(RUN, before=before, after=after)["refused"]
+    assert reporting.ask(RUN, before=after, after=before) == {}
+    assert reporting.hardware() == before
+    reporting.inside(refusal[refusal.index("echo ") :])
+    assert reporting.ask(RUN, before=before, after=after) == {}
+
+
+@pytest.fixture
+def bridged(alpha: Host) -> Iterator[str]:
+    """A network of libvirt that is a bridge of the host."""
+    alpha.run("ip", "link", "add", "lan6", "type", "bridge")
+    alpha.path("/run/guests/lan6.xml").write_text(BRIDGED)
+    alpha.virsh("net-create", "/run/guests/lan6.xml")
+    yield "lan6"
+    alpha.virsh("net-destroy", "lan6")
+    alpha.run("ip", "link", "delete", "lan6")
+
+
+def test_a_card_on_a_bridged_network_goes_and_comes_back(bridged, unstarted):
+    card = cards.made(Wanted("network", bridged), MAC, "0:10")
+    fixed = cards.made(Wanted("network", bridged), FIXED_MAC, "0:11").xml
+    unstarted.start(
+        card.xml
+        + fixed.replace("function=", "multifunction='on' function=")
+        + SAME_SLOT
+    )
+    before = unstarted.hardware()
+    after = Asked(removed=(MAC,)).others(before)
+    assert unstarted.ask(RUN, before=before, after=after) == {}
+    assert unstarted.hardware().macs == (FIXED_MAC,)
+    assert unstarted.ask(RUN, before=after, after=before) == {}
+    assert unstarted.hardware().macs == before.macs
+
+    # What libvirt refuses is told in its words; the guest is not to blame.
+    after = Asked(removed=(FIXED_MAC,)).others(before)
+    assert "multifunction" in unstarted.ask(RUN, before=before, after=after)["refused"]
 
 
 def test_a_disk_grows_once_and_never_shrinks(node: Node) -> None:

@@ -21,6 +21,7 @@ MODELS = ("virtio", "e1000e")
 """Those that fit into a PCI slot as well as into a PCI Express port."""
 OWN_MAC = "52:54:00"  # QEMU's
 _CARDS = "devices/interface"
+_OWN_DEVICES = ("vnet", "macvtap")  # libvirt numbers these at each start
 NONE_IN_COMMON = "The nodes have no network in common"
 
 
@@ -59,7 +60,7 @@ class Networks(NamedTuple):
 def read(root: etree._Element) -> tuple[Card, ...]:
     """Return the cards of a guest, in their order."""
     found = enumerate(root.iterfind(_CARDS))
-    return tuple(Card(mac(one), _plain(one), at) for at, one in found)
+    return tuple(Card(mac(one), _xml(one), at) for at, one in found)
 
 
 def mac(card: etree._Element) -> str:
@@ -68,16 +69,25 @@ def mac(card: etree._Element) -> str:
     return str(found.get("address") or "").lower() if found is not None else ""
 
 
-def _plain(card: etree._Element) -> str:
-    """Return the XML of a card without what belongs to this run of the guest."""
-    made = etree.fromstring(etree.tostring(card, with_tail=False))
+def _xml(card: etree._Element) -> str:
+    return etree.tostring(card, encoding="unicode", with_tail=False)
+
+
+def as_defined(card: Card) -> Card:
+    """Return a running guest's card without what libvirt has chosen for this run.
+
+    Only so does libvirt accept it for removing or adding it. A card on a network shows
+    the type of that network's connection, such as "bridge" or "direct".
+    """
+    made = etree.fromstring(card.xml)
     for one in [*made.findall("alias"), *made.findall("target")]:
-        if one.tag == "alias" or str(one.get("dev")).startswith("vnet"):
+        if one.tag == "alias" or str(one.get("dev")).startswith(_OWN_DEVICES):
             made.remove(one)
     for source in made.iterfind("source[@network]"):
+        made.set("type", NETWORK)
         for name in {*source.attrib} - {"network", "portgroup"}:
             del source.attrib[name]
-    return etree.tostring(made, encoding="unicode")
+    return card._replace(xml=_xml(made))
 
 
 def put(
@@ -123,7 +133,7 @@ def made(wanted: Wanted, address: str, slot: str) -> Card:
     bus, number = (f"0x{int(part):02x}" for part in slot.split(":"))
     where = {"domain": "0x0000", "bus": bus, "slot": number, "function": "0x0"}
     etree.SubElement(card, "address", {"type": "pci", **where})
-    return Card(address, etree.tostring(card, encoding="unicode"))
+    return Card(address, _xml(card))
 
 
 def new_mac(used: Collection[str], draw: Callable[[int], bytes]) -> str:

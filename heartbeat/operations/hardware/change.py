@@ -17,6 +17,9 @@ from vmha.heartbeat.render.model import Limits
 
 MODULE_KIB = 128 * KIB
 """Linux takes memory in blocks of 128 MiB (memory-hotplug.rst in its documentation)."""
+LARGE_MODULE_KIB, LARGE_GUEST_KIB = 2 * KIB**2, 62 * KIB**2
+"""If its memory at boot ends at 64 GiB or above, the blocks have up to 2 GiB (x86,
+probe_memory_block_size). QEMU leaves up to 2 GiB of the addresses below that free."""
 
 
 class Asked(NamedTuple):
@@ -160,13 +163,8 @@ def _of_memory(guest: str, wanted_kib: int, now: Running) -> Iterator[Refusal]:
             f"{text} at most {most_mib} MiB. Raise <maxMemory> in its definition on "
             "every node, then restart it",
         )
-    elif more_kib > 0 and more_kib % MODULE_KIB:
-        low_kib = has.total_kib + more_kib // MODULE_KIB * MODULE_KIB
-        low_mib, high_mib = low_kib // KIB, (low_kib + MODULE_KIB) // KIB
-        yield Refusal(
-            "memory-step",
-            f"memory is added in steps of 128 MiB: ask for {low_mib} or {high_mib} MiB",
-        )
+    elif more_kib > 0 and (misfit := _of_module(guest, more_kib, has)):
+        yield misfit
     elif not now.has_balloon and (more_kib <= 0 or has.memory_kib != has.total_kib):
         yield Refusal(
             "memory-needs-restart",
@@ -186,6 +184,31 @@ def _of_memory(guest: str, wanted_kib: int, now: Running) -> Iterator[Refusal]:
             f"{guest} does not report how much memory it uses, so at most half is "
             f"taken at once: ask for {half_mib} MiB or more",
         )
+
+
+def _of_module(guest: str, more_kib: int, has: Hardware) -> Refusal | None:
+    """Return why Linux would reject a module: it must begin and end with a block.
+
+    QEMU puts the first module at the beginning of a block, and each other behind it.
+    """
+    modules_kib = sum(has.modules)
+    is_large = has.total_kib - modules_kib >= LARGE_GUEST_KIB
+    step_kib = LARGE_MODULE_KIB if is_large else MODULE_KIB
+    if modules_kib % step_kib:
+        return Refusal(
+            "memory-needs-restart",
+            f"more memory needs a restart: the memory modules of {guest} do not add up "
+            f"to a multiple of {step_kib // KIB} MiB. Replace them by a larger <cell> "
+            "in its definition on every node, then restart it",
+        )
+    if more_kib % step_kib:
+        low_kib = has.total_kib + more_kib // step_kib * step_kib
+        return Refusal(
+            "memory-step",
+            f"memory is added to {guest} in steps of {step_kib // KIB} MiB: ask for "
+            f"{low_kib // KIB} or {(low_kib + step_kib) // KIB} MiB",
+        )
+    return None
 
 
 def _of_disk(

@@ -6,11 +6,9 @@ change is read back until the guest has it.
 
 from __future__ import annotations
 
-import contextlib
-
 from vmha.agents.hypervisor import domains, resizing, suitability
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.operations.hardware import definition, limits, slots
+from vmha.heartbeat.operations.hardware import cards, definition, limits, slots
 from vmha.heartbeat.operations.hardware.change import Disk, Running
 from vmha.heartbeat.operations.hardware.definition import KIB, Hardware, module
 
@@ -28,6 +26,12 @@ POLL_S = 0.5
 # QEMU cannot take a request to unplug back.
 PENDING = "it may still give the card up later, and then lacks it until its next start"
 STILL_S = 20.0  # a guest that has changed nothing for so long has refused
+# Linux may keep its own records of new memory in that memory.
+LEAST_SEEN = 0.9
+ONLINE = (
+    "Linux uses new memory only after "
+    "echo online > /sys/devices/system/memory/auto_online_blocks"
+)
 MEDIA = ("cdrom", "floppy")
 
 
@@ -52,7 +56,13 @@ class Live:
         shares = resizing.processor_shares(*self._guest)
         if shares is not None:
             limited[limits.CPU] = limits.scheduled(*shares)
-        return found._replace(limits=limited)
+        plain = tuple(map(cards.as_defined, found.cards))
+        return found._replace(cards=plain, limits=limited)
+
+    def _report(self, root: etree._Element) -> resizing.MemoryReport:
+        stats = root.find("devices/memballoon/stats")
+        period_s = int(stats.get("period", 0)) if stats is not None else 0
+        return resizing.memory_report(*self._guest, period_s)
 
     def look(self) -> Running:
         """Return what it has, and what it could have."""
@@ -66,7 +76,7 @@ class Live:
             _has_balloon(root),
             {name: self._disk(name, one) for name, one in disks(root).items()},
             suitability.free_kib(*self._host),
-            resizing.spare_kib(*self._guest),
+            self._report(root).spare_kib,
             slots.free(root),
         )
 
@@ -90,8 +100,9 @@ class Live:
         if now.cpu < after.cpu:
             resizing.set_processors(*self._guest, after.cpu)
         elif now.cpu > after.cpu:
-            with contextlib.suppress(Refused):  # it may still do so: see _await
-                resizing.set_processors(*self._guest, after.cpu)
+            resizing.remove_processors(*self._guest, after.cpu)
+        for kib in _without(after.modules, now.modules):
+            self._add_module(root, kib)
         self._plug(now, after)
         self._limit(now.limits, after.limits)
         # Also if the memory is so already: the balloon may have another order.
@@ -99,17 +110,36 @@ class Live:
             resizing.set_balloon(*self._guest, after.memory_kib)
         self._await(before, after)
 
+    def _add_module(self, root: etree._Element, kib: int) -> None:
+        """Add memory, and wait until a guest that reports its memory uses it.
+
+        libvirt counts a module also if the guest has rejected it, or left it offline.
+        """
+        had_kib = self._report(root).total_kib
+        resizing.attach(*self._guest, module(kib))
+        if had_kib < 0:
+            return
+        seen_kib, still = 0, self._host[1].part(STILL_S)
+        while seen_kib < kib * LEAST_SEEN:
+            if still.expired():
+                raise Refused(
+                    f"{self._who} uses only {seen_kib // KIB} of the new {kib // KIB} "
+                    f"MiB of memory: see its kernel's log. {ONLINE}"
+                )
+            still.sleep(POLL_S)
+            more_kib = self._report(root).total_kib - had_kib
+            if more_kib > seen_kib:
+                seen_kib, still = more_kib, self._host[1].part(STILL_S)
+
     def _plug(self, now: Hardware, after: Hardware) -> None:
-        """Add and remove memory modules and network cards."""
-        added = [module(kib) for kib in _without(after.modules, now.modules)]
-        added += [card.xml for card in after.cards if card.mac not in now.macs]
+        """Add and remove network cards, and remove memory modules."""
+        added = [card.xml for card in after.cards if card.mac not in now.macs]
         removed = [module(kib) for kib in _without(now.modules, after.modules)]
         removed += [card.xml for card in now.cards if card.mac not in after.macs]
         for xml in added:
             resizing.attach(*self._guest, xml)
         for xml in removed:
-            with contextlib.suppress(Refused):  # as with processors
-                resizing.detach(*self._guest, xml)
+            resizing.detach(*self._guest, xml)
 
     def _limit(self, now: limits.Limits, after: limits.Limits) -> None:
         for place, values in after.items():

@@ -49,12 +49,16 @@ ANSWERS_S = 20.0
 
 
 class Known(NamedTuple):
-    """A change before it begins, and what speaks against it."""
+    """A change before it begins, and what speaks against it.
+
+    ``is_unconfirmed``: the guest gets a memory module, and will not say if it uses it.
+    """
 
     change: Change
     refusals: tuple[Refusal, ...]
     configured: etree._Element
     seen: Observed
+    is_unconfirmed: bool = False
 
 
 class Place(NamedTuple):
@@ -128,7 +132,9 @@ def look(
     if made.values:
         more = utilization.changed(document, made.values)[0]
         against += _short(document, more, tolerate, deadline, progress)
-    return Known(made, tuple(against), document, seen)
+    has_module = made.running.after.modules != running.hardware.modules
+    is_unconfirmed = has_module and running.spare_kib < 0
+    return Known(made, tuple(against), document, seen, is_unconfirmed)
 
 
 def _short(

@@ -141,6 +141,13 @@ while :; do
     read -r -t 0.2 nothing <&3
 done &
 """
+REAL_AGENT = r"""
+mkdir -p /run
+(
+    until set -- /dev/vport*p1; [ -e "$1" ]; do sleep 0.1; done
+    exec /usr/sbin/qemu-ga -m virtio-serial -p "$1" -t /run -f /run/agent
+) &
+"""
 # Of a guest with an administrator: its address is in a file that is kept on its disk,
 # as that of a distribution, and the real agent changes it. busybox's shell would prefer
 # its own ip(8), which knows no lifetimes.
@@ -217,6 +224,17 @@ def answering() -> Recipe:
     init = INIT.replace(begins, words + begins)
     modules = (*MODULES, *DISK_MODULES, *NETWORK_MODULES)
     return Recipe(modules, (*APPLETS, "ip"), {**PLACES, "/init": init})
+
+
+def ballooned() -> Recipe:
+    """The guest with the balloon's driver and the real agent, which runs commands."""
+    begins = "\nn=0\n"
+    return Recipe(
+        (*MODULES, *DISK_MODULES, "virtio_balloon"),
+        (*APPLETS, "sleep"),
+        {**PLACES, "/init": INIT.replace(begins, REAL_AGENT + begins)},
+        copies=("/usr/sbin/qemu-ga",),
+    )
 
 
 def administered(own: str) -> Recipe:

@@ -7,6 +7,7 @@ from lxml import etree
 
 from vmha.heartbeat.operations.hardware import cards, slots
 from vmha.heartbeat.operations.hardware.cards import Card, Networks, Wanted
+from vmha.heartbeat.operations.hardware.change import Asked
 from vmha.heartbeat.operations.hardware.definition import changed, hardware, parse
 from vmha.heartbeat.operations.hardware.journal import Resized
 
@@ -83,10 +84,18 @@ def test_a_new_card_is_the_last_one_and_nothing_else_changes() -> None:
 
 
 def test_what_libvirt_chose_for_this_run_is_not_kept() -> None:
-    (card,) = cards.read(etree.fromstring(RUNNING.format("pcie-root")))
+    running = cards.read(etree.fromstring(RUNNING.format("pcie-root")))
+    (card,) = map(cards.as_defined, running)
     assert card.mac == FIRST
     assert not any(word in card.xml for word in ("vnet3", "alias", "portid", "virbr"))
     assert "default" in card.xml
+
+
+def test_a_definition_that_was_saved_from_a_running_guest_gets_its_card_back():
+    text = TEXT.replace("bridge='lan1'", "network='lan' portid='7' bridge='lan1'")
+    before = hardware(parse(text, "web1"), "web1")
+    resized = Resized.of(before, Asked(removed=(FIRST,)).others(before))
+    assert change(change(text, resized), resized.back()) == text.replace("'", '"')
 
 
 @pytest.mark.parametrize(

@@ -80,6 +80,29 @@ def test_what_cannot_be_done_is_found_first(
     assert codes(asked, now) == ([code] if code else [])
 
 
+@pytest.mark.parametrize(
+    ("started_gib", "modules_mib", "more_mib", "expected"),
+    [
+        (61, (), 128, []),
+        (61, (8192,), 128, []),  # only the memory at boot counts
+        (62, (), 1024, ["memory-step"]),  # with q35 its memory ends at 64 GiB
+        (64, (), 3072, ["memory-step"]),
+        (64, (), 2048, []),
+        (64, (2048,), 4096, []),
+        (64, (1024,), 2048, ["memory-needs-restart"]),
+        (64, (1024,), 1024, ["memory-needs-restart"]),
+        (2, (64,), 128, ["memory-needs-restart"]),
+    ],
+)
+def test_a_module_begins_and_ends_with_a_block_of_linux(
+    started_gib, modules_mib, more_mib, expected
+):
+    has = Hardware(2, 2, 0, started_gib * GIB, slots=4, largest_kib=256 * GIB)
+    has = has.with_modules(tuple(one * MIB for one in modules_mib))
+    now = GUEST._replace(hardware=has._replace(memory_kib=has.total_kib))
+    assert codes(Asked(memory_mib=has.total_kib // MIB + more_mib), now) == expected
+
+
 def test_memory_above_the_maximum_comes_as_a_module() -> None:
     after = running_after(Asked(memory_mib=3072), ROOMY)
     assert (after.memory_kib, after.total_kib) == (3 * GIB, 3 * GIB)
