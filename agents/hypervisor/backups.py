@@ -54,14 +54,14 @@ class Backups:
         except (Absent, Refused):
             return ""
 
-    def end(self, socket: str) -> bool:
-        """End the backup that shows this socket; return whether it is gone.
+    def end(self, mark: str) -> bool:
+        """End the backup with this mark in its XML; return whether it is gone.
 
         A migration that the cluster has begun instead is not touched.
         """
-        if socket in self.job():
+        if mark in self.job():
             end(self._connection, self._domain, Deadline(ENDS_S))
-        return socket not in self.job()
+        return mark not in self.job()
 
     def checkpoints(self) -> dict[str, Any]:
         """Return libvirt's checkpoints of the guest by name."""

@@ -19,7 +19,7 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup import chain, disks, images
+from vmha.heartbeat.backup import access, chain, disks, images
 from vmha.heartbeat.backup.images import Export
 from vmha.heartbeat.backup.safeguard import GaveWay
 from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy, name_of
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.safeguard import Safeguard
 
 SCRATCH = "/var/lib/vmha/backup"
+SOCKET = "vmha.sock"  # no longer than libvirt's monitor.sock beside it
 GIB = 1024**3
 SPARE_BYTES = 2 * GIB
 """Free room below which a backup gives way: more than a guest writes between looks."""
@@ -54,9 +55,9 @@ class Site(NamedTuple):
     spare_bytes: int = SPARE_BYTES
 
     @property
-    def socket(self) -> str:
-        """Return where QEMU shows the disks."""
-        return str(self.scratch / "nbd.sock")
+    def mark(self) -> str:
+        """Return what only the XML of vmha's jobs contains: their scratch folder."""
+        return f"{self.scratch}/"
 
     def check_room(self) -> None:
         """Raise GaveWay before the files for overwritten data have no room left.
@@ -83,6 +84,7 @@ class Copier:
         self._guard = guard
         self._say = say
         self._left_out = ""
+        self._socket = ""
 
     def copy(self, copies: Sequence[Copy], wants_full: str = "") -> Copy:
         """Return the new copy, not verified yet; ``copies`` has the newest first.
@@ -93,6 +95,7 @@ class Copier:
         self._clear(copies)
         definition = self._backups.definition()
         running = document.parse(self._backups.running_definition(), self._guest)
+        self._socket = str(access.own_folder(running.child("name")) / SOCKET)
         chosen, left_out = disks.chosen(running)
         if not chosen:
             raise Refused(f"guest {self._guest} has no disk that can be copied")
@@ -114,8 +117,14 @@ class Copier:
         return self._made(definition, chosen, base, at_s)
 
     def _clear(self, copies: Sequence[Copy]) -> None:
-        """Remove what killed backups of this guest have left."""
-        self._backups.end(self._site.socket)
+        """Remove what killed backups of this guest have left; raises Refused."""
+        self._backups.end(self._site.mark)
+        # libvirt would let ours wait, with the guest frozen, and begin it too late.
+        if self._backups.job():
+            raise Refused(
+                f"libvirt has another backup job of guest {self._guest}: wait for its "
+                "end, or end it with virsh domjobabort"
+            )
         whole = {one.name for one in copies}
         for folder in self._site.folder.glob("????-??-??T??????Z"):
             is_copy = folder.is_dir() and folder.name not in whole
@@ -150,7 +159,7 @@ class Copier:
                 self._transfer(chosen, place, parent)
                 self._keep_checkpoint(place, name)
             finally:
-                if self._backups.end(self._site.socket):
+                if self._backups.end(self._site.mark):
                     self._guard.done()  # else the guard goes on
             self._keep_state(place, definition)
             copy = self._record(place, name, at_s, chosen, base)
@@ -162,11 +171,11 @@ class Copier:
 
     def _begin(self, chosen: list[Disk], name: str, parent: str) -> None:
         """Start the job, if possible while the guest's file systems stand still."""
-        self._site.scratch.mkdir(mode=0o711, parents=True, exist_ok=True)
+        access.make_searchable(self._site.scratch.parent, self._site.scratch)
         self._site.check_room()
         scratch = str(self._site.scratch / f"{self._guest}-")
         base = f"{PREFIX}{parent}" if parent else ""
-        job = disks.backup_xml(chosen, self._site.socket, scratch, base, name)
+        job = disks.backup_xml(chosen, self._socket, scratch, base, name)
         checkpoint = disks.checkpoint_xml(chosen, f"{PREFIX}{name}")
         with self._guard.frozen(self._backups, self._say):
             self._backups.begin(job, checkpoint)
@@ -177,9 +186,9 @@ class Copier:
             for disk in chosen:
                 self._copy_disk(disk, place, parent)
         except Refused as error:
-            if isinstance(error, GaveWay) or self._site.socket in self._backups.job():
+            if isinstance(error, GaveWay) or self._site.mark in self._backups.job():
                 raise
-        if self._site.socket not in self._backups.job():
+        if self._site.mark not in self._backups.job():
             raise GaveWay("the cluster needed the guest")
 
     def _copy_disk(self, disk: Disk, place: Path, parent: str) -> None:
@@ -187,11 +196,11 @@ class Copier:
         target = str(place / file)
         watch = _Watch(self._site, self._say, f"{self._guest}: copying {disk.target}")
         if parent and disk.records_changes:
-            export = Export(self._site.socket, disk.target, place.name)
+            export = Export(self._socket, disk.target, place.name)
             images.copy_changes(export, target, f"../{parent}/{file}", watch)
         else:
-            export = Export(self._site.socket, disk.target)
-            images.copy(export.uri, "raw", target, watch)
+            export = Export(self._socket, disk.target)
+            images.copy(export.image, "raw", target, watch)
 
     def _keep_checkpoint(self, place: Path, name: str) -> None:
         """Keep the checkpoint for the node where the guest runs next time."""

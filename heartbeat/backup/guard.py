@@ -23,8 +23,8 @@ ANSWERS_S = 15
 VIRSH = "/usr/bin/virsh"
 
 
-def main(uri: str, uuid: str, socket: str, lock: str) -> None:
-    """Follow one backup of a guest; its job is the one that shows this socket.
+def main(uri: str, uuid: str, mark: str, lock: str) -> None:
+    """Follow one backup of a guest; its job is the one with this mark in its XML.
 
     ``lock`` is the descriptor of a lock that keeps the frozen guest on this node.
     """
@@ -42,7 +42,7 @@ def main(uri: str, uuid: str, socket: str, lock: str) -> None:
     syslog.syslog(f"the backup of {uuid} has died or hangs: it is ended")
     if is_frozen:
         _insist(uri, "domfsthaw", uuid)
-    if socket in _virsh(uri, "backup-dumpxml", uuid)[1]:
+    if mark in _virsh(uri, "backup-dumpxml", uuid)[1]:
         _insist(uri, "domjobabort", uuid)
 
 

@@ -50,9 +50,15 @@ class Export(NamedTuple):
     bitmap: str = ""
 
     @property
-    def uri(self) -> str:
-        """Return its NBD URI."""
-        return f"nbd+unix:///{self.name}?socket={self.socket}"
+    def options(self) -> dict[str, object]:
+        """Return how QEMU's tools open it (qapi/block-core.json)."""
+        server = {"type": "unix", "path": self.socket}
+        return {"driver": "nbd", "export": self.name, "server": server}
+
+    @property
+    def image(self) -> str:
+        """Return its name as a raw image. No URI: the path has the guest's name."""
+        return f"json:{json.dumps({'file': self.options})}"
 
 
 def copy(source: str, kind: str, target: str, watch: Watch, into: str = COPIED) -> None:
@@ -81,7 +87,7 @@ def copy_changes(export: Export, target: str, previous: str, watch: Watch) -> No
     """
     parts = changes(export)
     extents = list(_pieces(parts.changed))
-    backing = ["-u", "-F", "raw", "-b", export.uri]
+    backing = ["-u", "-F", "raw", "-b", export.image]
     _ask(["create", "-q", "-f", COPIED, *backing, target, str(parts.size_bytes)])
     words = [QEMU_IO, "-C", "-t", "writeback", "-f", COPIED, target]
 
@@ -108,12 +114,7 @@ def changes(export: Export) -> Changes:
     QEMU's client shows the bitmap in the place of the allocation: what has changed is
     "no data" (qapi/block-core.json, x-dirty-bitmap).
     """
-    options = {
-        "driver": "nbd",
-        "export": export.name,
-        "server": {"type": "unix", "path": export.socket},
-        "x-dirty-bitmap": f"qemu:dirty-bitmap:{export.bitmap}",
-    }
+    options = {**export.options, "x-dirty-bitmap": f"qemu:dirty-bitmap:{export.bitmap}"}
     parts = json.loads(_ask(["map", "--output=json", f"json:{json.dumps(options)}"]))
     changed = [(part["start"], part["length"]) for part in parts if not part["data"]]
     return Changes(sum(part["length"] for part in parts), changed)

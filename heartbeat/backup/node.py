@@ -152,7 +152,7 @@ def _backed_up(
     known = _verified(read.get(guest, []), folder, say)
     site = Site(folder, os.uname().nodename)
     _clear(site.scratch)
-    guard = Safeguard(guest, record, site.socket)
+    guard = Safeguard(guest, record, site.mark)
     try:
         copier = Copier(guest, site, Backups(connection, seen.domain), guard, say)
         copy = copier.copy(known, wants_full)

@@ -42,13 +42,13 @@ class GaveWay(Refused):
 class Safeguard:
     """One freeze of a guest, and the end of its backup if this process dies.
 
-    ``socket`` is that of the backup's job. ``frozen_s`` is for how long the file
+    ``mark`` is in the XML of the backup's job. ``frozen_s`` is for how long the file
     systems stood still, None if they did not for all the time.
     """
 
-    def __init__(self, guest: str, record: Record, socket: str) -> None:
+    def __init__(self, guest: str, record: Record, mark: str) -> None:
         self._guest = guest
-        self._words = (record.uri, record.uuid, socket)
+        self._words = (record.uri, record.uuid, mark)
         self._store = RecordStore()
         self._guard: subprocess.Popen[bytes] | None = None
         self.frozen_s: float | None = None

@@ -35,6 +35,7 @@ from lab.storage import Storage
 from lab.waiting import until
 
 Fresh = Callable[..., Guest]
+SCRATCH = "/var/lib/vmha/backup"
 SIZE = "64M"
 THAWS_S = 30.0
 DEFINED = "defined in libvirt"
@@ -156,16 +157,47 @@ def test_a_folder_that_is_gone_or_has_other_folders_in_it_loses_nothing(
     assert own.exists()
 
 
+def begin_job(host: Host, guest: Guest, folder: str) -> None:
+    """Begin a backup without vmha; its socket and scratch file are in a folder."""
+    xml = f"""\
+<domainbackup mode='pull'><server transport='unix' socket='{folder}/nbd.sock'/><disks>
+<disk name='vda' type='file'><scratch file='{folder}/{guest.name}-vda'/></disk>
+</disks></domainbackup>"""
+    host.path("/run/guests/backup.xml").write_text(xml)
+    host.virsh("backup-begin", guest.name, "/run/guests/backup.xml")
+
+
+def test_a_guest_with_a_long_and_odd_name_is_copied_under_a_strict_umask(
+    alpha: Host, agent: Path, fresh: Fresh
+) -> None:
+    """libvirt shortens the name for the guest's folder, which has QEMU's socket."""
+    guest = replace(fresh(), disk="/run/guests/odd.qcow2")
+    alpha.run("mkdir", "-p", STORE)
+    alpha.run("qemu-img", "create", "-q", "-f", "qcow2", guest.disk, SIZE)
+    xml = guest.xml().replace("type='raw'", "type='qcow2'")
+    name = "R&amp;D 100%25 #1? büro and more than twenty letters"
+    guests.put_config(alpha, guest, xml.replace(f">{guest.name}<", f">{name}<"))
+    configure(alpha, guest)
+    resource = guests.resource(agent, guest)
+    assert resource.call(alpha, "start").code == 0
+    alpha.run("rm", "-rf", SCRATCH)
+    alpha.run("chmod", "700", os.path.dirname(SCRATCH))
+    before = os.umask(0o077)
+    try:
+        first, second = back_up(alpha, guest), back_up(alpha, guest)
+    finally:
+        os.umask(before)
+        resource.call(alpha, "stop")
+        alpha.run("rm", "-rf", STORE, guest.disk)
+    assert second["parent"] == first["name"]
+
+
 def test_a_stop_does_not_wait_for_a_backup(
     alpha: Host, protected: tuple[Resource, Guest]
 ) -> None:
     resource, guest = protected
-    xml = """\
-<domainbackup mode='pull'><server transport='unix' socket='/run/guests/b.sock'/>
-<disks><disk name='vda' type='file'><scratch file='/run/guests/scratch'/></disk></disks>
-</domainbackup>"""
-    alpha.path("/run/guests/backup.xml").write_text(xml)
-    alpha.virsh("backup-begin", guest.name, "/run/guests/backup.xml")
+    alpha.run("install", "-d", "-o", "libvirt-qemu", "/run/foreign")
+    begin_job(alpha, guest, "/run/foreign")
     for _ in range(2):  # libvirt knows no progress of this job: it is not stuck
         answer = resource.but(hang_timeout="1").leveled(10).call(alpha, "monitor")
         assert answer.code == 0, answer
@@ -179,13 +211,29 @@ def test_a_stop_does_not_wait_for_a_backup(
 def test_the_timer_copies_a_guest_when_its_time_has_come_and_not_each_time(
     alpha: Host, protected: tuple[Resource, Guest]
 ) -> None:
-    left = alpha.path(f"/var/lib/vmha/backup/{protected[1].name}-vda")
+    left = alpha.path(f"{SCRATCH}/{protected[1].name}-vda")
     left.parent.mkdir(exist_ok=True)
     left.write_text("of a node that lost power in the middle of a backup")
     due = ("backup", "create", "--due", "--json")
     made = [json.loads(vmha(alpha, *due).stdout)["copies"] for _ in range(2)]
     assert [len(copies) for copies in made] == [1, 0]
     assert made[0][0]["guest"] == protected[1].name
+
+
+def test_a_job_with_its_socket_in_the_scratch_folder_is_ended_and_a_foreign_one_is_not(
+    alpha: Host, protected: tuple[Resource, Guest]
+) -> None:
+    """Earlier versions had the socket there, on hosts where QEMU could write there."""
+    _, guest = protected
+    alpha.run("install", "-d", "-o", "libvirt-qemu", "/run/foreign", SCRATCH)
+    begin_job(alpha, guest, "/run/foreign")
+    assert vmha(alpha, "backup", "create", guest.name, check=False).returncode == 1
+    assert "/run/foreign" in alpha.virsh("backup-dumpxml", guest.name)
+    alpha.virsh("domjobabort", guest.name)
+    until(THAWS_S, lambda: not has_job(alpha, guest), "the job stays")
+    begin_job(alpha, guest, SCRATCH)
+    alpha.run("chown", "root:", SCRATCH)
+    assert counted(alpha, back_up(alpha, guest)) > 0
 
 
 def test_a_killed_backup_leaves_no_frozen_guest_and_no_job(
@@ -302,7 +350,7 @@ def test_storage_that_hangs_holds_up_neither_the_guest_nor_its_stop(
 
 def has_backup(host: Host, guest: Guest) -> bool:
     """Return whether QEMU shows the guest's disks for a backup."""
-    return "nbd.sock" in host.virsh("backup-dumpxml", guest.name, check=False)
+    return "<server" in host.virsh("backup-dumpxml", guest.name, check=False)
 
 
 def pace(host: Host, guest: Guest) -> float:

@@ -37,7 +37,7 @@ def back_up(host: Host, guest: Guest) -> dict[str, Any]:
     (copy,) = json.loads(answer.stdout)["copies"]
     assert copy["verified_s"]
     assert not copy["damage"]
-    assert host.virsh("domjobinfo", guest.name).split()[2] == "None"
+    assert host.virsh("domjobinfo", guest.uuid).split()[2] == "None"
     return dict(copy)
 
 
