@@ -10,8 +10,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from vmha.agents.cib import Configuration as Cib
+from vmha.agents.cib.times import seconds
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import health, scores
+from vmha.heartbeat.render import health, rendering, scores, timeouts
 from vmha.heartbeat.render.configuration import Configuration, Healthy, Order, Primitive
 from vmha.heartbeat.render.marks import is_marked, is_own
 
@@ -35,6 +36,9 @@ def fitted(
     live: etree._Element, wanted: Configuration
 ) -> tuple[Configuration, tuple[str, ...]]:
     """Return the configuration that fits the cluster, and what is left out of it."""
+    present = Cib(live).primitives
+    timed = (_with_own_start(one, present.get(one.id)) for one in wanted.resources)
+    wanted = replace(wanted, resources=tuple(timed))
     if not any(one.agent == health.AGENT for one in wanted.resources):
         return wanted, ()
     why = health.obstacle(Cib(live)) or _loose(Cib(live), wanted)
@@ -50,6 +54,22 @@ def fitted(
         ),
     )
     return bare, (f"node health, so policy.health has no effect: {why}",)
+
+
+def _with_own_start(wanted: Primitive, present: etree._Element | None) -> Primitive:
+    """Let a guest keep a sufficient timeout of its start: its storage may need more."""
+    if present is None or wanted.agent != rendering.AGENT:
+        return wanted
+    starts = present.iterfind("operations/op[@name='start']")
+    given = [op.get("timeout") for op in starts if not seconds(op.get("interval"))]
+    given_s = round(min((seconds(text) or 0 for text in given), default=0))
+    if given_s < timeouts.KEPT_START_S:
+        return wanted
+    operations = tuple(
+        replace(op, timeout_s=given_s) if op.name == "start" else op
+        for op in wanted.operations
+    )
+    return replace(wanted, operations=operations)
 
 
 def _loose(cib: Cib, wanted: Configuration) -> str:

@@ -82,12 +82,25 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         raise CannotDo(f"{error}; add {entry}", "--file") from error
     changed = reading.parse(new, arguments.file)
     if not arguments.json:
+        _show_locks(guest, streams, deadline)
         size = f"processors: {guest.cpu}, memory: {guest.memory_mib} MiB"
         more = "" if file.guests else ", and the agents that watch guests and nodes"
         streams.line(f"This adds {guest.name} ({size}){more}:")
     return apply.configure(
         changed, arguments, streams, lambda: write(arguments.file, new)
     )
+
+
+def _show_locks(guest: Guest, streams: Streams, deadline: Deadline) -> None:
+    """Say how long a failover of the guest would wait for its storage."""
+    from vmha.agents.protocol.files import read_text
+    from vmha.heartbeat.cluster import disks
+    from vmha.heartbeat.cluster.site import QEMU
+    from vmha.heartbeat.command import shares
+
+    xml = read_text(str(guest.config), deadline)
+    for share in disks.of_definition(xml, QEMU, disks.mounts(), deadline):
+        shares.advise(streams, share, guest.name)
 
 
 def read(path: str) -> tuple[str, ClusterFile]:

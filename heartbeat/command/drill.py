@@ -68,7 +68,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--force",
         action="store_true",
-        help="accept the risk that either of two nodes is fenced",
+        help="accept the risk that either of two nodes is fenced, or that guests on "
+        "NFS 3 stay down until their node has booted",
     )
     parser.add_argument(
         "--wait",
@@ -144,6 +145,7 @@ def span(times_s: list[float]) -> str:
 
 
 def _forecast(known: Known, streams: Streams) -> None:
+    from vmha.heartbeat.command import shares
     from vmha.heartbeat.command.tables import paragraph
 
     wanted, fault = known.prediction, known.fault
@@ -154,7 +156,10 @@ def _forecast(known: Known, streams: Streams) -> None:
     paragraph(streams, f"Forecast: {touched}{rest}.")
     if wanted.outage_s:
         seconds = span([*wanted.outage_s.values()])
-        paragraph(streams, f"Expected outage of each: about {seconds} s.")
+        about = "at least" if None in wanted.lock_wait_s.values() else "about"
+        paragraph(streams, f"Expected outage of each: {about} {seconds} s.")
+        for sentence in shares.waits(known.now.locked):
+            paragraph(streams, sentence)
         _sla_left(set(wanted.outage_s), streams)
     if wanted.lost and known.now.has_watchdog:
         text = f"{wanted.lost} may reset itself first: it has a watchdog (sbd)."

@@ -169,7 +169,8 @@ def _set_up(
     if arguments.json:
         done = [one._asdict() for one in missing]
         found = {"done": done, "file": arguments.file, "unproven": unproven}
-        streams.json({**found, "tie_break_s": wait_s})
+        mounted = [one._asdict() for one in site.locking]
+        streams.json({**found, "tie_break_s": wait_s, "shares": mounted})
     elif not unproven:
         _outcome(site, wait_s, arguments, streams)
     return NO if unproven else 0
@@ -199,6 +200,7 @@ def _check(names: Sequence[str]) -> None:
 
 def _show(site: Site, streams: Streams) -> None:
     """Tell what was found."""
+    from vmha.heartbeat.command import shares
     from vmha.heartbeat.command.tables import paragraph
     from vmha.heartbeat.setup import notes
 
@@ -212,6 +214,8 @@ def _show(site: Site, streams: Streams) -> None:
         paragraph(streams, f"{one.name}: {', '.join(facts)}")
     for note in notes.of_site(site):
         paragraph(streams, note)
+    for share in site.locking:
+        shares.advise(streams, share, "guests")
 
 
 def _work(
@@ -353,6 +357,7 @@ def _may_switch_off(
 def _outcome(
     site: Site, wait_s: int | None, arguments: argparse.Namespace, streams: Streams
 ) -> None:
+    from vmha.heartbeat.command import shares
     from vmha.heartbeat.command.tables import headline, paragraph
     from vmha.heartbeat.setup import tiebreak
 
@@ -365,6 +370,10 @@ def _outcome(
             f"or {soon_s + wait_s} s if it had the more important guests. If the two "
             "lose each other, the one with these guests survives.",
         )
+    for sentence in shares.waits({one: ["guests"] for one in site.locking}):
+        paragraph(streams, sentence)
+    if not any(one.shares for one in site.machines):
+        shares.advise_before_mount(streams)
     if os.path.exists(arguments.file):
         text = f"Its cluster file is {arguments.file}: copy it to a node, and run"
         paragraph(streams, f"{text} vmha add FILE.xml there for each guest.")

@@ -18,6 +18,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from lxml import etree
 
+    from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.corosync.quorum import Quorum
     from vmha.heartbeat.forecast.failures import Forecast
@@ -136,6 +137,18 @@ def _live(streams: Streams) -> Source:
         "the running cluster",
         document,
         quorum.of(conf),
-        warnings=unread,
+        warnings=(*unread, *_waits(cib, is_saved, deadline)),
         is_ours=has_own,
     )
+
+
+def _waits(cib: Configuration, is_saved: bool, deadline: Deadline) -> list[str]:
+    """Say which guests wait for locks; this machine's mounts are not a saved CIB's."""
+    from vmha.heartbeat.cluster import disks
+    from vmha.heartbeat.command import shares
+    from vmha.heartbeat.forecast.guests import AGENTS
+
+    if is_saved:
+        named = disks.configured(cib).values()
+        return [shares.sentence(one, "guests") for one in named if one]
+    return shares.waits(disks.of_guests(cib, cib.of_agents(AGENTS), deadline))

@@ -15,6 +15,7 @@ from vmha.heartbeat.doctor.checks import (
     guests,
     health,
     hosts,
+    locks,
     operations,
     placement,
 )
@@ -24,7 +25,7 @@ _TOPICS = {
     "Cluster": (cluster, corosync),
     "Placement": (placement,),
     "Health of nodes": (health,),
-    "Guests": (guests, operations, hosts),
+    "Guests": (guests, operations, locks, hosts),
     "Backups": (backups,),
 }
 GROUPS = {

@@ -25,11 +25,12 @@ from vmha.heartbeat.render import tiebreak
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
     from lxml import etree
 
     from vmha.heartbeat.cluster.observed import Observed
+    from vmha.heartbeat.cluster.shares import Share
     from vmha.heartbeat.forecast.failures import Forecast
     from vmha.heartbeat.forecast.outcome import Unplaced
 
@@ -58,7 +59,8 @@ class Prediction(NamedTuple):
     is down. ``stays_down`` is a sentence, "" if nobody does. ``stopped`` are guests on
     other nodes that are stopped or moved to make room. ``lost`` is the node that is
     fenced, "" for none. ``noticed_s`` is when the fault should be detected, and
-    ``hold_s`` when it ends by itself.
+    ``hold_s`` when it ends by itself. ``lock_wait_s`` is how long the storage keeps the
+    locks of each guest that has some there, None if that is unknown or has no limit.
     """
 
     starts: Mapping[str, str]
@@ -68,6 +70,7 @@ class Prediction(NamedTuple):
     moved: Mapping[str, str] = {}
     noticed_s: float = 0.0
     hold_s: int = 0
+    lock_wait_s: Mapping[str, int | None] = {}
 
 
 def of(
@@ -77,8 +80,12 @@ def of(
     forecast: Forecast,
     seen: Observed,
     detection_s: float,
+    locked: Mapping[Share, list[str]] | None = None,
 ) -> Prediction:
-    """Predict a drill; ``detection_s`` is Corosync's time to lose a node."""
+    """Predict a drill; ``detection_s`` is Corosync's time to lose a node.
+
+    ``locked`` has the guests of that node by the shares on which they have locks.
+    """
     noticed_s = detected_s(fault, subject, forecast.cib, detection_s)
     hold_s = round(noticed_s + REPAIR_S)
     if fault in (LIBVIRTD, LIBVIRTD_HANG):
@@ -93,15 +100,34 @@ def of(
     _, outcome = forecast.without((node,))
     fenced_s = noticed_s + (SLOW_FENCING_S if fault == CONTROLLER else FENCING_S)
     fenced_s += _tie_break_s(node, forecast.cib, seen)
+    waits_s = _waits_s(locked or {}, outcome.placed)
+    # A node that still reaches its storage renews its locks until it is fenced.
+    silent_s = 0.0 if fault in (POWER, STORAGE) else fenced_s
+    outage_s = {name: fenced_s + started_s(name, seen) for name in outcome.placed}
+    for name, wait_s in waits_s.items():
+        # No sum: a recorded start may contain an earlier wait.
+        outage_s[name] = max(outage_s[name], silent_s + (wait_s or 0) + START_S)
     return Prediction(
         outcome.placed,
-        {name: fenced_s + started_s(name, seen) for name in outcome.placed},
+        outage_s,
         node,
         outcome.cost() or _left(outcome.unplaced),
         {move.guest: move.to for move in outcome.moved},
         noticed_s,
         round(fenced_s + REPAIR_S) if fault in (CONTROLLER, POWER) else hold_s,
+        waits_s,
     )
+
+
+def _waits_s(
+    locked: Mapping[Share, list[str]], guests: Collection[str]
+) -> dict[str, int | None]:
+    """Return the longest wait of each guest that has one; None counts as longest."""
+    found: dict[str, int | None] = {}
+    for share in sorted(locked, key=lambda one: (one.wait_s is None, one.wait_s)):
+        if share.wait_s != 0:
+            found.update({g: share.wait_s for g in locked[share] if g in guests})
+    return found
 
 
 def _tie_break_s(node: str, cib: Configuration, seen: Observed) -> float:

@@ -2,7 +2,7 @@
 
 Called before anybody is asked for consent. Each reason is one sentence that also says
 what to do. ``--force`` accepts those alone that cost an experienced administrator no
-guest.
+data.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from vmha.heartbeat.cluster.refusal import Refusal, of_cluster
+from vmha.heartbeat.cluster.shares import UNTIL_BOOT, Share
 from vmha.heartbeat.cluster.site import CLUSTERED, NETWORKED, Site
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.drill.fault import (
@@ -42,6 +43,7 @@ class Situation(NamedTuple):
     ``residents`` are the cluster's guests on the node, ``agents`` are theirs.
     ``restarts_guest``: its failure is noticed, and it alone is restarted.
     ``has_watchdog``: a node that loses the cluster resets itself.
+    ``locked`` has the residents by the shares on which they have locks.
     """
 
     fault: Fault
@@ -64,6 +66,7 @@ class Situation(NamedTuple):
     agents: frozenset[str] = frozenset()
     restarts_guest: bool = True
     has_watchdog: bool = False
+    locked: Mapping[Share, list[str]] = {}
 
 
 Reason = Callable[[Situation], Iterator[Refusal]]
@@ -94,6 +97,13 @@ def _of_guests(now: Situation) -> Iterator[Refusal]:
     if now.stays_down:
         text = f"{now.stays_down}: make room first (vmha plan)"
         yield Refusal("stays-down", text)
+    for share, guests in now.locked.items():
+        if share.locks == UNTIL_BOOT:
+            text = (
+                f"{listed(guests)} may stay down, because {share.cause}: mount "
+                f"{share.directory} with vers=4.2 first"
+            )
+            yield Refusal("locks-kept", text, can_force=True)
     if now.fault.loses_node and now.site.is_silent:
         text = f"libvirt does not say which guests run on {now.node}: restart it first"
         yield Refusal("silent", text)

@@ -15,7 +15,7 @@ from vmha.agents.cib import Configuration, is_true
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import BadParameter, Refused
 from vmha.fence.protocol import hosts
-from vmha.heartbeat.cluster import fence_agent, observed, site, sleepers
+from vmha.heartbeat.cluster import disks, fence_agent, observed, site, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.refusal import unknown
@@ -81,8 +81,9 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
     forecast = Forecast(document, votes, deadline)
     timers = running.timers(running.settings(deadline))
     detection_s = timers.detection_ms / 1000
-    found = prediction.of(fault, subject, node, forecast, seen, detection_s)
     residents = tuple(g for g in cib.of_agents(AGENTS) if seen.where(g) == node)
+    locked = disks.of_guests(cib, residents if fault.loses_node else (), deadline)
+    found = prediction.of(fault, subject, node, forecast, seen, detection_s, locked)
     ways = fencing.own_ways(cib, node)
     devices = _needed(fault, node, cib)
     now = Situation(
@@ -107,6 +108,7 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
         restarts_guest=fault.subject != GUEST
         or prediction.is_restarted(fault, subject, cib),
         has_watchdog=fencing.has_watchdog(cib),
+        locked=locked,
     )
     return Known(fault, subject, now, seen, cib, found)
 

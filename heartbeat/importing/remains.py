@@ -95,7 +95,6 @@ def _operation(operation: etree._Element, memory: int) -> Iterator[str]:
     name = str(operation.get("name"))
     given_s = seconds(operation.get("timeout"))
     ours_s = {
-        "start": timeouts.START_S,
         "stop": timeouts.stop_s(memory),
         "migrate_to": timeouts.migrate_to_s(memory),
         "migrate_from": timeouts.MIGRATE_FROM_S,

@@ -6,7 +6,15 @@ times are limits, not expectations: a guest that needs less costs nothing by the
 
 from __future__ import annotations
 
-START_S = 120
+START_S = 180
+KEPT_START_S = 120
+"""From this on a guest keeps the timeout that it has: it covers NFS's usual lease."""
+AFTER_LOCKS_S = 30
+"""What a start needs beyond a wait for locks.
+
+Linux's NFS client repeats a delayed open up to 15 s later (fs/nfs/nfs4proc.c), and the
+agent makes its last try 10 s before its end.
+"""
 MONITOR_S = 30
 MONITOR_INTERVAL_S = 10
 WATCHED_INTERVAL_S = 60

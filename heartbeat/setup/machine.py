@@ -14,11 +14,13 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import shares
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.cluster.shares import Share
 
 PACKAGES = (
     "pacemaker",
@@ -52,6 +54,7 @@ part kvm; ls /dev/kvm
 part addresses; ip -o address show scope global | awk '{print $4}'
 part bridged; ip -o address show type bridge scope global | awk '{print $4}'
 part shares; findmnt -rno TARGET -t nfs,nfs4,cifs,ceph,gfs2,ocfs2,fuse.glusterfs
+part mounts; grep -E '^(no )?device |^.(opts|nfsv4):' /proc/self/mountstats
 part unproven; ls /var/lib/vmha/unproven
 part failed-proofs; find /var/lib/vmha/unproven -type f -size +0 -printf '%f\n'
 part packages; dpkg-query -W -f '${db:Status-Status} ${Package}\n' {packages}
@@ -112,6 +115,7 @@ class Machine(NamedTuple):
     ``bridged`` are its addresses on bridges, ``shares`` the mount points of shared file
     systems, and ``warns_of`` the nodes that its commands call not proven.
     ``failed_proofs`` are those that it has tried to switch off without success.
+    ``locking`` are its shares whose treatment of a dead node's locks vmha knows.
     """
 
     name: str
@@ -142,6 +146,7 @@ class Machine(NamedTuple):
     shares: frozenset[str] = frozenset()
     warns_of: frozenset[str] = frozenset()
     failed_proofs: frozenset[str] = frozenset()
+    locking: tuple[Share, ...] = ()
 
     @property
     def plain_addresses(self) -> tuple[str, ...]:
@@ -215,6 +220,7 @@ def parse(name: str, text: str, asked_s: float = 0.0, error_s: float = 0.0) -> M
         frozenset(parts["shares"].split()),
         frozenset(parts["unproven"].split()),
         frozenset(parts["failed-proofs"].split()),
+        tuple(filter(None, shares.read(parts["mounts"]).values())),
     )
 
 

@@ -24,6 +24,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
+    from vmha.heartbeat.cluster.shares import Share
     from vmha.heartbeat.setup.links import Links
 
 SYSTEMS = ("debian 12", "debian 13")
@@ -67,6 +68,11 @@ class Site(NamedTuple):
         first = self.machines[0]
         text = first.corosync if cluster_of(first) else ""
         return reading.qdevice_host(reading.parse(text))
+
+    @property
+    def locking(self) -> list[Share]:
+        """The machines' mounts of NFS and GlusterFS, each once."""
+        return list(dict.fromkeys(s for one in self.machines for s in one.locking))
 
     @property
     def timers(self) -> timing.Timers:

@@ -9,6 +9,7 @@ from lab.clusters.examples import deadline
 from lxml import etree
 
 from vmha.heartbeat.cluster.observed import Observed, parse
+from vmha.heartbeat.cluster.shares import LEASE, Share
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.drill import prediction
 from vmha.heartbeat.drill.fault import (
@@ -17,6 +18,7 @@ from vmha.heartbeat.drill.fault import (
     CUT,
     HANG,
     LIBVIRTD,
+    POWER,
     Fault,
 )
 from vmha.heartbeat.drill.prediction import Prediction
@@ -32,7 +34,11 @@ def seen() -> Observed:
 
 
 def predicted(
-    fault: Fault, subject: str, seen: Observed, threshold: str = ""
+    fault: Fault,
+    subject: str,
+    seen: Observed,
+    threshold: str = "",
+    waits_s: tuple[int | None, ...] = (),
 ) -> Prediction:
     """Return the forecast; web1 runs on node1 and web2 on node2."""
     cib = etree.parse(str(DATA / "cib.xml")).getroot()
@@ -43,7 +49,24 @@ def predicted(
         etree.SubElement(meta, "nvpair", words)
     forecast = Forecast(cib, Quorum(), deadline())
     node = subject if subject.startswith("node") else "node1"
-    return prediction.of(fault, subject, node, forecast, seen, DETECTION_S)
+    locked = {Share("/srv", "", LEASE, wait_s): ["web1"] for wait_s in waits_s}
+    return prediction.of(fault, subject, node, forecast, seen, DETECTION_S, locked)
+
+
+def test_the_lease_runs_from_the_moment_that_the_node_is_silent(seen: Observed) -> None:
+    """A node that is only cut from the cluster renews its lease until it is fenced."""
+    off, cut = (predicted(f, "node1", seen, waits_s=(90, 10)) for f in (POWER, CUT))
+    assert off.lock_wait_s == cut.lock_wait_s == {"web1": 90}
+    assert off.outage_s["web1"] == 90 + prediction.START_S
+    fenced_s = DETECTION_S + prediction.FENCING_S
+    assert cut.outage_s["web1"] == pytest.approx(off.outage_s["web1"] + fenced_s)
+
+
+def test_a_wait_that_is_unknown_or_none_adds_no_seconds(seen: Observed) -> None:
+    plain = predicted(POWER, "node1", seen)
+    assert predicted(POWER, "node1", seen, waits_s=(0,)) == plain
+    unknown = predicted(POWER, "node1", seen, waits_s=(None, 0))
+    assert unknown == plain._replace(lock_wait_s={"web1": None})
 
 
 def test_the_guests_of_a_lost_node_start_elsewhere(seen: Observed) -> None:

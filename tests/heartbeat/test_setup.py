@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import io
+import json
 import shutil
 import subprocess
 from typing import TYPE_CHECKING
@@ -9,9 +11,14 @@ from typing import TYPE_CHECKING
 import pytest
 from lab.clusters.commanded import Vmha
 from lab.clusters.examples import empty
+from lab.clusters.mountstats import nfs
 
+from vmha.heartbeat.cluster import disks, shares
+from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.clusterfile.writing import text_of
+from vmha.heartbeat.command.main import run
+from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.corosync import conf, reading
 from vmha.heartbeat.setup import controllers, links, plan, steps
 from vmha.heartbeat.setup.machine import Machine
@@ -110,6 +117,29 @@ def test_a_guest_comes_into_cluster_and_file_and_goes_again(tmp_path: Path) -> N
     assert vmha.file.read_text() == text
     assert vmha.on_file("diff") == 0, vmha.said
     assert vmha("remove", "web", *words) == 2
+
+
+def test_add_and_plan_say_how_long_a_guest_on_nfs_waits(tmp_path, monkeypatch):
+    if shutil.which("crm_simulate") is None:
+        pytest.skip("needs crm_simulate")
+    (tmp_path / "mountstats").write_text(nfs())
+    monkeypatch.setattr(shares, "MOUNTSTATS", str(tmp_path / "mountstats"))
+    vmha = Vmha(tmp_path)
+    config = tmp_path / "web.xml"
+    config.write_text(DOMAIN)
+    assert vmha("add", str(config), "--file", str(vmha.file), "--yes", "--force") == 0
+    assert "web waits for /srv/guests" in vmha.said
+    assert "lease-time=10" in vmha.said
+
+    vmha("plan")
+    assert "/srv/guests" not in vmha.said, "these are not the mounts of a saved CIB"
+    monkeypatch.setattr(Cluster, "read", lambda *_: vmha.configured())
+    monkeypatch.setattr(disks, "VIRSH", "/bin/false")
+    out = io.StringIO()
+    run(["plan", "--json"], Streams(out, out, {}))
+    warnings = json.loads(out.getvalue())["warnings"]
+    assert any("of web waits" in one and "90 s" in one for one in warnings)
+    assert any("db1" in one and "may wait" in one for one in warnings)
 
 
 def test_a_guest_without_room_is_refused_and_the_file_stays(tmp_path: Path) -> None:

@@ -26,6 +26,7 @@ from vmha.agents.protocol.errors import (
 from vmha.agents.vm.migration.storage import SHARED
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import identity as identities
+from vmha.heartbeat.cluster.disks import mounts, of_definition
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.node.hypervisor import USUAL
 
@@ -104,6 +105,9 @@ def look(guest: Resource, libvirts: Libvirts, deadline: Deadline) -> dict[str, o
         **found,
         "unanswered": unanswered,
         "shared_disks": _shared(parsed, deadline),
+        "shares": [
+            one._asdict() for one in of_definition(text, uri, mounts(), deadline)
+        ],
     }
 
 

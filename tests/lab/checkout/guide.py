@@ -2,7 +2,7 @@
 
 Called by test_guide, and by test_disasters for the blocks of its page. A block of
 docs/by-hand.md is taken as it stands, except that node3 is left out, as the
-guide tells those to do who have two nodes.
+guide tells those to do who have two nodes, and the NFS server, which the lab has not.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def steps(shell: str) -> Iterator[Step]:
         elif kind == "sh nodes":
             _, *parts = PLACE.split(for_two(body))
             for where, text in zip(parts[::2], parts[1::2]):
-                if where != "node3":
+                if where not in ("node3", "the NFS server"):
                     yield Step(where, _packages(text, shell))
 
 

@@ -12,6 +12,7 @@ from lxml import etree
 from unit.heartbeat.doctor.backup_faults import BACKUPS
 from unit.heartbeat.doctor.fencing_faults import FENCING
 from unit.heartbeat.doctor.health_faults import HEALTH
+from unit.heartbeat.doctor.lock_faults import LOCKS
 from unit.heartbeat.doctor.rule_faults import RULES
 
 from vmha.heartbeat.forecast.outcome import Outcome, Plan, Unplaced
@@ -297,6 +298,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     **RULES,
     **HEALTH,
     **BACKUPS,
+    **LOCKS,
     "leftover-move": [
         (
             lambda ill: ill.constraint(

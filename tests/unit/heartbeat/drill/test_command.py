@@ -11,6 +11,7 @@ from unit.heartbeat.drill.test_comparison import BEFORE, WANTED
 from unit.heartbeat.drill.test_refusal import healthy
 
 from vmha.agents.cib import parse
+from vmha.heartbeat.cluster.shares import LEASE, UNTIL_BOOT, Share
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.drill import conduct, record, situation
@@ -66,6 +67,21 @@ def test_the_forecast_comes_first_and_the_result_last(now: list[Situation]) -> N
     assert first == "Forecast: db1 → n1; nobody else is touched."
     assert "about 7 s" in answer
     assert last == "All went as forecast."
+
+
+def test_the_forecast_names_the_wait_for_locks(now: list[Situation]) -> None:
+    now[0] = healthy(CUT, locked={Share("/srv", "", LEASE, 90): ["db1"]})
+    code, answer, _ = said("cut", "n2", "--dry-run")
+    assert code == 0
+    assert "db1 waits for /srv" in answer
+    assert "90 s" in answer
+
+
+def test_guests_on_nfs_3_are_drilled_only_by_force(now: list[Situation]) -> None:
+    now[0] = healthy(CUT, locked={Share("/srv", "", UNTIL_BOOT): ["db1"]})
+    found = json.loads(said("cut", "n2", "--yes", "--json")[1])
+    assert [one["code"] for one in found["refused"]] == ["locks-kept"]
+    assert said("cut", "n2", "--yes", "--force")[0] == 0
 
 
 def test_the_forecast_shows_what_the_sla_has_left(

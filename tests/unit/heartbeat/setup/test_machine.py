@@ -63,6 +63,7 @@ node2 ssh-ed25519 AAAAtwo
 @@secrets
 @@bridged
 @@shares
+@@mounts
 @@unproven
 @@failed-proofs
 @@cib
