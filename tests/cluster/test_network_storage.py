@@ -6,6 +6,7 @@ node, whose guest must then start elsewhere, although the server stays a member.
 
 from __future__ import annotations
 
+import json
 import time
 from typing import TYPE_CHECKING
 
@@ -82,9 +83,16 @@ def test_a_node_that_loses_its_network_storage_costs_what_was_predicted(
     source = served.cluster.wait_running(GUEST)
     watch.wait_tick(GUEST, 0.0, BEGINS_S, node=source)
     time.sleep(RETURNS_S)  # only then the other guards confirm that it works there
+    checked = served.nodes[0].run(["vmha", "check", "--json"], BEGINS_S, check=False)
+    findings = json.loads(checked.stdout)["findings"]
+    waits = [one["subject"] for one in findings if one["check"] == "lock-wait"]
+    assert waits == [f"storage {POINT}"], checked.stdout
+    planned = served.nodes[0].run(["vmha", "plan"], BEGINS_S, check=False).stdout
+    assert f"{GUEST} waits for {POINT}" in planned
     began_s = time.monotonic()
     found = done(served.nodes[-1], "storage", source)
     assert found["result"] == "ok", found["differences"]
+    assert found["forecast"]["lock_wait_s"] == {GUEST: 42}
     watch.wait_tick(GUEST, began_s, BEGINS_S, not_on=source)
     started_s = next(s["after_s"] for s in found["stages"] if s["subject"] == GUEST)
     expected_s = found["forecast"]["outage_s"][GUEST]

@@ -60,6 +60,18 @@ def test_the_commands_of_a_remedy_stop_no_guest(tmp_path: Path, name: str) -> No
     assert stopped(cib.read_text("utf-8")) == []
 
 
+def test_a_longer_timeout_of_start_restarts_no_guest(tmp_path):
+    cib = tmp_path / "cib.xml"
+    cib.write_bytes(RECORDED.read_bytes())
+    (words,) = PCS.findall(check("start-timeout").remedy)
+    named = words.replace("GUEST", "web1").replace("…", "333s")
+    # With --force, because the agent is not installed here.
+    subprocess.run(["pcs", "--force", "-f", str(cib), *named.split()], check=True)
+    starts = etree.parse(str(cib)).xpath("//*[@id='web1']//op[@name='start']/@timeout")
+    assert starts == ["333s"]
+    assert stopped(cib.read_text("utf-8")) == []
+
+
 def test_a_strategy_without_capacities_would_stop_them_all(tmp_path: Path) -> None:
     """Why the remedy begins with the capacities."""
     cib = tmp_path / "cib.xml"

@@ -114,8 +114,9 @@ def _used(evidence: Evidence) -> dict[Share, tuple[list[str], list[str]]]:
 
 
 def _shares(guest: Reading) -> Iterator[Share]:
-    """Yield what a node says; an older vmha there names only the shared disks."""
-    if "shares" not in guest.raw and guest.texts("shared_disks"):
+    """Yield what a node says; an older vmha, or one that ran out of time, does not."""
+    may_have = guest.texts("shared_disks") or guest.texts("unanswered")
+    if "shares" not in guest.raw and may_have:
         yield Share("", "", shares.UNKNOWN)
     for one in guest.objects("shares"):
         wait_s = one.number("wait_s")

@@ -42,9 +42,12 @@ def test_a_share_is_reported_once_for_all_nodes(mount, start, expected):
     assert answers(ill) == expected
 
 
-def test_shared_disks_on_a_node_with_an_older_vmha_are_unknown():
+@pytest.mark.parametrize(
+    ("name", "text"), [("shared_disks", "/srv/a"), ("unanswered", "disks: too late")]
+)
+def test_shares_that_a_node_has_not_reported_are_unknown(name, text):
     ill = Patient()
-    ill.tell("n1", "guests", "guests", "web1", "shared_disks", value=["/srv/a"])
+    ill.tell("n1", "guests", "guests", "web1", name, value=[text])
     assert answers(ill) == ["lock-wait unknown"]
     ill.tell("n1", "guests", "guests", "web1", "shares", value=[])
     assert answers(ill) == []
