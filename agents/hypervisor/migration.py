@@ -173,7 +173,7 @@ class Job:
         what = "read the migration's progress"
         try:
             said = self._connection.call(what, limit, self._domain.jobStats)
-        except Refused:
+        except (Absent, Refused):  # absent: the guest has just left
             return None
         return _progress(said)
 
@@ -184,7 +184,7 @@ class Job:
     def _try(self, what: str, limit: Deadline, function: Any, *args: Any) -> bool:
         try:
             self._connection.call(what, limit, function, *args)
-        except Refused:
+        except (Absent, Refused):
             return False
         return True
 

@@ -19,7 +19,9 @@ FORCE_S = 6.0  # for destroy and kill, if the stop has 18 s or more
 FORCE_SHARE = 1 / 14  # of a long stop: a large guest takes longer to end
 MOST_FORCE_S = 30.0
 KILL_SHARE = 0.6  # of the time for force
-DESTROYS_S = 20.0  # libvirt sends SIGKILL after 10 s and gives up after 15
+# libvirt sends SIGKILL after 10 s and waits 30 s more (virProcessKillPainfullyDelay).
+# From here on the stop waits for the emulator's end itself, in the process table.
+DESTROYS_S = 20.0
 LIBVIRT_RETURNS_S = 15.0  # a restarted libvirt answers by then
 GUEST_RETURNS_S = 30.0  # storage has switched to another path by then
 

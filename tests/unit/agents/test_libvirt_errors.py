@@ -6,15 +6,22 @@ without the driver, and the modular daemons' sockets.
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import libvirt
+import libvirt_qemu
 import pytest
 
+from vmha.agents.hypervisor import health
+from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.hypervisor.errors import (
     Absent,
     Unsupported,
     open_failure,
     translated,
 )
+from vmha.agents.hypervisor.migration import Job
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
     AgentError,
     NotInstalled,
@@ -90,3 +97,29 @@ def test_a_connection_that_fails_says_why(
     failure = open_failure(raised(code, domain, text), "x:///system")
     assert type(failure) is meaning
     assert text.removeprefix("internal error: ") in str(failure)
+
+
+def failing(code):
+    """Return a call of libvirt that fails with this code."""
+
+    def call(*_):
+        raise raised(code, QEMU)
+
+    return call
+
+
+@pytest.mark.parametrize("code", [libvirt.VIR_ERR_AGENT_UNRESPONSIVE, 112])
+def test_a_ping_that_times_out_is_a_silent_agent_before_and_since_libvirt_11_2(
+    code, monkeypatch
+):
+    monkeypatch.setattr(libvirt_qemu, "qemuAgentCommand", failing(code))
+    connection = Connection(handle=None, uri="qemu:///system")
+    assert health.agent_answers(connection, Deadline(60), None, 5) is False
+
+
+def test_a_guest_that_has_just_left_has_no_progress_and_that_is_no_error():
+    gone = failing(libvirt.VIR_ERR_NO_DOMAIN)
+    domain = SimpleNamespace(jobStats=gone, migrateSetMaxDowntime=gone)
+    job = Job(Connection(handle=None, uri="qemu:///system"), domain)
+    assert job.progress(Deadline(60)) is None
+    assert not job.allow_downtime(Deadline(60), 500)
