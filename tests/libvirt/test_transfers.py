@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Callable
 
 import pytest
@@ -185,6 +186,48 @@ def test_what_a_way_cannot_have_is_left_out_and_the_guest_crosses(
     seen = cross(beta, alpha, resource.but(migration_compression="mt"), guest)
     assert "multifd" in seen.capabilities
     assert "compress" not in seen.capabilities
+    assert unbroken(alpha, beta, guest)
+
+
+def test_a_feature_that_qemu_refuses_is_dropped_and_the_guest_crosses_encrypted(
+    alpha: Host, beta: Host, running: Running, authority: Authority
+) -> None:
+    """By default the kernel denies userfaultfd to QEMU's user, and so post-copy."""
+    is_allowed = Path("/proc/sys/vm/unprivileged_userfaultfd").read_text() == "1\n"
+    wanted = {"migration_postcopy": "yes", "migration_compression": "xbzrle"}
+    resource, guest = running(**TCP, **wanted, migration_tls="yes")
+
+    seen = cross(alpha, beta, resource, guest)
+
+    assert ("postcopy-ram" in seen.capabilities) == is_allowed
+    assert {"xbzrle", "auto-converge"} <= seen.capabilities
+    assert seen.parameters["tls-creds"]
+    assert unbroken(alpha, beta, guest)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--p2p --postcopy --parallel",
+        "--parallel --zerocopy",
+        "--parallel --comp-methods zstd",
+        "--copy-storage-synchronous-writes",
+        "--auto-converge-initial 999",
+        "--comp-methods xbzrle --comp-xbzrle-cache 3",
+        "--comp-methods mt,mt --rdma-pin-all",
+    ],
+)
+def test_no_optional_feature_keeps_a_guest_from_crossing(
+    alpha: Host, beta: Host, running: Running, options: str
+) -> None:
+    resource, guest = running(**TCP, migrate_options=options)
+
+    answer = resource.migrate_to(alpha, beta).answer()
+
+    assert answer.code == 0, answer
+    guests.await_tick(beta, guest)
+    assert alpha.emulators(guest.uuid) == []
     assert unbroken(alpha, beta, guest)
 
 

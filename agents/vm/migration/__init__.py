@@ -6,6 +6,8 @@ Called by ``main``: ``migrate_to`` on the source, ``migrate_from`` on the target
 - ``rehearsal``      the same question before a migration is ordered
 - ``options``        the options of the migration; ``virsh_options``:
                      those of ``virsh migrate``
+- ``optional``       features that are left out if a host would refuse them
+- ``attempts``       whether a failed migration is tried again, and without what
 - ``convergence``    when to allow a longer downtime, post-copy, or an abort
 - ``route``          the address that QEMU sends the memory to
 - ``announcement``   tells the target the UUID of the guest that comes

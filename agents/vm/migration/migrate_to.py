@@ -3,9 +3,9 @@
 Called by ``main`` on the source; ``migrate_from`` is the target's side. After a failed
 migrate_to, Pacemaker stops the guest on both nodes and starts it once. So the target is
 checked before the migration begins (``preflight``), the job is made to converge
-(``convergence``), tried again if it fails, and aborted in time: a process that
-Pacemaker kills cannot report what happened. The result is what both hosts show
-afterwards, not the return value of the job.
+(``convergence``), tried again if it fails (``attempts``), and aborted in time: a
+process that Pacemaker kills cannot report what happened. The result is what both hosts
+show afterwards, not the return value of the job.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm import configuration, storage
 from vmha.agents.vm.migration import announcement, cold, route
+from vmha.agents.vm.migration.attempts import Attempts
 from vmha.agents.vm.migration.convergence import Convergence, Step
 from vmha.agents.vm.migration.options import MigrationOptions
 from vmha.agents.vm.migration.preflight import Preflight, Target
@@ -51,7 +52,6 @@ SETTLES_S = 10.0
 # Of the source alone, after its target is lost.
 LOST_ABORTS_S = 1.0
 LOST_SETTLES_S = 2.0
-ATTEMPTS = 3
 ABORTED = "it did not complete in the time Pacemaker allows, and was aborted"
 # They decide how the target is reached; an invalid value fails before any other step.
 _WAY = (
@@ -119,11 +119,15 @@ class _Migration:
         self.options = MigrationOptions(operation)
         self.target = Target(operation, guest)
         self.preflight = Preflight(operation, self.target, guest)
+        self.attempts = Attempts(self.options, self.deadline, self.reserve_s)
         self.failure = ""
 
     def carry_out(self) -> Outcome:
-        """Check, migrate, verify; repeat while there is time and it has stayed."""
-        for attempt in range(1, ATTEMPTS + 1):
+        """Check, migrate, verify; repeat while there is time and it has stayed.
+
+        Each attempt begins with the proof that the guest is active only on the source.
+        """
+        while True:
             seen = self._after_other_jobs()
             if self.target.loss:
                 return self._outcome(self._read_back())
@@ -131,19 +135,17 @@ class _Migration:
             if self._has_arrived_before(seen):
                 return self._outcome(Verdict.ARRIVED)
             self._check_source(seen)
-            verdict = self._attempt(seen, attempt)
-            if verdict is Verdict.STAYED:
-                self.store.forget(self.operation.instance, LEFT)
-                announcement.withdraw(self.operation)
-            half_gone = self.deadline.elapsed_s() > self.deadline.timeout_s / 2
-            is_last = half_gone or attempt == ATTEMPTS or self.target.loss
-            if verdict is not Verdict.STAYED or is_last:
-                break
+            verdict = self._attempt(seen)
+            if verdict is not Verdict.STAYED:
+                return self._outcome(verdict)
+            self.store.forget(self.operation.instance, LEFT)
+            announcement.withdraw(self.operation)
+            if self.target.loss or not self.attempts.has_another(self.failure):
+                return self._outcome(verdict)
             self.operation.log.warning(
                 f"{self.guest} stayed on {host_name()}, trying again: {self.failure}"
             )
             self.deadline.sleep(1.0)
-        return self._outcome(verdict)
 
     def _mark(self, seen: Observation) -> None:
         """Note that the guest may have left: a stop must not resume it if it is paused.
@@ -200,15 +202,16 @@ class _Migration:
             self.operation.log.warning(f"{self.guest}: {error}")
             return ""
 
-    def _attempt(self, seen: Observation, number: int) -> Verdict:
+    def _attempt(self, seen: Observation) -> Verdict:
         """Run one migration job and check its result on both hosts."""
         source = seen.connection
         if source is None:
             raise Unreachable(f"{self.guest}: {seen.silence}")
-        transfer = self.options.transfer()
+        hosts = self.preflight.releases(source) if self.options.needs_releases else []
+        transfer = self.attempts.transfer(hosts)
         self.preflight.check_needs(seen, transfer, self.options.unsafe)
         if transfer.mode != TUNNELLED:  # libvirt refuses a separate URI for the memory
-            transfer.uri = self._data_uri(number)
+            transfer.uri = self._data_uri(self.attempts.number)
         self.operation.watchdog.say(
             f"{self.guest} was being migrated to {self.target.node}; its job has not "
             "ended"
@@ -256,6 +259,7 @@ class _Migration:
             except AgentError as error:
                 progress = None
                 self.operation.log.warning(f"{self.guest}: {error}")
+            self.attempts.has_sent |= bool(progress and progress.sent)
             if progress and elapsed_s >= log_at_s:
                 log_at_s = elapsed_s + LOG_S
                 self._log(
@@ -274,17 +278,7 @@ class _Migration:
             if convergence.in_postcopy and self.deadline.expired():
                 break
             self._help(job, step, convergence)
-        self.failure = self._explained(job.failure())
-
-    def _explained(self, failure: str) -> str:
-        """Add what to check if TLS failed: QEMU does not report on which node."""
-        words, text = ("tls", "credentials", "certificate"), failure.lower()
-        if not self.options.tls or not any(word in text for word in words):
-            return failure
-        return (
-            "migration_tls needs certificates of one authority on both nodes, on "
-            f"{self.target.node} for the name it is reached by: {failure}"
-        )
+        self.failure = self.options.explained(job.failure())
 
     def _help(self, job: Job, step: Step, convergence: Convergence) -> None:
         """Carry out a step; if libvirt refuses it, the job continues unchanged."""

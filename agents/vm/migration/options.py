@@ -3,16 +3,19 @@
 Called by ``migrate_to`` and by validation. A migration_* parameter takes precedence
 over the same option in ``migrate_options``. An invalid value is logged and ignored, and
 never fails the migration: a failed migrate_to stops the guest, and its start would then
-fail on every node because of the same typo (decision 0012). The same applies to options
-that libvirt or QEMU does not accept together.
+fail on every node because of the same typo (decision 0012). The same applies to
+``optional`` features that libvirt or QEMU does not accept.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from vmha.agents.hypervisor.migration import DIRECT, P2P, TUNNELLED, Transfer
+from vmha.agents.hypervisor.suitability import Releases
 from vmha.agents.protocol.agent import Operation
 from vmha.agents.protocol.errors import BadParameter
-from vmha.agents.vm.migration import virsh_options
+from vmha.agents.vm.migration import optional, virsh_options
 from vmha.agents.vm.migration.convergence import Convergence, Step
 from vmha.agents.vm.migration.virsh_options import VirshOptions
 
@@ -37,7 +40,6 @@ _PASSED_NUMBERS = (
 )
 _PASSED_TEXTS = ("graphicsuri", "listen-address", "disks-uri", "tls-destination")
 _OWN_PATH = ("migrateuri", "migrateport")
-_POSTCOPY = ("postcopy", "postcopy-after-precopy", "timeout-postcopy")
 
 
 def unencrypted(transfer: Transfer) -> str:
@@ -57,10 +59,11 @@ class MigrationOptions:
         self._operation = operation
         self._values = operation.values
         self._logged = set[str]()
+        self._dropped = set[str]()
         self.virsh = self._read_options()
 
-    def transfer(self) -> Transfer:
-        """Return the options of the job, except its URI and disks."""
+    def transfer(self, hosts: Sequence[Releases] = ()) -> Transfer:
+        """Return the options of the job between these hosts, except URI and disks."""
         virsh = self.virsh
         transfer = Transfer(self._mode())
         transfer.bandwidth_mib_s = self._number("migration_speed", "bandwidth")
@@ -70,7 +73,7 @@ class MigrationOptions:
         transfer.disks = virsh.text("migrate-disks").replace(",", " ").split()
         flags = {
             "auto-converge": self._flag("migration_auto_converge", "auto-converge"),
-            "postcopy": self.postcopy,
+            "postcopy": self._flag("migration_postcopy", *virsh_options.POSTCOPY),
             "tls": self.tls,
         }
         transfer.flags = [name for name, wanted in flags.items() if wanted]
@@ -81,8 +84,35 @@ class MigrationOptions:
         for name in _PASSED_TEXTS:
             if virsh.flag(name):
                 transfer.parameters[name] = virsh.text(name)
-        self._reconcile(transfer)
+        self._reconcile(transfer, hosts)
         return transfer
+
+    def drop_refused(self, transfer: Transfer, failure: str) -> bool:
+        """Go on without the feature that a failure names; False if it names none."""
+        feature = optional.named(transfer, failure)
+        if feature:
+            self._dropped.add(feature)
+        return bool(feature)
+
+    def drop_optional(self, has_sent: bool) -> None:
+        """Go on without optional features.
+
+        Auto-converge stays if a job has sent memory: it was accepted then, and a busy
+        guest needs it.
+        """
+        for feature in optional.FEATURES:
+            if not (has_sent and feature == optional.AUTO_CONVERGE):
+                self._dropped.add(feature)
+
+    def explained(self, failure: str) -> str:
+        """Add what to check if TLS failed: QEMU does not report on which node."""
+        words, text = ("tls", "credentials", "certificate"), failure.lower()
+        if not self.tls or not any(word in text for word in words):
+            return failure
+        return (
+            "migration_tls needs certificates of one authority on both nodes, on "
+            f"{self._operation.migrate_target} for the name it is reached by: {failure}"
+        )
 
     def convergence(self) -> Convergence:
         """Return the rules for the job's convergence."""
@@ -100,8 +130,14 @@ class MigrationOptions:
     @property
     def postcopy(self) -> bool:
         """Return whether the job may be switched to post-copy."""
-        wanted = self._flag("migration_postcopy", *_POSTCOPY)
-        return wanted and self._mode() != TUNNELLED
+        wanted = self._flag("migration_postcopy", *virsh_options.POSTCOPY)
+        is_possible = optional.POSTCOPY not in self._dropped
+        return wanted and is_possible and self._mode() != TUNNELLED
+
+    @property
+    def needs_releases(self) -> bool:
+        """Return whether an option depends on the hosts' versions."""
+        return bool(self._compression() or self._parallel())
 
     @property
     def tls(self) -> bool:
@@ -159,36 +195,17 @@ class MigrationOptions:
             return "inc"
         return "all" if self.virsh.flag("copy-storage-all") else ""
 
-    def _reconcile(self, transfer: Transfer) -> None:
-        """Leave out options that libvirt or QEMU would refuse in combination; log them.
-
-        Source: the refusals of libvirt 9.0 and QEMU 7.2 themselves.
-        """
-        tunnelled = transfer.mode == TUNNELLED
-        if tunnelled and transfer.parallel:
-            transfer.parallel = 0
-            self._log_once(
-                "a tunnelled migration has one connection; it is not parallel"
-            )
-        if tunnelled and self._flag("migration_postcopy", *_POSTCOPY):
-            self._log_once("a tunnelled migration cannot be switched to post-copy")
+    def _reconcile(self, transfer: Transfer, hosts: Sequence[Releases]) -> None:
+        """Leave out what has failed before or would be refused, and log it."""
+        for feature in optional.used(transfer):
+            if feature in self._dropped:
+                optional.leave_out(transfer, feature)
+                self._log_once(f"the migration failed; trying it without {feature}")
+        for sentence in optional.reconcile(transfer, hosts):
+            self._log_once(sentence)
         given = [name for name in _OWN_PATH if self._values.given(name)]
-        if tunnelled and (given or self.virsh.flag("migrateuri")):
+        if transfer.mode == TUNNELLED and (given or self.virsh.flag("migrateuri")):
             self._log_once("a tunnelled migration has no separate URI for the memory")
-        if transfer.parallel and "mt" in transfer.compression:
-            transfer.compression.remove("mt")
-            self._log_once(
-                "mt cannot compress a parallel migration; compression is off"
-            )
-        for method in ("mt", "xbzrle"):
-            if method not in transfer.compression:
-                self._untune(transfer, f"comp-{method}-")
-
-    def _untune(self, transfer: Transfer, prefix: str) -> None:
-        """Leave out the tuning of a compression that is not used."""
-        for name in [n for n in transfer.parameters if n.startswith(prefix)]:
-            del transfer.parameters[name]
-            self._log_once(f"--{name} has no effect: its compression is not used")
 
     def _number(self, name: str, option: str = "") -> int:
         if option and self.virsh.flag(option) and not self._values.given(name):

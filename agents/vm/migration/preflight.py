@@ -207,6 +207,15 @@ class Preflight:
                 raise self._target.untouched(problem)
         self._compare(Features(parsed), needed.machine)
 
+    def releases(self, source: Connection) -> list[suitability.Releases]:
+        """Return the releases of both hosts, none if one does not report them."""
+        try:
+            both = (source, self._target.connect())
+            return [suitability.releases(one, self._target.limit()) for one in both]
+        except AgentError as error:
+            self._operation.log.debug(f"{self._guest}: {error}")
+            return []
+
     def _await_target(self, patience: Deadline) -> Sight:
         while True:
             there = self._target.look()

@@ -62,6 +62,7 @@ WITHOUT_EFFECT = {
     "undefinesource": "the guest must be able to come back",
 }
 SILENT = ("live", "verbose")
+POSTCOPY = ("postcopy", "postcopy-after-precopy", "timeout-postcopy")
 COMPRESSIONS = ("mt", "xbzrle", "zlib", "zstd")
 
 
