@@ -51,6 +51,15 @@ class Document:
         """Return whether there is a direct child of that name."""
         return self._root.find(tag) is not None
 
+    def with_attribute(self, path: str, name: str, value: str) -> Document:
+        """Return a copy in which the elements at an ElementPath have an attribute."""
+        import copy  # needed only for a guest with a TPM
+
+        root = copy.copy(self._root)
+        for element in root.iterfind(path):
+            element.set(name, value)
+        return Document(root, etree.tostring(root, encoding="unicode"), self.source)
+
     def xml(self) -> str:
         """Return the element as XML."""
         return etree.tostring(self._root, encoding="unicode", with_tail=False)

@@ -8,19 +8,22 @@ those of libvirt's QEMU driver for qemu:///system.
 from __future__ import annotations
 
 from vmha.agents.domainxml.document import Document
+from vmha.agents.domainxml.identity import canonical_uuid
 
 NVRAM_FOLDER = "/var/lib/libvirt/qemu/nvram"
 TPM_FOLDER = "/var/lib/libvirt/swtpm"
+_EMULATOR = "devices/tpm/backend[@type='emulator']"
 _YES = "yes"
 
 
 def nvram_path(document: Document) -> str:
     """Return the file of the UEFI variables, "" if the guest has none.
 
-    If the definition names no file, libvirt creates one in its own folder, which is
-    returned. Variables on the network (``nvram type='network'``) have no file.
+    If the definition names no file, libvirt's default is returned. Variables on the
+    network or on a block device have no file, and Xen does not keep any.
     """
-    if document.attributes("os/nvram/source", "protocol"):
+    kinds = document.attributes("os/nvram", "type")
+    if "network" in kinds or "block" in kinds or document.attribute("type") == "xen":
         return ""
     file = document.attributes("os/nvram/source", "file")
     named = document.text_at("os/nvram") or (file[0] if file else "")
@@ -29,14 +32,49 @@ def nvram_path(document: Document) -> str:
     flash = "pflash" in document.attributes("os/loader", "type")
     stateless = _YES in document.attributes("os/loader", "stateless")
     is_uefi = "efi" in document.attributes("os", "firmware") or flash
-    return f"{NVRAM_FOLDER}/" if is_uefi and not stateless else ""
+    if stateless or not is_uefi:
+        return ""
+    suffix = "qcow2" if "qcow2" in document.attributes("os/*", "format") else "fd"
+    return f"{NVRAM_FOLDER}/{document.text_at('name')}_VARS.{suffix}"
 
 
 def has_emulated_tpm(document: Document) -> bool:
     """Return whether the guest has an emulated TPM, with its state in a file."""
-    return "emulator" in document.attributes("devices/tpm/backend", "type")
+    return bool(document.parts(_EMULATOR))
+
+
+def tpm_source(document: Document) -> str:
+    """Return the TPM's own file or folder (libvirt 10.10), "" for the default one."""
+    return next(iter(document.attributes(f"{_EMULATOR}/source", "path")), "")
+
+
+def tpm_path(document: Document) -> str:
+    """Return the file or folder of the emulated TPM's state, "" if there is none."""
+    if not has_emulated_tpm(document):
+        return ""
+    return tpm_source(document) or f"{TPM_FOLDER}/{_uuid(document)}"
+
+
+def has_own_tpm(document: Document) -> bool:
+    """Return whether each start finds the same state: libvirt names it by the UUID."""
+    return has_emulated_tpm(document) and bool(tpm_source(document) or _uuid(document))
 
 
 def keeps_tpm_state(document: Document) -> bool:
     """Return whether libvirt keeps that state after a stop (persistent_state='yes')."""
     return _YES in document.attributes("devices/tpm/backend", "persistent_state")
+
+
+def with_kept_tpm(document: Document) -> Document:
+    """Return the definition with persistent_state='yes', unless it has that attribute.
+
+    Without it libvirt deletes the state of a transient guest at each stop, and after
+    each failed start (qemuTPMEmulatorCleanupHost).
+    """
+    if not has_own_tpm(document) or document.attributes(_EMULATOR, "persistent_state"):
+        return document
+    return document.with_attribute(_EMULATOR, "persistent_state", _YES)
+
+
+def _uuid(document: Document) -> str:
+    return canonical_uuid(document.text_at("uuid"))

@@ -37,6 +37,13 @@ def machines(text: str) -> list[str]:
     return sorted({str(m.text) for a in found for m in a.iter("machine") if m.text})
 
 
+def security(text: str) -> dict[str, str]:
+    """Return the security models, each with the label of QEMU: dac has +UID:+GID."""
+    root = _parsed(text)
+    models = () if root is None else root.iterfind("host/secmodel")
+    return {m.findtext("model", ""): m.findtext("baselabel", "") for m in models}
+
+
 def _parsed(text: str) -> etree._Element | None:
     parser = etree.XMLParser(resolve_entities=False, no_network=True, load_dtd=False)
     try:

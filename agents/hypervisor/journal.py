@@ -1,7 +1,7 @@
 """Reads the log that libvirt keeps for each guest: the last messages of its emulator.
 
 Called after a guest has died, because libvirt has then forgotten a transient guest. The
-text is only for messages; no decision depends on it.
+text is for messages, and tells a start whether it has met a lock.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 
 FOLDER = "/var/log/libvirt"
+TPM_FOLDER = "/var/log/swtpm/libvirt/qemu"
 LAST_BYTES = 8192
 MOST_LINES = 2
 _BEGINS = ": starting up libvirt version"
@@ -43,3 +44,23 @@ def last_lines(
             # "2026-01-31T… qemu-system-x86_64: message", "2026-01-31 …: message"
             said.append(line.partition(": ")[2] if line[0].isdigit() else line)
     return "; ".join(said[-MOST_LINES:])
+
+
+class TpmLog:
+    """What a guest's swtpm logs from now on; QEMU reports only an error number."""
+
+    def __init__(self, name: str, folder: str = TPM_FOLDER) -> None:
+        self._path = os.path.join(folder, f"{name}-swtpm.log")
+        try:
+            self._begin = os.path.getsize(self._path)
+        except (OSError, ValueError):
+            self._begin = 0
+
+    def text(self) -> str:
+        """Return the new text, "" if there is none."""
+        try:
+            with open(self._path, "rb") as file:
+                file.seek(self._begin)
+                return file.read(LAST_BYTES).decode(errors="replace")
+        except (OSError, ValueError):
+            return ""

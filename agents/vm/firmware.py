@@ -1,63 +1,135 @@
-"""Warnings about UEFI variables and TPM state that do not move with the guest.
+"""UEFI variables and TPM state: would they follow the guest to another node?
 
-Called by start and by validation. They never prevent a start: the guest boots without
-them, but it may need a bootloader entry, a disk key sealed to the TPM or a secure-boot
-database.
+Called by start, which only warns, by a migration's preflight, by the doctor and by
+``vmha add``. A guest starts without them, but it may lack its boot entry, its
+secure-boot keys or a disk key that is sealed to the TPM. It changes no file.
 """
 
 from __future__ import annotations
 
-from vmha.agents.domainxml import document, firmware
+from collections.abc import Sequence
+from typing import NamedTuple
 
-# Shared file systems, as named in /proc/filesystems; "fuse." covers all of FUSE.
-_SHARED = (
-    *("nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "glusterfs", "lustre"),
-    *("gpfs", "9p", "virtiofs", "beegfs", "orangefs", "afs", "vxfs"),
+from vmha.agents.domainxml import firmware
+from vmha.agents.domainxml.document import Document
+from vmha.agents.protocol import process
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Refused
+
+# Shared file systems, as named in mountinfo. libvirt knows these (virFileIsSharedFS):
+_KNOWN = (
+    *("nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "gpfs", "afs", "acfs"),
+    *("fuse.glusterfs", "fuse.quobyte"),
 )
+_OTHERS = ("lustre", "9p", "virtiofs", "beegfs", "orangefs", "vxfs")  # and all of FUSE
 MOUNTS = "/proc/self/mountinfo"
+READLINK = "/usr/bin/readlink"
+CAPABILITIES = ("swtpm", "socket", "--print-capabilities")
+ANSWERS_S = 3.0
 
 
-def mounts() -> str:
-    """Return the mounts of this node (proc(5), mountinfo), "" if unreadable."""
-    try:
-        with open(MOUNTS, encoding="utf-8", errors="replace") as file:
-            return file.read()
-    except OSError:
-        return ""
+class Store(NamedTuple):
+    """A file or folder, without symbolic links, and the type of its file system."""
+
+    path: str
+    filesystem: str
+
+    @property
+    def is_shared(self) -> bool:
+        """Return whether several nodes can have it mounted at the same time."""
+        kind = self.filesystem
+        return kind in _KNOWN + _OTHERS or kind.startswith("fuse.")
+
+    def stays_behind(self, moving: Sequence[str]) -> bool:
+        """Return whether only this node has it; the cluster mounts ``moving``.
+
+        It is unknown whether a block device is shared; as for disks, it counts as such.
+        """
+        folders = tuple(f"{folder.rstrip('/')}/" for folder in ("/dev", *moving))
+        return not (self.is_shared or self.path.startswith(folders))
 
 
-def warnings(xml: str, source: str, is_transient: bool, mounted: str) -> list[str]:
-    """Return the warnings for a definition; ``mounted`` is ``mounts()``."""
-    parsed = document.parse(xml, source)
-    found = []
-    path = firmware.nvram_path(parsed)
-    if path and not is_shared(path, mounted):
-        found.append(
-            f"its UEFI variables ({path}) are not on shared storage, so they stay "
-            "behind on each node; put <nvram> on shared storage"
+class Firmware(NamedTuple):
+    """Where a guest's UEFI variables and TPM state are on this node; None: it has none.
+
+    ``swtpm_migrates``: swtpm can hand shared state over to another node (since 0.8).
+    """
+
+    variables: Store | None = None
+    tpm: Store | None = None
+    swtpm_migrates: bool = False
+
+
+def look(parsed: Document, deadline: Deadline) -> Firmware:
+    """Return a definition's firmware; raises AgentError if it cannot be examined."""
+    limit = deadline.part(ANSWERS_S)
+    variables = _store(firmware.nvram_path(parsed), limit)
+    tpm = _store(firmware.tpm_path(parsed), limit)
+    if tpm is None:
+        return Firmware(variables)
+    return Firmware(
+        variables, tpm, '"cmdarg-migration"' in _output(CAPABILITIES, limit)
+    )
+
+
+def losses(
+    parsed: Document, found: Firmware, is_transient: bool, moving: Sequence[str] = ()
+) -> list[str]:
+    """Return what the guest loses in a failover, with the remedy.
+
+    ``moving`` are the folders that the cluster mounts where the guest runs.
+    """
+    said = []
+    if found.variables and found.variables.stays_behind(moving):
+        said.append(
+            f"its UEFI variables ({found.variables.path}) are not on shared storage, "
+            "so a failover resets them; copy the file there and name it in <nvram>"
         )
-    if not firmware.has_emulated_tpm(parsed):
-        return found
-    if not is_shared(firmware.TPM_FOLDER, mounted):
-        found.append(
-            f"the state of its emulated TPM ({firmware.TPM_FOLDER}) is not on shared "
-            "storage, so a start on another node gets an empty TPM; mount that folder "
-            "from shared storage"
+    if found.tpm is None:
+        return said
+    if found.tpm.stays_behind(moving):
+        price = "; with this swtpm the guest then cannot migrate live (it needs 0.8)"
+        remedy = "name it in <source>"
+        if not firmware.tpm_source(parsed):
+            remedy = f"then mount that at {firmware.TPM_FOLDER} on every node"
+        said.append(
+            f"its TPM state ({found.tpm.path}) is not on shared storage, so a failover "
+            f"empties the TPM; copy it there and {remedy}"
+            + ("" if found.swtpm_migrates else price)
         )
-    if is_transient and not firmware.keeps_tpm_state(parsed):
-        found.append(
-            "libvirt removes the state of its emulated TPM when it stops; give "
+    if is_transient and not firmware.has_own_tpm(parsed):
+        said.append("it has no <uuid>, so each start gets a new TPM; add one")
+    elif is_transient and not firmware.keeps_tpm_state(parsed):
+        said.append(
+            "libvirt deletes its TPM state when it stops; give "
             "<backend type='emulator'> the attribute persistent_state='yes'"
         )
-    return found
+    return said
 
 
-def is_shared(path: str, mounted: str) -> bool:
-    """Return whether a path is on a shared file system, by the type of its mount.
+def migration_problem(found: Firmware) -> str:
+    """Return why its TPM keeps the guest from migrating live, "" if it does not.
 
-    The path itself is not accessed, because a dead mount would block us. A file system
-    on a shared block device that one node mounts counts as local.
+    Sources: qemuMigrationSrcIsAllowed and qemuTPMEmulatorCleanupHost (libvirt 9.0,
+    11.3). After a migration libvirt deletes the state that it takes for a local copy.
     """
+    if found.tpm is None or not found.tpm.is_shared:
+        return ""
+    if not found.swtpm_migrates:
+        return (
+            "its TPM state is on shared storage, and a live migration then needs swtpm "
+            "0.8 or later"
+        )
+    if found.tpm.filesystem not in _KNOWN:
+        return (
+            f"its TPM state is on {found.tpm.filesystem}, where libvirt may delete it "
+            "in a live migration; put it on NFS, GFS2, OCFS2, CephFS or GlusterFS"
+        )
+    return ""
+
+
+def filesystem_of(path: str, mounted: str) -> str:
+    """Return the type of the innermost mount of a path (proc(5), mountinfo)."""
     best, kind = "", ""
     for line in mounted.splitlines():
         left, _, right = line.partition(" - ")
@@ -68,4 +140,23 @@ def is_shared(path: str, mounted: str) -> bool:
         below = path == place or path.startswith(place.rstrip("/") + "/")
         if below and len(place) >= len(best):
             best, kind = place, kinds[0]
-    return kind in _SHARED or kind.startswith("fuse.")
+    return kind
+
+
+def _store(path: str, limit: Deadline) -> Store | None:
+    """Resolve a path in a child process, because a dead mount would block us."""
+    if not path:
+        return None
+    real = _output((READLINK, "--canonicalize-missing", "--", path), limit)
+    try:
+        with open(MOUNTS, encoding="utf-8", errors="replace") as file:
+            return Store(real, filesystem_of(real, file.read()))
+    except OSError as error:
+        raise Refused(f"{MOUNTS} cannot be read: {error.strerror}") from error
+
+
+def _output(argv: Sequence[str], limit: Deadline) -> str:
+    result = process.run(argv, limit)
+    if result.exit_code:
+        raise Refused(f"{' '.join(argv)} failed: {result.stderr.strip()}")
+    return result.stdout.removesuffix("\n")

@@ -6,6 +6,7 @@ guest was seen running. It never starts a guest that runs here or on another nod
 
 from __future__ import annotations
 
+import re
 import time
 
 from vmha.agents.hypervisor import definitions, domains, journal, resources
@@ -23,7 +24,6 @@ from vmha.agents.protocol.errors import (
 )
 from vmha.agents.vm import (
     configuration,
-    firmware,
     leftovers,
     scripts,
     storage,
@@ -39,11 +39,19 @@ from vmha.agents.vm.presence.states import Presence, StartStep, start_step
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.agents.domainxml.document import Document
     from vmha.agents.hypervisor.domains import Sight
     from vmha.agents.vm.presence.claims import Claims
 
 POLL_S = 0.2
-LOCKED = 'Failed to get "write" lock'  # QEMU, block/file-posix.c
+# Messages of a lock that another node holds. libvirt takes a lease in the emulator's
+# process, so only the text of that error arrives here, without its code.
+LOCKED = (
+    'Failed to get (shared )?"[a-z ]+" lock',  # QEMU, block/file-posix.c
+    "Lockspace resource '.*' is locked",  # virtlockd, util/virlockspace.c
+    "Failed to acquire lock: Lease (is|was) [a-z]+ by another host",  # sanlock
+    "Could not lock access to lockfile",  # swtpm, in its own log
+)
 LOCKED_AGAIN_S, LAST_TRY_S = 2.0, 10.0
 STAYS_S = 0.5  # a guest must keep running for this time after its start
 
@@ -75,7 +83,6 @@ def start(operation: Operation, observer: Observer, store: RecordStore) -> Outco
     # stop must know which guest to look for, and that it may still start.
     write_record(operation, store, seen, pending=True)
     while not _is_created(operation, seen):
-        operation.log.warning(f"{guest} waits until a lock on its disk is released")
         operation.deadline.sleep(LOCKED_AGAIN_S)
         # The lock may be that of a copy that runs elsewhere by now.
         peers.refuse_second_copy(operation, guest, seen.sight.uuid, is_shared)
@@ -83,18 +90,21 @@ def start(operation: Operation, observer: Observer, store: RecordStore) -> Outco
 
 
 def _is_created(operation: Operation, seen: Observation) -> bool:
-    """Create the guest; return False if a disk is locked and there is time to wait.
+    """Create the guest; return False if its storage is locked and there is time.
 
     A storage server keeps the locks of a fenced node until it misses that node: NFS for
-    90 s, GlusterFS for 42 s. A failed start would ban this node.
+    90 s, GlusterFS for 42 s. That includes virtlockd's leases; sanlock keeps its own
+    for 140 s. A failed start would ban this node.
     """
     guest, begun_s = seen.identity, time.time()
+    tpm_log = journal.TpmLog(guest.name)
     try:
         _create(operation, seen)
     except Refused as error:
         said = journal.last_lines(guest.driver, guest.name, since_s=begun_s)
         has_time = operation.deadline.remaining_s() > LAST_TRY_S
-        if LOCKED in f"{error} {said}" and has_time:
+        if has_time and re.search("|".join(LOCKED), f"{error} {said} {tpm_log.text()}"):
+            operation.log.warning(f"{guest} waits until a lock is released: {error}")
             return False
         if not said:
             raise
@@ -206,14 +216,17 @@ def resources_of(
 
 
 def _create(operation: Operation, seen: Observation) -> None:
+    from vmha.agents.domainxml import document, firmware
+
     guest = seen.identity
     connection = _connection_of(seen)
     operation.watchdog.say(f"libvirt was still starting {guest}")
     if operation.values.given("config"):
         xml = identities.read_definition(operation.values, operation.deadline)
-        _warn_of_firmware(operation, guest, xml)
-        _require_storage(operation, guest, xml)
-        domains.create_from_xml(connection, operation.deadline, xml)
+        parsed = firmware.with_kept_tpm(document.parse(xml, guest.source))
+        _require_storage(operation, parsed)
+        _warn_of_firmware(operation, guest, parsed)
+        domains.create_from_xml(connection, operation.deadline, parsed.text)
         return
     if seen.sight.domain is None:
         raise NotInstalled(
@@ -221,24 +234,30 @@ def _create(operation: Operation, seen: Observation) -> None:
             "with virsh define, or use the parameter config"
         )
     xml = definitions.persistent_xml(connection, operation.deadline, seen.sight.domain)
-    _warn_of_firmware(operation, guest, xml)
-    _require_storage(operation, guest, xml)
+    parsed = document.parse(xml, guest.source)
+    _require_storage(operation, parsed)
+    _warn_of_firmware(operation, guest, parsed)
     domains.create_defined(connection, operation.deadline, seen.sight.domain)
 
 
-def _warn_of_firmware(operation: Operation, guest: Identity, xml: str) -> None:
+def _warn_of_firmware(operation: Operation, guest: Identity, parsed: Document) -> None:
     """Log which firmware data the guest will not find on another node."""
-    transient = operation.values.given("config")
-    for sentence in firmware.warnings(xml, guest.source, transient, firmware.mounts()):
+    from vmha.agents.vm import firmware
+
+    try:
+        found = firmware.look(parsed, operation.deadline)
+    except AgentError as error:
+        operation.log.warning(f"{guest}: its firmware's files are not checked: {error}")
+        return
+    for sentence in firmware.losses(parsed, found, operation.values.given("config")):
         operation.log.warning(f"{guest}: {sentence}")
 
 
-def _require_storage(operation: Operation, guest: Identity, xml: str) -> None:
+def _require_storage(operation: Operation, parsed: Document) -> None:
     """Start nothing while the guest's disks do not answer: libvirt would hang too."""
-    from vmha.agents.domainxml import devices, document
+    from vmha.agents.domainxml import devices
 
-    disks = devices.disks(document.parse(xml, guest.source))
-    paths = [disk.path for disk in disks if disk.path]
+    paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
 
 

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Add a guest to the cluster, and to the cluster file. vmha first checks on every node
-that the guest could run there: its definition, disks, networks and processor. Then it
-shows the change and its effect, as "vmha apply" does, and asks for confirmation. The
-guest starts after the file system that its disks are on.
+that the guest could run there: its definition, disks, networks, processor, UEFI
+variables and TPM state. Then it shows the change and its effect, as "vmha apply" does,
+and asks for confirmation. The guest starts after the file system that its disks are on.
 
 Run it on a node, with the guest's definition on storage that all nodes can access.
 

@@ -18,7 +18,6 @@ DISK = """\
 </disk>
 """
 TPM = "<tpm><backend type='emulator' version='2.0'/></tpm></devices>"
-KEPT = "'emulator' persistent_state='yes'"
 FLASH = "/run/guests/flash.fd"
 UEFI = f"""\
 </type><loader readonly='yes' type='pflash'>{FLASH}</loader>
@@ -138,10 +137,9 @@ def test_a_leftover_definition_goes_after_the_stop_and_uefi_variables_as_told(
 def test_the_state_of_an_emulated_tpm_stays_or_goes_as_told(
     alpha: Host, agent: Path, fresh: Fresh, tpm: str | None
 ) -> None:
-    """With a definition the parameter decides, without one persistent_state does."""
+    """With a definition the parameter decides, without one the state stays."""
     guest = fresh()
-    kept = TPM if tpm else TPM.replace("'emulator'", KEPT)
-    path = guests.put_config(alpha, guest, guest.xml().replace("</devices>", kept))
+    path = guests.put_config(alpha, guest, guest.xml().replace("</devices>", TPM))
     resource = of(agent, guest)
     if tpm:
         alpha.virsh("define", path)

@@ -31,6 +31,7 @@ DISK = """\
 </devices>"""
 # The disk looks like one of this node alone, which it is; the guest writes nothing.
 MIGRATION = {"migration_transport": "tcp", "migrate_options": "--unsafe"}
+NO_WAIT_S = 13  # a start with this timeout has hardly any time to wait for a lease
 
 
 class Manager(NamedTuple):
@@ -155,9 +156,9 @@ def test_a_lease_on_the_disk_refuses_the_second_copy_that_nobody_was_asked_about
     guest, resource = _leased("leased", locking, agent)
 
     assert resource.call(gamma, "start").code == 0
-    second = resource.call(delta, "start")
+    second = resource.call(delta, "start", NO_WAIT_S)
     assert second.code == 1
-    assert manager.refusal in second.reason
+    assert manager.refusal in second.stderr
     assert delta.emulators(guest.uuid) == []
     past_us = delta.run("virsh", "create", guests.config_path(guest), check=False)
     assert manager.refusal in past_us.stderr
@@ -165,9 +166,32 @@ def test_a_lease_on_the_disk_refuses_the_second_copy_that_nobody_was_asked_about
     assert resource.call(delta, "stop").code == 0
 
     gamma.signal_libvirtd(signal.SIGKILL)  # the lease is not libvirtd's
-    assert manager.refusal in resource.call(delta, "start").reason
+    assert manager.refusal in resource.call(delta, "start", NO_WAIT_S).stderr
     assert resource.call(gamma, "stop").code == 0
     assert resource.call(delta, "start").code == 0
+    assert resource.call(delta, "stop").code == 0
+
+
+@pytest.mark.long
+def test_a_start_waits_until_another_hosts_lease_is_released(
+    locking: Locking, agent: Path
+) -> None:
+    """The lease of a dead node stays for a while; this one stays until a stop."""
+    _, gamma, delta = locking
+    guest, resource = _leased("waiting", locking, agent)
+    assert resource.call(gamma, "start").code == 0
+    log = delta.path(f"/var/log/libvirt/qemu/{guest.name}.log")
+
+    def has_failed() -> bool:
+        return log.exists() and "reason=failed" in log.read_text()
+
+    starting = resource.begin(delta, "start", 120)
+    until(60, has_failed, "the lease does not refuse the first try")
+    assert resource.call(gamma, "stop").code == 0
+
+    answer = starting.answer()
+    assert answer.code == 0, answer
+    guests.await_tick(delta, guest)
     assert resource.call(delta, "stop").code == 0
 
 
@@ -182,7 +206,7 @@ def test_a_live_migration_takes_the_lease_along(locking: Locking, agent: Path) -
     assert resource.call(gamma, "stop").code == 0
     guests.await_tick(delta, guest)
 
-    assert manager.refusal in resource.call(gamma, "start").reason
+    assert manager.refusal in resource.call(gamma, "start", NO_WAIT_S).stderr
     assert gamma.emulators(guest.uuid) == []
     assert len(delta.emulators(guest.uuid)) == 1
     assert resource.call(delta, "stop").code == 0

@@ -24,10 +24,12 @@ DOCS = ROOT / "docs"
 GUIDES = (
     "by-hand.md",
     "disasters.md",
+    "firmware.md",
     "getting-started.md",
     "health.md",
     "installation.md",
     "maintenance.md",
+    "migration.md",
     "release-upgrade.md",
     "rhel.md",
     "storage.md",

@@ -186,6 +186,7 @@ class Preflight:
         the contents of disks, host devices.
         """
         from vmha.agents.domainxml import devices, document, needs
+        from vmha.agents.vm import firmware
 
         self._check_encryption(transfer)
         text = self._definition_of(seen)
@@ -196,6 +197,9 @@ class Preflight:
         self._start_resources(needed)
         for ask in (
             lambda: self._snapshots(seen),
+            lambda: firmware.migration_problem(
+                firmware.look(parsed, self._operation.deadline)
+            ),
             lambda: storage.Storage(
                 parsed, self._target.connect(), self._operation.deadline
             ).problem(transfer, is_unsafe),

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from vmha.agents.cib import is_true
+from vmha.agents.vm.migration import virsh_options
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
@@ -15,6 +16,7 @@ from vmha.heartbeat.doctor.check import (
     Unknown,
     check,
 )
+from vmha.heartbeat.doctor.cib import Resource
 from vmha.heartbeat.doctor.evidence import Evidence
 
 
@@ -117,18 +119,47 @@ def _unmovable(evidence: Evidence) -> Iterator[Answer]:
 
 
 @check(
+    "guest-firmware",
+    "UEFI variables or TPM state that a failover loses",
+    Severity.ERROR,
+    "On another node the guest gets new UEFI variables and an empty TPM. It may not "
+    "find its boot loader, and BitLocker asks for its recovery key.",
+    "Stop the guest, and copy the files with cp -a from the node where it ran to "
+    "shared storage. Name the UEFI variables in <nvram>. Only then mount the TPM's "
+    "new folder at /var/lib/libvirt/swtpm on every node. The steps are in "
+    "docs/firmware.md.",
+    (CIB, FACTS + "guests"),
+)
+def guest_firmware(evidence: Evidence) -> Iterator[Answer]:
+    """Group the nodes by what a guest would lose; one that cannot move is left out."""
+    nodes: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for guest, node, one in evidence.hosted():
+        absent = one.part("missing")
+        for text in absent.texts("firmware") if absent else ():
+            nodes[guest, text].append(node)
+        for reason in one.texts("unanswered"):
+            if reason.startswith("firmware:"):
+                yield Unknown(f"guest {guest}", f"on {node}: {reason}")
+    for (guest, text), names in nodes.items():
+        if len(evidence.cib.allowed(guest)) > 1:
+            yield Finding(f"guest {guest}", f"on {', '.join(names)}: {text}")
+
+
+@check(
     "guest-immovable",
     "Guest that cannot migrate live",
     Severity.WARNING,
-    "libvirt cannot migrate a guest with snapshots, or with a display port that is "
-    "used on the other node. If its node goes on standby, Pacemaker stops the guest "
-    "and starts it elsewhere.",
+    "libvirt cannot migrate a guest with snapshots, with a display port that is used "
+    "on the other node, or with shared TPM state and swtpm before 0.8. If its node "
+    "goes on standby, Pacemaker stops the guest and starts it elsewhere.",
     "Delete its snapshots (virsh snapshot-delete; with --metadata only libvirt's "
-    "record of them), and set autoport='yes' in its <graphics>.",
+    "record of them), and set autoport='yes' in its <graphics>. Keep TPM state on "
+    "shared storage, and plan a restart for each move (vmha maintain --allow-restart) "
+    "until all nodes have a newer swtpm.",
     (CIB, FACTS + "guests", FACTS + "libvirt"),
 )
 def guest_immovable(evidence: Evidence) -> Iterator[Finding]:
-    """Look for snapshots, and for display ports that other guests have elsewhere.
+    """Look for snapshots, a TPM that cannot move, and display ports that are taken.
 
     What is missing on a node keeps a guest from starting there as well: the checks of
     definitions, storage and networks have it.
@@ -145,6 +176,7 @@ def guest_immovable(evidence: Evidence) -> Iterator[Finding]:
         for node, libvirt in evidence.parts("libvirt")
     }
     reported = set[str]()
+    pinned: dict[tuple[str, str], list[str]] = defaultdict(list)
     for guest, node, one in evidence.hosted():
         if guest not in live:
             continue
@@ -154,12 +186,49 @@ def guest_immovable(evidence: Evidence) -> Iterator[Finding]:
             yield Finding(
                 f"guest {guest}", f"it has {held}, so libvirt cannot migrate it"
             )
+        if one.text("immovable"):
+            pinned[guest, one.text("immovable")].append(node)
         ports = taken.get(node)
         for port in one.texts("display_ports"):
             other = ports.text(port) if ports is not None else ""
             if other not in ("", one.text("name")):
                 text = f"on {node} its display port {port} is used by {other}"
                 yield Finding(f"guest {guest}", text)
+    for (guest, text), nodes in pinned.items():
+        yield Finding(f"guest {guest}", f"on {', '.join(nodes)}: {text}")
+
+
+@check(
+    "postcopy-denied",
+    "Post-copy that a node does not permit",
+    Severity.WARNING,
+    "QEMU needs userfaultfd to receive a guest by post-copy, and the kernel denies it "
+    "to QEMU's user. The guest migrates without post-copy, so a busy guest may not "
+    "arrive in time, and is then restarted.",
+    "On the node: echo vm.unprivileged_userfaultfd=1 >/etc/sysctl.d/60-postcopy.conf; "
+    "sysctl -p /etc/sysctl.d/60-postcopy.conf. This permits it to all local users. Or "
+    "switch migration_postcopy off.",
+    (CIB, FACTS + "libvirt"),
+)
+def postcopy_denied(evidence: Evidence) -> Iterator[Answer]:
+    """Ask the nodes to which a guest with post-copy may migrate."""
+    cib = evidence.cib
+    wanting = [guest.id for guest in cib.guests if _wants_postcopy(guest)]
+    for node, libvirt in evidence.parts("libvirt"):
+        guests = ", ".join([one for one in wanting if node in cib.allowed(one)][:3])
+        is_permitted = libvirt.flag("userfaultfd")
+        if guests and is_permitted is None:
+            yield Unknown(f"node {node}", "it does not say whether QEMU may use it")
+        elif guests and not is_permitted:
+            text = f"vm.unprivileged_userfaultfd is 0; post-copy is set for {guests}"
+            yield Finding(f"node {node}", text)
+
+
+def _wants_postcopy(guest: Resource) -> bool:
+    given = guest.parameters.get("migration_postcopy")
+    options = virsh_options.parse(guest.parameters.get("migrate_options", ""))
+    wants = is_true(given) if given else any(map(options.flag, virsh_options.POSTCOPY))
+    return wants and is_true(guest.meta.get("allow-migrate"))
 
 
 @check(

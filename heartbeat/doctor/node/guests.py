@@ -6,12 +6,14 @@ that is missing, by kind, instead of the first. A definition goes out as a diges
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import os
+from collections.abc import Iterator, Sequence
 
 from vmha.agents.domainxml import comparison, document, identity, needs
 from vmha.agents.domainxml.devices import Disk, disks, display_ports
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
+from vmha.agents.domainxml.firmware import with_kept_tpm
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import domains, hosting, suitability
 from vmha.agents.hypervisor.connection import Connection, connect
@@ -23,6 +25,7 @@ from vmha.agents.protocol.errors import (
     NotInstalled,
     Unreachable,
 )
+from vmha.agents.vm import firmware
 from vmha.agents.vm.migration.storage import SHARED
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import identity as identities
@@ -32,7 +35,7 @@ from vmha.heartbeat.doctor.node.hypervisor import USUAL
 
 STAT = "/usr/bin/stat"
 TELLING_S = 1.0
-KINDS = ("definition", "disks", "pools", "networks", "machine", "cpu")
+KINDS = ("definition", "disks", "pools", "networks", "machine", "cpu", "firmware")
 
 
 class Libvirts:
@@ -60,11 +63,14 @@ def tell(cib: Cib, deadline: Deadline) -> dict[str, object]:
     # The guests that were looked at are reported, also when others came too late.
     deadline = deadline.part(max(0.0, deadline.remaining_s() - TELLING_S))
     libvirts = Libvirts(deadline)
+    mounts = (one for one in cib.resources if one.agent.endswith(":Filesystem"))
+    moving = [one.parameters.get("directory", "") for one in mounts]
+    moving = [os.path.normpath(folder) for folder in moving if folder]
     return {
         "guests": {
             guest.id: _untold()
             if deadline.expired()
-            else look(guest, libvirts, deadline)
+            else look(guest, libvirts, deadline, moving)
             for guest in cib.guests
         }
     }
@@ -80,8 +86,13 @@ def uris(cib: Cib) -> list[str]:
     return sorted({g.parameters.get("hypervisor") or USUAL for g in cib.guests})
 
 
-def look(guest: Resource, libvirts: Libvirts, deadline: Deadline) -> dict[str, object]:
-    """Look at one guest; what cannot be asked is under "unanswered", by its kind."""
+def look(
+    guest: Resource, libvirts: Libvirts, deadline: Deadline, moving: Sequence[str] = ()
+) -> dict[str, object]:
+    """Look at one guest; what cannot be asked is under "unanswered", by its kind.
+
+    ``moving`` are the folders that the cluster mounts.
+    """
     missing: dict[str, list[str]] = {kind: [] for kind in KINDS}
     found: dict[str, object] = {"missing": missing, "unanswered": []}
     unanswered: list[str] = []
@@ -101,6 +112,12 @@ def look(guest: Resource, libvirts: Libvirts, deadline: Deadline) -> dict[str, o
             unanswered.append(f"{kind}: {lack}")
         elif lack:
             missing[kind].append(lack)
+    try:
+        missing["firmware"], found["immovable"] = _firmware(
+            guest, parsed, moving, deadline
+        )
+    except AgentError as silence:
+        unanswered.append(f"firmware: {silence}")
     return {
         **found,
         "unanswered": unanswered,
@@ -109,6 +126,20 @@ def look(guest: Resource, libvirts: Libvirts, deadline: Deadline) -> dict[str, o
             one._asdict() for one in of_definition(text, uri, mounts(), deadline)
         ],
     }
+
+
+def _firmware(
+    guest: Resource, parsed: Document, moving: Sequence[str], deadline: Deadline
+) -> tuple[list[str], str]:
+    """Return what its firmware loses in a failover, and why it cannot migrate."""
+    if not guest.agent.endswith(":VirtualDomain"):
+        parsed = with_kept_tpm(parsed)  # as our agent starts it
+    found = firmware.look(parsed, deadline)
+    is_transient = bool(guest.parameters.get("config"))
+    return (
+        firmware.losses(parsed, found, is_transient, moving),
+        firmware.migration_problem(found),
+    )
 
 
 def _definition(

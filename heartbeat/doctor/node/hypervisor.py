@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import re
+from collections.abc import Mapping
 
 from vmha.agents.domainxml import host
 from vmha.agents.hypervisor import inventory, suitability
@@ -14,6 +16,8 @@ from vmha.agents.protocol.errors import AgentError
 
 QEMU_CONF = "/etc/libvirt/qemu.conf"
 USUAL = "qemu:///system"
+USERFAULTFD = "/proc/sys/vm/unprivileged_userfaultfd"
+USERFAULTFD_DEVICE = "/dev/userfaultfd"
 _LOCKS = re.compile(r'^\s*lock_manager\s*=\s*"([^"]*)"', re.MULTILINE)
 
 
@@ -56,7 +60,28 @@ def _of(connection: Connection, deadline: Deadline) -> dict[str, object]:
         "networks": [_shown(n) for n in inventory.networks(connection, deadline)],
         "pools": [_shown(p) for p in inventory.pools(connection, deadline)],
         "lock_manager": lock_manager(deadline),
+        "userfaultfd": has_userfaultfd(
+            host.security(text), suitability.releases(connection, deadline), deadline
+        ),
     }
+
+
+def has_userfaultfd(
+    security: Mapping[str, str], releases: suitability.Releases, deadline: Deadline
+) -> bool | None:
+    """Return whether QEMU may use userfaultfd, for post-copy; None if that is unknown.
+
+    Since 10.1 libvirt gives QEMU the device (its NEWS), but its AppArmor rules do not
+    name it.
+    """
+    has_device = releases.libvirt >= (10, 1) and os.path.exists(USERFAULTFD_DEVICE)
+    is_root = security.get("dac", "").startswith("+0:")
+    if is_root or (has_device and "apparmor" not in security):
+        return True
+    try:
+        return files.read_text(USERFAULTFD, deadline).strip() == "1"
+    except AgentError:
+        return None
 
 
 def lock_manager(deadline: Deadline) -> str:

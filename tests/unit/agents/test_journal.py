@@ -46,3 +46,13 @@ def test_the_last_lines_since_the_start_are_returned(
 @pytest.mark.parametrize("name", ["", "nobody", "a/b", "nul\0"])
 def test_without_a_log_there_are_no_words(tmp_path: Path, name: str) -> None:
     assert journal.last_lines("qemu", name, str(tmp_path)) == ""
+
+
+def test_a_lock_that_swtpm_met_in_an_earlier_start_is_not_read_again(tmp_path):
+    assert journal.TpmLog("vm1", str(tmp_path)).text() == ""
+    file = tmp_path / "vm1-swtpm.log"
+    file.write_text("Could not lock access to lockfile\n")
+    log = journal.TpmLog("vm1", str(tmp_path))
+    with file.open("a") as opened:
+        opened.write("Error: Could not initialize libtpms.\n")
+    assert log.text() == "Error: Could not initialize libtpms.\n"

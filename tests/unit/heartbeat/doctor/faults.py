@@ -13,6 +13,7 @@ from unit.heartbeat.doctor.backup_faults import BACKUPS
 from unit.heartbeat.doctor.fencing_faults import FENCING
 from unit.heartbeat.doctor.health_faults import HEALTH
 from unit.heartbeat.doctor.lock_faults import LOCKS
+from unit.heartbeat.doctor.moving_faults import MOVING
 from unit.heartbeat.doctor.rule_faults import RULES
 
 from vmha.heartbeat.forecast.outcome import Outcome, Plan, Unplaced
@@ -53,12 +54,6 @@ def shared_disks(ill: Patient) -> None:
     ill.tell(
         "n2", "guests", "guests", "web1", "shared_disks", value=["/srv/web1.qcow2"]
     )
-
-
-def taken_port(ill: Patient) -> None:
-    ill.tell("n1", "libvirt", "display_ports", value={"5901": "db1"})
-    for node in NODES:
-        ill.tell(node, "guests", "guests", "web1", "display_ports", value=["5901"])
 
 
 def same_definition(ill: Patient) -> None:
@@ -372,15 +367,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
         (lambda ill: ill.lacks("n1", "db1", "cpu", "the processor lacks"), "lacks"),
         (host_processors, "the nodes have EPYC and Skylake-Server"),
     ],
-    "guest-immovable": [
-        (
-            lambda ill: ill.tell(
-                "n2", "libvirt", "snapshots", value={UUIDS["web1"]: 2}
-            ),
-            "guest web1: it has 2 snapshot(s) on n2",
-        ),
-        (taken_port, "guest web1: on n1 its display port 5901 is used by db1"),
-    ],
+    **MOVING,
     "xml-drift": [
         (
             lambda ill: ill.tell("n2", "guests", "guests", "web1", "hash", value="x"),

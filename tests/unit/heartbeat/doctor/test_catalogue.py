@@ -32,6 +32,7 @@ LIBVIRTS = (
     "autostart",
     "disk-locks",
     "guest-immovable",
+    "postcopy-denied",
 )
 ROOT = Path(__file__).resolve().parents[4]
 CASES = [(name, number) for name, rows in FAULTS.items() for number in range(len(rows))]

@@ -47,7 +47,7 @@ def test_a_libvirt_that_was_silent_leaves_only_its_checks_unknown() -> None:
     gaps = {r.check.id: r.unknown for r in report.results if r.unknown}
     assert set(gaps) == {
         *("running-twice", "running-unnoticed", "autostart", "disk-locks"),
-        "guest-immovable",
+        *("guest-immovable", "postcopy-denied"),
     }
     assert report.exit_code == 3
 
