@@ -8,7 +8,7 @@
 
     off_takes_s   an off is carried out that many seconds later; one that comes in
                   between, or for a node that is off, changes nothing
-    ignore_offs   this many offs are ignored
+    ignore_offs   this many offs are ignored, each with the copies that follow it
     ignore_ons    this many ons are ignored
     refuse_on     every on fails
     false_reads   this list is shown instead of the true power, one entry per read;
@@ -22,6 +22,8 @@ import json
 import os
 import sys
 import time
+
+RESENT_S = 2.0  # a client sends a packet again if the answer is late
 
 
 def read(path: str, otherwise: str) -> str:
@@ -79,6 +81,15 @@ class Chassis:
         print(f"power:{self.power() if shown is None else shown}")
         return 0
 
+    def ignores_off(self) -> bool:
+        """Tell whether this off is ignored; a copy of an ignored one is, too."""
+        ignored_at = float(read(f"{self.folder}/ignored.count", "-inf"))
+        is_copy = time.monotonic() - ignored_at <= RESENT_S
+        if is_copy or self.count("offs") < self.plan.get("ignore_offs", 0):
+            write(f"{self.folder}/ignored.count", str(time.monotonic()))
+            return True
+        return False
+
     def turn(self, wanted: str) -> int:
         """Carry out "set power"; return the exit code."""
         if wanted == "1":
@@ -87,7 +98,7 @@ class Chassis:
             if self.count("ons") >= self.plan.get("ignore_ons", 0):
                 self.power()
                 self.become("1", time.monotonic())
-        elif self.count("offs") >= self.plan.get("ignore_offs", 0):
+        elif not self.ignores_off():
             is_under_way = os.path.exists(f"{self.folder}/off_at")
             if self.power() and not is_under_way:
                 due = time.monotonic() + self.plan.get("off_takes_s", 0)

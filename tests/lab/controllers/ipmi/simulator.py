@@ -17,6 +17,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from lab.controllers.ipmi.chassis import RESENT_S
 from lab.controllers.ipmi.node import Change
 
 if TYPE_CHECKING:
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
 CHASSIS = Path(__file__).with_name("chassis.py")
 PASSWORD = "tell-nobody-1"
 READY_S = 60.0
-RESENT_S = 2.0
 # RMCP presence ping, IPMI 2.0, table 13-6.
 PING = bytes.fromhex("0600ff06 000011be 80000000")
 
