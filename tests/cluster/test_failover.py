@@ -42,7 +42,15 @@ def reached(
     return event.time_s
 
 
-@pytest.mark.parametrize("lose", [cut_the_cable, take_the_power, freeze_its_corosync])
+@pytest.mark.parametrize(
+    "lose",
+    [
+        cut_the_cable,
+        freeze_its_corosync,
+        # The short run has it in test_history.py and test_forecast.py.
+        pytest.param(take_the_power, marks=pytest.mark.long),
+    ],
+)
 def test_a_guest_starts_elsewhere_once_its_node_is_proven_off(
     lab: Lab, watch: Watch, lose: Callable[[Node], None], repetitions: int
 ) -> None:

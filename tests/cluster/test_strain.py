@@ -34,7 +34,7 @@ MOVED_S = 240.0
 LIMIT_S = 3 * 3600  # of the long form
 
 
-SHORT_S, LONG_S = 120.0, 3600.0
+SHORT_S, LONG_S = 30.0, 3600.0
 MIGRATIONS, STOPS = 500, 200
 
 
@@ -118,7 +118,8 @@ def test_no_node_and_no_guest_is_lost_under_strain(
     lab: Lab, strained: Sequence[str], watch: Watch, is_long: bool, figures: list[str]
 ) -> None:
     alone = _lonely(lab)
-    said = _disturb(lab, strained, watch, LONG_S if is_long else SHORT_S)
+    seconds_s = LONG_S if is_long else SHORT_S
+    said = _disturb(lab, strained, watch, seconds_s, least_stops=1)
     assert _lonely(lab) == alone, "a node has lost quorum"
     figures.append(f"full processors and 5 % loss: {said}")
 

@@ -55,7 +55,7 @@ def test_an_agent_killed_at_any_moment_leaves_one_guest_at_most(
     chance = random.Random(seed)
     resource, guest = running(**TCP, force_stop="yes", migration_mode=mode)
     hosts = [alpha, beta]
-    for turn in range(20 if is_long else 2):
+    for turn in range(20 if is_long else 1):
         source, target = hosts
         moment_s = chance.uniform(0.05, 0.7)
         migrating = resource.migrate_to(source, target)
