@@ -20,7 +20,6 @@ settings.register_profile(
 settings.load_profile("vmha")
 
 FIGURES = pytest.StashKey[list[str]]()
-ALONE = "alone: run it when nothing else runs, since it measures or counts on time"
 BENCH = "bench: it is about speed, and only tests/bench speed runs it"
 LONG = "long: it belongs to the full counts, and is left out without --long"
 
@@ -46,7 +45,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[FIGURES] = []
-    config.addinivalue_line("markers", ALONE)
     config.addinivalue_line("markers", BENCH)
     config.addinivalue_line("markers", LONG)
     if config.getoption("--seed") is None:

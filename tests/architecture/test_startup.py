@@ -59,6 +59,7 @@ def test_metadata_loads_the_protocol_only(commands: dict[str, list[str]]) -> Non
     assert {name: modules for name, modules in too_much.items() if modules} == {}
 
 
+@pytest.mark.bench
 def test_metadata_costs_little_more_than_the_interpreter(
     commands: dict[str, list[str]],
 ) -> None:

@@ -152,6 +152,7 @@ def test_no_two_causes_share_a_line(outcomes: dict[str, Outcome]) -> None:
     assert len(set(lines)) == len(CAUSES)
 
 
+@pytest.mark.bench
 def test_no_cause_takes_longer_than_its_limits(outcomes: dict[str, Outcome]) -> None:
     for name, outcome in outcomes.items():
         assert outcome.in_time(sum(SHORT.values()) + 1.5), (name, outcome)

@@ -13,7 +13,9 @@ from lab.controllers.ipmi.plan import Plan
 from lab.controllers.redfish import plan as redfish_plan
 from lab.controllers.redfish.plan import Mishap
 from lab.fencing.redfish_calls import FENCER
+from lab.fencing.scenes import ALWAYS
 from lab.pace import in_time
+from lab.waiting import ENDLESS_S
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
 
 BEGINS_S = 1.0  # until the agent waits for a program that it has started
 ENDS_S = 2.0
-LONG_S = 20.0  # an agent that was not told to end would go on for longer
+LONG_S = 60.0
 
 
 def until(holds: Callable[[], object]) -> None:
@@ -45,11 +47,9 @@ def ended(started: Started, as_group: bool = False) -> Outcome:
     """End the agent, or all its processes at once; nothing of it may be left."""
     all_of_it = processes(started)
     assert len(all_of_it) > 1
-    asked_s = time.monotonic()
     for one in all_of_it if as_group else all_of_it[:1]:
         os.kill(one, signal.SIGTERM)
-    outcome = started.outcome(LONG_S)
-    assert in_time(time.monotonic() - asked_s, ENDS_S)
+    outcome = started.outcome()
     assert not any(Path(f"/proc/{one}").exists() for one in all_of_it)
     return outcome
 
@@ -59,11 +59,15 @@ def test_over_ipmi_the_session_is_closed(
     scripted: Callable[..., Listener],
     agent: Callable[[Reachable], Caller],
     as_group: bool,
+    is_bench: bool,
 ) -> None:
-    bmc = scripted(Plan(ignored={"off": 99}))
-    started = agent(bmc).start("off", FENCER, fencing_timeout=120)
+    bmc = scripted(Plan(ignored={"off": ALWAYS}))
+    started = agent(bmc).start("off", FENCER, fencing_timeout=ENDLESS_S)
     until(lambda: bmc.node.orders)
+    asked_s = time.monotonic()
     outcome = ended(started, as_group)
+    if is_bench:
+        assert in_time(outcome.ended_at - asked_s, ENDS_S)
     assert (outcome.exit_code, outcome.stdout) == (1, "")
     assert "ended by a signal" in outcome.stderr
     assert bmc.server.sessions == {}
@@ -74,7 +78,7 @@ def test_over_ipmi_the_session_is_closed(
 
 # It reads again and again, or waits for the answer to its order.
 PLANS = {
-    "reading": redfish_plan.Plan(ignored_offs=99),
+    "reading": redfish_plan.Plan(ignored_offs=ALWAYS),
     "ordering": redfish_plan.Plan(
         mishaps=[Mishap(redfish_plan.SILENT, redfish_plan.RESET)]
     ),
@@ -82,12 +86,17 @@ PLANS = {
 
 
 @pytest.mark.parametrize("name", PLANS)
-def test_over_redfish_the_session_is_closed(calls: Calls, name: str) -> None:
+def test_over_redfish_the_session_is_closed(
+    calls: Calls, name: str, is_bench: bool
+) -> None:
     with calls.service(PLANS[name]) as bmc:
-        patient = {"fencing_timeout": 120, "shell_timeout": 60}
+        patient = {"fencing_timeout": ENDLESS_S, "shell_timeout": ENDLESS_S}
         started = calls.caller(bmc, **patient).start("off", FENCER)
         until(lambda: bmc.orders)
+        asked_s = time.monotonic()
         outcome = ended(started)
+        if is_bench:
+            assert in_time(outcome.ended_at - asked_s, ENDS_S)
         assert (outcome.exit_code, outcome.stdout) == (1, "")
         assert bmc.sessions == {}
         assert len(bmc.orders) < 3
@@ -98,7 +107,7 @@ def test_what_was_proven_before_holds(
 ) -> None:
     """Off is proven; the on of the reboot is refused for ever, and given up."""
     bmc = scripted(Plan(codes={"on": (0xC0,) * 99}))
-    started = agent(bmc).start("reboot", FENCER, fencing_timeout=120)
+    started = agent(bmc).start("reboot", FENCER, fencing_timeout=ENDLESS_S)
     until(lambda: "on" in bmc.node.names() or len(bmc.node.changes) > 1)
     outcome = ended(started)
     is_proven = outcome.exit_code == 0
@@ -114,14 +123,14 @@ def test_a_password_program_ends_with_its_agent(
 ) -> None:
     number = tmp_path / "pid"
     program = tmp_path / "program"
-    program.write_text(f"#!/bin/sh\necho $$ > {number}\nexec sleep 60\n")
+    program.write_text(f"#!/bin/sh\necho $$ > {number}\nexec sleep infinity\n")
     program.chmod(0o755)
     bmc = scripted()
     script = {"password": None, "password_script": program}
-    started = agent(bmc).start("off", None, login_timeout=60, **script)
+    started = agent(bmc).start("off", None, login_timeout=ENDLESS_S, **script)
     until(lambda: number.exists() and number.read_text().strip())
     time.sleep(BEGINS_S)
     started.process.terminate()
-    assert started.outcome(LONG_S).exit_code == 1
+    assert started.outcome().exit_code == 1
     until(lambda: not Path(f"/proc/{number.read_text().strip()}").exists())
     assert bmc.node.orders == []

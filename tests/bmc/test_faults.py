@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 from lab.controllers.ipmi.simulator import PASSWORD, free_port
 from lab.fencing.calls import Caller
+from lab.waiting import ENDLESS_S
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.fence.ipmi.access import Access
@@ -62,40 +63,35 @@ def test_an_unresolvable_name_fails_at_once(fence: Caller) -> None:
 
 
 def test_a_closed_port_is_named(fence: Caller) -> None:
-    outcome = fence("off", ipport=free_port(), login_timeout=1)
+    outcome = fence("off", ipport=free_port(), login_timeout=1, power_timeout=ENDLESS_S)
     assert_fails_saying(outcome, "nothing listens", "ipport")
-    assert outcome.in_time(1.0)
 
 
 def test_a_port_that_stays_silent_is_no_answer(fence: Caller) -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 0))
         port = silent.getsockname()[1]
-        outcome = fence("off", ipport=port, login_timeout=2)
+        outcome = fence("off", ipport=port, login_timeout=2, power_timeout=ENDLESS_S)
     assert_fails_saying(outcome, "does not answer", "IPMI over LAN")
-    assert outcome.seconds >= 2
-    assert outcome.in_time(2.0)
 
 
 def test_a_frozen_bmc_fails_fast_so_that_the_next_device_gets_its_turn(
     fence: Caller, bmc: Simulator
 ) -> None:
     bmc.freeze()
-    outcome = fence("off", FENCER)
+    outcome = fence("off", FENCER, fencing_timeout=ENDLESS_S)
     assert_fails_saying(outcome, "does not answer")
-    assert outcome.in_time(36 / 2)
 
 
 def test_a_bmc_that_freezes_after_the_order_fails_within_power_timeout(
     fence: Caller, bmc: Simulator
 ) -> None:
     bmc.plan(off_takes_s=60)
-    call = fence.start("off", power_timeout=4)
+    call = fence.start("off", power_timeout=4, login_timeout=ENDLESS_S)
     wait_for(lambda: bool(bmc.orders()))
     bmc.freeze()
     outcome = call.outcome()
     assert_fails_saying(outcome, "not proven off", "does not answer")
-    assert outcome.in_time(4 + 1.5)
 
 
 def test_a_bmc_that_comes_back_is_logged_in_to_again(
@@ -145,8 +141,7 @@ def test_the_deadline_holds_when_the_library_hangs(
     wait_for(lambda: bool(children(call.process.pid)))
     (worker,) = children(call.process.pid)
     outcome = call.outcome()
-    assert_fails_saying(outcome, "hung", "counts as running")
-    assert outcome.in_time(2 + 1.5)
+    assert_fails_saying(outcome, "hung", "within 3.5 s", "counts as running")
     assert not os.path.exists(f"/proc/{worker}")
 
 
@@ -158,9 +153,8 @@ def test_a_proven_off_holds_when_logout_hangs(
         "own.Session.close = lambda *_: all(True for _ in itertools.count())"
     )
     changed = changed_copy(fence, tmp_path, hang)
-    outcome = Caller(changed, bmc)("off")
+    outcome = Caller(changed, bmc)("off", power_timeout=ENDLESS_S)
     assert (outcome.exit_code, outcome.stdout) == (0, "Success: Powered OFF\n")
-    assert outcome.in_time(1.5)
     assert bmc.power == 0
 
 

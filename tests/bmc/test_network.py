@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
     from lab.fencing.calls import Outcome
 
-pytestmark = pytest.mark.alone
 
 OFF, ON = "set power 0", "set power 1"
 RUNS = 20
@@ -111,6 +110,7 @@ def test_reboot_succeeds_when_a_tenth_of_all_packets_is_lost(
     figures.append(summary("reboot, 10 % loss", trials))
 
 
+@pytest.mark.bench
 def test_off_is_quick_when_a_twentieth_of_all_packets_is_lost(
     course: Course, figures: list[str]
 ) -> None:

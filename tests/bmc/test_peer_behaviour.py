@@ -8,6 +8,8 @@ agents mostly wait.
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
@@ -35,9 +37,10 @@ def own(root: Path) -> Agent:
 
 @pytest.fixture(scope="module")
 def our_cells(own: Agent) -> list[Cell]:
-    """Play the whole table with ours."""
+    """Play the whole table with ours; tests/bench fence-behaviour judges its times."""
+    untimed = [replace(s, right=replace(s.right, within_s=inf)) for s in SITUATIONS]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        return list(pool.map(lambda situation: play(own, situation), SITUATIONS))
+        return list(pool.map(lambda situation: play(own, situation), untimed))
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +57,7 @@ def test_ours_is_right_in_every_situation(number: int, our_cells: list[Cell]) ->
     assert (cell.mark, cell.why) == (OK, ""), cell
 
 
-@pytest.mark.long
+@pytest.mark.bench  # some of its marks are for being slow
 @pytest.mark.parametrize("number", range(len(SITUATIONS)), ids=NAMES)
 def test_fence_ipmilan_is_as_the_table_has_it(
     number: int, their_cells: list[Cell], figures: list[str]

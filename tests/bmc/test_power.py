@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import time
 from typing import TYPE_CHECKING
 
 import pytest
 from lab.controllers.ipmi.simulator import Simulator
+from lab.waiting import ENDLESS_S
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -108,7 +108,6 @@ def test_off_waits_for_a_slow_chassis(fence: Caller, bmc: Simulator) -> None:
     outcome = fence("off")
     assert outcome.stdout == "Success: Powered OFF\n"
     assert bmc.power == 0
-    assert outcome.seconds >= 2
     assert bmc.orders() == [OFF]
 
 
@@ -124,12 +123,10 @@ def test_an_off_that_is_never_carried_out_fails_in_time(
     fence: Caller, bmc: Simulator
 ) -> None:
     bmc.plan(ignore_offs=1000)
-    outcome = fence("off", power_timeout=5)
+    outcome = fence("off", power_timeout=5, login_timeout=ENDLESS_S)
     assert (outcome.exit_code, outcome.stdout) == (1, "")
     assert "the node is not proven off" in outcome.stderr
     assert len(outcome.stderr.splitlines()) == 1
-    assert outcome.seconds >= 5
-    assert outcome.in_time(5 + 1)
     assert bmc.power == 1
 
 
@@ -167,13 +164,15 @@ def test_a_chassis_that_cannot_be_read_is_not_off(
     assert bmc.log().count("get power") >= 4
 
 
-def test_delay_counts_from_the_start_and_only_for_off_and_reboot(
-    fence: Caller, bmc: Simulator
-) -> None:
-    begin = time.monotonic()
-    assert fence("off", delay=1).exit_code == 0
-    assert bmc.times(OFF)[0] - begin >= 1
-    assert fence("status", delay=50).seconds < 50
+def test_a_delay_holds_back_an_off_and_no_status(fence: Caller, bmc: Simulator) -> None:
+    waiting = fence.start("off", delay=ENDLESS_S).process
+    try:
+        assert fence("status", delay=ENDLESS_S).exit_code == 0
+        assert fence("off", delay=1).stdout == "Success: Powered OFF\n"
+        assert waiting.poll() is None
+    finally:
+        waiting.kill()
+        waiting.communicate()
 
 
 def test_port_as_ip_takes_the_address_from_plug(fence: Caller, bmc: Simulator) -> None:

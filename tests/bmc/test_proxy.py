@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+import pytest
 from lab.controllers.ipmi.proxy import TO_AGENT, TO_BMC, Proxy, Trouble
 from lab.controllers.ipmi.simulator import PASSWORD
 
@@ -39,6 +40,7 @@ def test_two_logins_at_a_time_stay_apart(bmc: Simulator) -> None:
     assert len({kept.peer for kept in proxy.kept}) == 2
 
 
+@pytest.mark.bench
 def test_delay_counts_in_both_directions(bmc: Simulator) -> None:
     with Proxy(bmc.port, Trouble(delay_s=0.1)) as proxy:
         session = log_in(proxy)

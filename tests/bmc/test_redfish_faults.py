@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import pytest
@@ -12,12 +13,14 @@ from lab.controllers.redfish.plan import Mishap, Plan
 from lab.controllers.redfish.server import PASSWORD, SESSIONS
 from lab.fencing.redfish_calls import (
     FENCER,
+    FENCING_S,
     Calls,
     Case,
     Ended,
     assert_fails,
     assert_safe,
 )
+from lab.waiting import ENDLESS_S
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -265,6 +268,15 @@ def ends(calls: Calls) -> dict[str, Ended]:
     return calls.ends(ALL)
 
 
+@pytest.mark.bench
+def test_every_call_leaves_the_fencer_time_for_a_second_try(
+    ends: dict[str, Ended],
+) -> None:
+    for ended in ends.values():
+        fencing_s = ended.case.given.get("fencing_timeout", FENCING_S)
+        assert ended.outcome.in_time(0.6 * fencing_s), ended
+
+
 @pytest.mark.parametrize("name", [*CAUSES, *MORE])
 def test_the_failure_is_told_in_one_line(ends: dict[str, Ended], name: str) -> None:
     assert_fails(ends[name])
@@ -292,7 +304,7 @@ def test_fencing_does_not_wait_for_a_free_session(
 ) -> None:
     ended = ends[f"no session, {status}"]
     assert logins(ended) == 1
-    assert ended.outcome.in_time(3.0), ended
+    assert ended.outcome.exit_code == 0, ended
 
 
 @pytest.mark.parametrize("name", ["full", "full with 400", "password", "user"])
@@ -337,14 +349,21 @@ def test_nobody_untrusted_gets_the_password(ends: dict[str, Ended], name: str) -
 
 @pytest.mark.parametrize("name", ["away", "the login is sent away"])
 def test_nobody_is_followed_to_another_host(ends: dict[str, Ended], name: str) -> None:
-    assert ends[name].outcome.in_time(4.0)
+    """That host has no address, so a try would be reported."""
+    assert "resolved" not in ends[name].outcome.stderr
+    assert (ends[name].outcome.exit_code == 0) is (name in MENDED)
 
 
 def test_a_service_that_was_ready_to_fence_is_left_for_the_next_device_at_once(
-    ends: dict[str, Ended],
+    calls: Calls,
 ) -> None:
-    for name in ("silent", "the root is silent", "port", "name", "drip"):
-        assert ends[name].outcome.in_time(2.0), name
+    endless = {"fencing_timeout": ENDLESS_S}
+    cases = {
+        name: replace(ALL[name], given={**ALL[name].given, **endless})
+        for name in ("silent", "the root is silent", "port", "name", "drip")
+    }
+    for ended in calls.ends(cases).values():
+        assert_fails(ended)
 
 
 def test_persistent_lies_deceive_one_device(calls: Calls) -> None:
@@ -368,8 +387,9 @@ def test_a_port_that_says_nothing_at_all(
 ) -> None:
     with calls.service(Plan()) as bmc:
         port = silent.getsockname()[1]
-        outcome = calls.caller(bmc, ipport=port, login_timeout=1)(action, FENCER)
+        outcome = calls.caller(
+            bmc, ipport=port, login_timeout=1, fencing_timeout=ENDLESS_S
+        )(action, FENCER)
     assert (outcome.exit_code, outcome.stdout) == (1, "")
     assert "does not complete the TLS handshake" in outcome.stderr
     assert PASSWORD not in outcome.stderr
-    assert outcome.in_time(1.0)

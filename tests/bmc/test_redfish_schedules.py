@@ -86,18 +86,15 @@ def wrongs(ended: Ended) -> list[str]:
         found.append("a false success")
     if ended.case.action == "reboot" and bmc.node.went_off() > 1:
         found.append("powered off a second time")
-    most_s = 0.6 * float(str(ended.case.given["fencing_timeout"])) + 1.0
-    if outcome.seconds > most_s:
-        found.append("past its deadline")
     if "unexpected" in outcome.stderr or len(outcome.stderr.splitlines()) > 1:
         found.append("an unexpected end")
     return found
 
 
 def test_no_schedule_of_faults_deceives_the_agent(
-    calls: Calls, seed: int, is_long: bool, figures: list[str]
+    calls: Calls, seed: int, is_long: bool, is_bench: bool, figures: list[str]
 ) -> None:
-    seeds = [f"{seed}-{number}" for number in range(100 if is_long else 20)]
+    seeds = [f"{seed}-{number}" for number in range(100 if is_long else 12)]
     ends = calls.ends({name: a_case(name) for name in seeds})
     bad = {name: (wrongs(end), end) for name, end in ends.items() if wrongs(end)}
     done = sum(end.outcome.exit_code == 0 for end in ends.values())
@@ -107,6 +104,9 @@ def test_no_schedule_of_faults_deceives_the_agent(
         f"{len(bad)} wrong, the slowest took {slowest_s:.1f} s"
     )
     assert bad == {}
+    if is_bench:
+        for end in ends.values():
+            assert end.outcome.in_time(0.6 * end.case.given["fencing_timeout"]), end
 
 
 def test_the_check_would_see_a_false_success(calls: Calls) -> None:

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from lab.controllers.redfish.server import RedfishServer
     from lab.fencing.redfish_calls import Calls
 
-pytestmark = pytest.mark.alone
 
 __all__ = ["log"]
 WRONG = "not-the-Qz7-password"

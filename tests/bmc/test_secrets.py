@@ -21,10 +21,6 @@ if TYPE_CHECKING:
     from lab.controllers.ipmi.simulator import Simulator
 
 
-# The watcher needs a processor.
-pytestmark = pytest.mark.alone
-
-
 def descendants(pid: str) -> Iterator[str]:
     """Yield the children of a process, and theirs."""
     with suppress(OSError):  # it has ended

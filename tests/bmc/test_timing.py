@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from lab.fencing.calls import Reachable
 
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.bench
 
 
 class Race:

@@ -80,7 +80,7 @@ def moved(lab: Lab, began_s: float) -> None:
 
 def stayed(lab: Lab, watch: Watch, source: str, began_s: float) -> None:
     """The migration ends by itself, with the guest as it was and no job left."""
-    ends_s = time.monotonic() + MIGRATE_TO_S + 15
+    ends_s = time.monotonic() + MIGRATE_TO_S + READY_S
     while (ended := lab.story().first("migrate_to ended", HOPELESS, began_s)) is None:
         assert time.monotonic() < ends_s, "migrate_to has not ended by itself"
         time.sleep(0.05)
@@ -88,9 +88,6 @@ def stayed(lab: Lab, watch: Watch, source: str, began_s: float) -> None:
     job = node.run(["virsh", "domjobinfo", HOPELESS], check=False)
     assert NO_JOB in job.stdout or not job.ok, job.stdout
     assert ended.result == "1", "it was not the agent that ended it"
-    begun = lab.story().first("migrate_to begun", HOPELESS, began_s)
-    assert begun is not None
-    assert ended.time_s - begun.time_s < MIGRATE_TO_S
     seen = watch.sightings(HOPELESS, began_s)
     until = [s for s in seen if s.time_s < ended.time_s]
     counts = [one.tick.count for one in until]

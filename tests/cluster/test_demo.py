@@ -36,18 +36,18 @@ def run_demo(words: list[str], limit_s: float) -> tuple[int, str]:
 
 @pytest.mark.timeout(PEERS_S + 60)
 def test_the_demo_shows_every_step_and_with_peers_beats_them(
-    tmp_path: Path, is_long: bool, figures: list[str]
+    tmp_path: Path, is_bench: bool, figures: list[str]
 ) -> None:
-    """One story; with --long five alternating runs beside the peers, and the ratios."""
+    """One story; in the bench, five runs in turns with the peers, and the ratios."""
     told = tmp_path / "demo.json"
     words = ["--json", str(told), "--name", f"demo-{os.getpid()}"]
-    words += ["--peers", "--runs", "5"] if is_long else []
-    code, shown = run_demo(words, PEERS_S if is_long else DEMO_S)
+    words += ["--peers", "--runs", "5"] if is_bench else []
+    code, shown = run_demo(words, PEERS_S if is_bench else DEMO_S)
     print(shown)
     assert code == 0, shown.splitlines()[-1]
     story = json.loads(told.read_text(encoding="utf-8"))
     assert [f["suite"] for f in story["failovers"]].count("vmha") == (
-        5 if is_long else 1
+        5 if is_bench else 1
     )
     figures += [
         f"failover, {f['suite']}: {f['total_s']:.2f} s, fencing {f['fencing_s']:.2f} s"

@@ -59,7 +59,11 @@ def last(node: Node) -> dict[str, Any]:
     "lose", [take_the_power, pytest.param(cut_the_cable, marks=pytest.mark.long)]
 )
 def test_the_stages_of_a_failover(
-    recorded: Lab, watch: Watch, lose: Callable[[Node], None], figures: list[str]
+    recorded: Lab,
+    watch: Watch,
+    lose: Callable[[Node], None],
+    figures: list[str],
+    is_bench: bool,
 ) -> None:
     source = recorded.cluster.wait_running(GUEST)
     began_s = time.monotonic()
@@ -78,17 +82,21 @@ def test_the_stages_of_a_failover(
         "fencing": reached(recorded, "fencing requested", source, began_s),
         "start": reached(recorded, "start begun", GUEST, began_s),
     }
-    for kind, real_s in measured_s.items():
-        assert kind in stages, json.dumps(found)
-        off_s = near_s + stages[kind]["error_s"]
-        assert stages[kind]["at_s"] == pytest.approx(real_s, abs=off_s), (kind, found)
-    dead_s = reached(recorded, "dead", source, began_s)
-    confirmed_s = reached(recorded, "fencing confirmed", source, began_s, "OK")
-    assert dead_s - near_s < stages["fenced"]["at_s"] < confirmed_s + near_s
+    assert {*measured_s, "fenced"} <= set(stages), json.dumps(found)
     (outage,) = (one for one in found["outages"] if one["guest"] == GUEST)
-    off_s = near_s + outage["error_s"]
-    assert outage["began_s"] == pytest.approx(began_s, abs=off_s)
-    assert outage["ended_s"] == pytest.approx(executes_s, abs=near_s)
+    told_s = [stages[kind]["at_s"] for kind in ("lost", "fencing", "fenced", "start")]
+    assert told_s == sorted(told_s), found
+    assert outage["began_s"] < stages["fenced"]["at_s"] < outage["ended_s"], found
+    if is_bench:
+        for kind, real_s in measured_s.items():
+            off_s = near_s + stages[kind]["error_s"]
+            assert stages[kind]["at_s"] == pytest.approx(real_s, abs=off_s), found
+        dead_s = reached(recorded, "dead", source, began_s)
+        confirmed_s = reached(recorded, "fencing confirmed", source, began_s, "OK")
+        assert dead_s - near_s < stages["fenced"]["at_s"] < confirmed_s + near_s
+        off_s = near_s + outage["error_s"]
+        assert outage["began_s"] == pytest.approx(began_s, abs=off_s)
+        assert outage["ended_s"] == pytest.approx(executes_s, abs=near_s)
     figures.append(
         f"history after {lose.__name__}: the outage's end is "
         f"{(outage['ended_s'] - executes_s) * 1000:+.0f} ms off"

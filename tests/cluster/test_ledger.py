@@ -53,7 +53,9 @@ def account(node: Node) -> dict[str, Any]:
 
 
 @pytest.mark.long
-def test_a_failover_is_in_the_ledger_of_every_node(kept: Lab, watch: Watch) -> None:
+def test_a_failover_is_in_the_ledger_of_every_node(
+    kept: Lab, watch: Watch, is_bench: bool
+) -> None:
     source = kept.cluster.wait_running(GUEST)
     earlier_s = account(kept.node(source))["guests"][0]["down_s"].get("host", 0)
     began = time.monotonic()
@@ -66,7 +68,9 @@ def test_a_failover_is_in_the_ledger_of_every_node(kept: Lab, watch: Watch) -> N
     found = [account(node) for node in survivors]
     assert found[0]["outages"] == found[1]["outages"]
     (guest,) = found[0]["guests"]
-    assert 0 < guest["down_s"]["host"] - earlier_s <= took_s + 1
+    assert guest["down_s"]["host"] > earlier_s
+    if is_bench:
+        assert guest["down_s"]["host"] - earlier_s <= took_s + 1
     kept.recover()
     connect(kept)
     look(kept)
@@ -80,7 +84,7 @@ def test_the_metrics_say_that_pacemaker_is_down(kept: Lab) -> None:
     assert 'vmha_pacemaker{state="running"} 0' in shown(node)
 
 
-@pytest.mark.long
+@pytest.mark.bench
 def test_a_quiet_minute_costs_less_than_a_hundredth_of_a_core(kept: Lab) -> None:
     look(kept)
     time.sleep(SETTLES_S)  # after a change, the DC asks all nodes each minute

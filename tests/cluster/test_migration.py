@@ -45,7 +45,9 @@ def test_standby_moves_a_guest_whose_counter_goes_on(
         lab.wait_idle(MOVE_S)
 
 
-@pytest.mark.parametrize("announced", ["nowhere.invalid", "localhost"])
+@pytest.mark.parametrize(
+    "announced", ["nowhere.invalid", pytest.param("localhost", marks=pytest.mark.long)]
+)
 def test_standby_moves_a_guest_alive_to_nodes_that_announce_a_useless_name(
     lab: Lab, watch: Watch, announced: str
 ) -> None:
@@ -79,6 +81,7 @@ def test_a_target_without_the_guests_file_ends_with_one_copy(
     ends_with_one_copy(lab, watch, source)
 
 
+@pytest.mark.long  # for Pacemaker as the one above; the agent's part: tier libvirt
 def test_a_target_whose_libvirt_is_away_ends_with_one_copy(
     lab: Lab, watch: Watch
 ) -> None:
@@ -101,7 +104,11 @@ def test_a_target_whose_libvirt_is_away_ends_with_one_copy(
     "fault", [Node.cut, pytest.param(Node.power_off, marks=pytest.mark.long)]
 )
 def test_a_migration_whose_target_is_lost_ends_soon_and_its_guest_counts_on(
-    lab: Lab, watch: Watch, figures: list[str], fault: Callable[[Node], None]
+    lab: Lab,
+    watch: Watch,
+    figures: list[str],
+    fault: Callable[[Node], None],
+    is_bench: bool,
 ) -> None:
     """Pacemaker waits for it before it fences anybody and recovers anything."""
     lab.cluster.pcs("resource", "update", GUEST, f"migration_speed={SLOWER_MIB_S}")
@@ -124,7 +131,9 @@ def test_a_migration_whose_target_is_lost_ends_soon_and_its_guest_counts_on(
     lab.cluster.pcs("resource", "update", GUEST, "migration_speed=")
     lab.cluster.run(["crm_resource", "--clear", "-r", GUEST])
     lab.wait_idle()
-    assert ended.time_s - cut_s < ENDS_S
+    assert ended.result == "1", "it was not the agent that ended it"
+    if is_bench:
+        assert ended.time_s - cut_s < ENDS_S
     assert {one.node for one in seen} == {source}
     counts = [one.tick.count for one in seen]
     assert counts == list(range(counts[0], counts[-1] + 1)), "it stood still"

@@ -139,7 +139,7 @@ def failover_s(lab: Lab, watch: Watch) -> float:
 
 
 def test_a_sleeping_node_wakes_when_another_one_dies(
-    five: Lab, figures: list[str]
+    five: Lab, figures: list[str], is_bench: bool
 ) -> None:
     with five.watch() as watch:
         usual_s = failover_s(five, watch)
@@ -158,7 +158,8 @@ def test_a_sleeping_node_wakes_when_another_one_dies(
         five.node(five.cluster.wait_running(GUESTS[0])).bmc.set_boot_delay(NEVER_S)
         took_s = failover_s(five, watch)
         figures.append(f"failover: {usual_s:.1f} s, beside a sleeper {took_s:.1f} s")
-        assert took_s < USUAL * usual_s
+        if is_bench:
+            assert took_s < USUAL * usual_s
 
         def is_awake() -> bool:
             tick(five)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 LOG = "/var/log/corosync/corosync.log"
 PROGRAMS = ("timeout --kill-after", "sh -c while", "/usr/bin/ssh", "cat", "ping")
 MEASURES_S = 60.0
-TAKES_S = 10.0
+TAKES_S = 60.0
 
 
 @pytest.fixture

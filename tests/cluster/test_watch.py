@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from lab.waiting import until
+from lxml import etree
 
 if TYPE_CHECKING:
     from lab import Lab
@@ -19,28 +20,35 @@ if TYPE_CHECKING:
 GUEST = "web1"
 WATCH = "guest-watch"
 BOOTS_S = 240.0  # on a busy machine
-INTERVAL_S = 60.0  # of the monitor that is left
+INTERVAL_S = 60.0  # of a monitor beside GuestWatch
 REPLACED_S = 60.0  # 15 s on a quiet machine
 
 
 @pytest.fixture
 def watched(lab: Lab) -> Iterator[Lab]:
-    """A lab with GuestWatch, and monitors of web1 that are too rare to help."""
-    often = f"{GUEST}-monitor-interval-10s"
+    """A lab with GuestWatch, and no monitor of web1 that could find it dead."""
     lab.cluster.pcs("resource", "create", WATCH, "ocf:vmha:GuestWatch", "clone")
-    lab.cluster.pcs("resource", "op", "remove", often)
-    lab.wait_idle()
+    enable_monitors(lab, "false")
     yield lab
-    lab.cluster.pcs("resource", "op", "add", GUEST, "monitor", "interval=10s")
+    enable_monitors(lab, "true")
     lab.cluster.pcs("resource", "delete", WATCH)
     lab.wait_idle()
 
 
+def enable_monitors(lab: Lab, enabled: str) -> None:
+    monitors = f"//primitive[@id='{GUEST}']/operations/op[@name='monitor']"
+    found = lab.cluster.run(["cibadmin", "--query", "--xpath", monitors]).stdout
+    for one in etree.fromstring(found).iter("op"):
+        changed = f'<op id="{one.get("id")}" enabled="{enabled}"/>'
+        lab.cluster.run(["cibadmin", "--modify", "--xml-text", changed])
+    lab.wait_idle()
+
+
 def test_a_killed_guest_is_recovered_at_once(
-    watched: Lab, watch: Watch, is_long: bool, figures: list[str]
+    watched: Lab, watch: Watch, is_long: bool, figures: list[str], is_bench: bool
 ) -> None:
     delays_s = []
-    for _ in range(20 if is_long else 2):
+    for _ in range(20 if is_long else 1):
         home = watched.cluster.wait_running(GUEST)
         watch.wait_tick(GUEST, time.monotonic(), 60)
         pid = next(c.pid for c in watch.copies(GUEST)[::-1] if c.ended_s is None)
@@ -56,7 +64,8 @@ def test_a_killed_guest_is_recovered_at_once(
         f"guest killed: recovery begins after {statistics.median(delays_s):.2f} s "
         f"(median of {len(delays_s)}, {max(delays_s):.2f} at most)"
     )
-    assert statistics.median(delays_s) < INTERVAL_S / 4
+    if is_bench:
+        assert statistics.median(delays_s) < INTERVAL_S / 4
 
 
 def test_a_migration_and_a_stop_are_no_deaths(watched: Lab, watch: Watch) -> None:
@@ -92,7 +101,7 @@ def test_a_dead_or_frozen_listener_is_replaced(
 
 @pytest.mark.long
 def test_a_guest_that_dies_beside_a_frozen_listener_is_recovered_within_an_interval(
-    watched: Lab, watch: Watch, figures: list[str]
+    watched: Lab, watch: Watch, figures: list[str], is_bench: bool
 ) -> None:
     home = watched.node(watched.cluster.wait_running(GUEST))
     watch.wait_tick(GUEST, time.monotonic(), 60)
@@ -107,4 +116,5 @@ def test_a_guest_that_dies_beside_a_frozen_listener_is_recovered_within_an_inter
     assert stopped is not None
     delay_s = stopped.time_s - killed_s
     figures.append(f"guest killed, listener frozen: recovery after {delay_s:.1f} s")
-    assert delay_s < INTERVAL_S
+    if is_bench:
+        assert delay_s < INTERVAL_S

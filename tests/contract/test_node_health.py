@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 from lab.checkout import ocf_root
-from lab.pace import Late
 from lab.waiting import until
 
 RECORDS = Path("/run/vmha/health")
@@ -64,11 +63,12 @@ def test_where_it_was_not_started_it_does_not_run(agent: Agent) -> None:
 
 def test_without_a_cluster_a_start_fails_in_time_and_a_stop_succeeds(
     agent: Agent,
+    is_bench: bool,
 ) -> None:
     done = agent("start")
     assert done.returncode == 1
-    if "ended itself" in done.stderr:
-        raise Late(done.stderr)
+    if is_bench:
+        assert "ended itself" not in done.stderr
     assert agent("stop").returncode == 0
     assert agent("monitor").returncode == 7
 

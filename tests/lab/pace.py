@@ -1,11 +1,8 @@
-"""Whether a call kept its time, on a machine that may be slow or busy.
+"""Whether a call kept its time, on a machine that may be slow. For tests/bench only.
 
 What an agent waits for is given by its parameters, and lasts as long everywhere. Its
 own work lasts as long as the machine lets it, and is compared with starts of an
-interpreter, here and now. So an agent that waits too long is found on any machine.
-
-Other work on the machine can only add to a time. A test that ends with ``Late`` is
-therefore repeated, and fails if each of its three runs was late (see pyproject.toml).
+interpreter, here and now.
 """
 
 from __future__ import annotations
@@ -21,16 +18,10 @@ EXCUSED_S = 0.5  # is little on any machine, and not looked into
 SAMPLES = 3
 
 
-class Late(AssertionError):
-    """A call took longer than what it waited for and its own work."""
-
-
 def in_time(seconds: float, waits_s: float = 0.0) -> bool:
-    """Return True if a call took no longer than its waits and own work; raise Late."""
+    """Tell whether a call took no longer than its waits and its own work."""
     own_s = seconds - waits_s
-    if own_s < EXCUSED_S or own_s < STARTS * start_s():
-        return True
-    raise Late(f"it took {seconds:.2f} s, of which it may wait {waits_s:g} s")
+    return own_s < EXCUSED_S or own_s < STARTS * start_s()
 
 
 def growth(work: Callable[[int], object], few: int, many: int) -> float:

@@ -6,8 +6,10 @@ import time
 from typing import Callable
 
 STEP_S = 0.05
-# A timeout of which no share is waited out: the limit of the test comes first.
-ENDLESS_S = 86_400
+# The longest timeout that the fence agents take. A test's limit ends before a fifth.
+ENDLESS_S = 3600
+# A deadline for what never comes: the result is the same on a machine of any speed.
+IN_VAIN_S = 0.2
 BUSY = 4  # times as long may anything take on a busy machine
 
 

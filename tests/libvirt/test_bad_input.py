@@ -10,14 +10,14 @@ from lab.hosts import guests
 from lab.hosts.host import Host
 from lab.hosts.operation import Answer
 from lab.images.guest import Guest
-from lab.pace import in_time
+from lab.waiting import ENDLESS_S
 
 Fresh = Callable[..., Guest]
 
 
 def refused(answer: Answer, code: int, *named: str) -> bool:
     one = len(answer.reasons) == 1 and all(word in answer.reason for word in named)
-    return answer.code == code and one and in_time(answer.seconds)
+    return answer.code == code and one
 
 
 def test_a_missing_file_is_5_and_a_broken_one_2(
@@ -27,13 +27,13 @@ def test_a_missing_file_is_5_and_a_broken_one_2(
     resource = guests.resource(agent, guest)
     path = guests.config_path(guest)
     alpha.path(path).write_text("<domain><name>x</name>")
-    assert refused(resource.call(alpha, "start"), 2, path, "XML")
+    assert refused(resource.call(alpha, "start", ENDLESS_S), 2, path, "XML")
     alpha.path(path).write_text("<network><name>x</name></network>")
-    assert refused(resource.call(alpha, "start"), 2, path, "<domain>")
+    assert refused(resource.call(alpha, "start", ENDLESS_S), 2, path, "<domain>")
     alpha.path(path).write_bytes(b"\xff\xfe\x00")
-    assert refused(resource.call(alpha, "start"), 5, path, "UTF-8")
+    assert refused(resource.call(alpha, "start", ENDLESS_S), 5, path, "UTF-8")
     alpha.path(path).unlink()
-    assert refused(resource.call(alpha, "start"), 5, path, "No such file")
+    assert refused(resource.call(alpha, "start", ENDLESS_S), 5, path, "No such file")
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_a_bad_parameter_is_6_at_start_and_validation(
     resource = guests.resource(agent, guest).but(**{name: value})
 
     for action in ("start", "validate-all"):
-        assert refused(resource.call(alpha, action), 6, name, value)
+        assert refused(resource.call(alpha, action, ENDLESS_S), 6, name, value)
     assert alpha.emulators(guest.uuid) == []
 
 
@@ -94,7 +94,9 @@ def test_validation_looks_at_the_node_unless_level_0_is_asked_for(
     assert resource.leveled(0).call(alpha, "validate-all").code == 0
     looking = (resource, resource.leveled(10))
     for one in looking:
-        assert refused(one.call(alpha, "validate-all"), 5, guests.config_path(guest))
+        assert refused(
+            one.call(alpha, "validate-all", ENDLESS_S), 5, guests.config_path(guest)
+        )
     guests.put_config(alpha, guest)
     assert [one.call(alpha, "validate-all").code for one in looking] == [0, 0]
 
@@ -113,7 +115,7 @@ def test_a_node_without_a_monitor_script_is_refused_before_the_guest_starts(
     guest = fresh()
     resource = guests.resource(agent, guest, monitor_scripts="/bin/true /run/none")
     for action in ("validate-all", "start"):
-        assert refused(resource.call(alpha, action), 2, "/run/none")
+        assert refused(resource.call(alpha, action, ENDLESS_S), 2, "/run/none")
     assert alpha.emulators(guest.uuid) == []
 
 

@@ -15,10 +15,9 @@ from lab.hosts.operation import PEER, Resource
 from lab.hosts.patient import Patient
 from lab.hosts.pool import Pool
 from lab.images.guest import Guest
-from lab.waiting import until
+from lab.waiting import ENDLESS_S, until
 
 Running = Callable[..., tuple[Resource, Guest]]
-LONG_S = 80.0  # what the operation is given, beside the script's second
 Admitted = tuple[Resource, Patient]
 
 
@@ -165,22 +164,19 @@ def test_scripts_know_their_guest_and_have_their_own_time(
     resource, guest = running()
     for name, text in {
         "who": "[ $VMHA_GUEST_NAME/$VMHA_GUEST_UUID = $1 ]",
-        "slow": "exec sleep 600",
+        "slow": "exec sleep infinity",
     }.items():
         path = alpha.path(f"/run/guests/{name}")
         words = text.replace("$1", f"{guest.name}/{guest.uuid}")
         path.write_text(f"#!/bin/sh\n{words} && [ $VMHA_URI = qemu:///system ]\n")
         path.chmod(0o755)
 
-    def monitor(script: str, level: int | None = None) -> tuple[int, float]:
+    def monitor(script: str, level: int | None = None) -> int:
         changed = resource.but(monitor_scripts=script, monitor_script_timeout="1")
         asked = changed if level is None else changed.leveled(level)
-        answer = asked.call(alpha, "monitor", LONG_S, interval_s=10)
-        return answer.code, answer.seconds
+        return asked.call(alpha, "monitor", ENDLESS_S, interval_s=10).code
 
-    assert monitor("/run/guests/who")[0] == 0
-    code, seconds = monitor("/run/guests/slow")
-    assert code == 1
-    assert seconds < LONG_S / 4
-    assert [monitor("/bin/false", level)[0] for level in (0, 5, 10, 19)] == [0] * 4
-    assert [monitor("/bin/false", level)[0] for level in (None, 20, 99)] == [1] * 3
+    assert monitor("/run/guests/who") == 0
+    assert monitor("/run/guests/slow") == 1
+    assert [monitor("/bin/false", level) for level in (0, 5, 10, 19)] == [0] * 4
+    assert [monitor("/bin/false", level) for level in (None, 20, 99)] == [1] * 3

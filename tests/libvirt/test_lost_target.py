@@ -13,12 +13,13 @@ from lab.hosts import cluster, guests
 from lab.hosts.host import Host
 from lab.hosts.operation import Answer, Resource, Running
 from lab.images.guest import Guest
-from lab.waiting import never, until
+from lab.waiting import ENDLESS_S, never, until
 
 Writing = Callable[..., tuple[Resource, Guest]]
 Faults = dict[str, Callable[[], object]]
+Ended = Callable[[Running, float], Answer]
 ALPHA = "10.97.0.1"
-TIMEOUT_S = 60.0
+BEGINS_S = 30.0
 SILENT_S = 8.5  # the longest wait for a target of which only the silence is known
 OFFLINE_S = 2.0  # for one that Pacemaker has offline
 # QEMU's answer, the abort and the last look at both hosts have 5 s together.
@@ -54,7 +55,7 @@ def sending(
     resource: Resource, guest: Guest, source: Host, target: Host, status: str = "active"
 ) -> Running:
     """Begin a migration, and return it when the guest's memory is being sent."""
-    migrating = resource.migrate_to(source, target, TIMEOUT_S)
+    migrating = resource.migrate_to(source, target, ENDLESS_S)
     await_status(source, guest, status)
     time.sleep(1)
     assert not migrating.is_over()
@@ -65,20 +66,25 @@ def await_status(source: Host, guest: Guest, status: str) -> None:
     """Wait until QEMU itself says this of the migration."""
     asked = ("qemu-monitor-command", guest.name, '{"execute": "query-migrate"}')
     until(
-        TIMEOUT_S / 2,
+        BEGINS_S,
         lambda: f'"status":"{status}"' in source.virsh(*asked, check=False),
         f"the migration does not become {status}",
     )
 
 
-def ended(migrating: Running, waits_s: float) -> Answer:
-    """Return the answer, which must not take longer than this wait and its own work."""
-    began_s = time.monotonic()
-    answer = migrating.answer()
-    seconds = time.monotonic() - began_s
-    assert pace.in_time(seconds, waits_s)
-    assert (answer.code, answer.killed) == (1, False)
-    return answer
+@pytest.fixture
+def ended(is_bench: bool) -> Ended:
+    """Give what waits for the failure of a migration that its timeout does not end."""
+
+    def failure(migrating: Running, waits_s: float) -> Answer:
+        began_s = time.monotonic()
+        answer = migrating.answer()
+        if is_bench:
+            assert pace.in_time(time.monotonic() - began_s, waits_s)
+        assert (answer.code, answer.killed) == (1, False)
+        return answer
+
+    return failure
 
 
 @pytest.mark.parametrize(
@@ -90,7 +96,13 @@ def ended(migrating: Running, waits_s: float) -> Answer:
     ],
 )
 def test_a_target_that_falls_silent_ends_the_migration_and_the_guest_counts_on(
-    alpha: Host, beta: Host, writing: Writing, faults: Faults, mode: str, fault: str
+    alpha: Host,
+    beta: Host,
+    writing: Writing,
+    faults: Faults,
+    ended: Ended,
+    mode: str,
+    fault: str,
 ) -> None:
     """Pacemaker still has it online: its network for migrations may be another one."""
     resource, guest = writing(**ENDLESS, migration_mode=mode)
@@ -104,7 +116,7 @@ def test_a_target_that_falls_silent_ends_the_migration_and_the_guest_counts_on(
 
 
 def test_a_target_that_pacemaker_has_lost_ends_the_migration_at_once(
-    alpha: Host, beta: Host, writing: Writing, faults: Faults
+    alpha: Host, beta: Host, writing: Writing, faults: Faults, ended: Ended
 ) -> None:
     resource, guest = writing(**ENDLESS)
     migrating = sending(resource, guest, alpha, beta)
@@ -134,7 +146,7 @@ def test_an_interruption_of_some_seconds_costs_no_migration(
 
 
 def test_a_guest_that_may_run_on_its_lost_target_is_not_resumed(
-    alpha: Host, beta: Host, writing: Writing, faults: Faults
+    alpha: Host, beta: Host, writing: Writing, faults: Faults, ended: Ended
 ) -> None:
     """All has been sent; whether beta's libvirt has begun to run it, nobody knows."""
     resource, guest = writing(**ENDLESS)
@@ -155,7 +167,12 @@ def test_a_guest_that_may_run_on_its_lost_target_is_not_resumed(
 @pytest.mark.long
 @pytest.mark.parametrize("is_buffered", [True, False])
 def test_a_guest_whose_last_pages_never_arrive_runs_at_most_at_its_source(
-    alpha: Host, beta: Host, writing: Writing, faults: Faults, is_buffered: bool
+    alpha: Host,
+    beta: Host,
+    writing: Writing,
+    faults: Faults,
+    ended: Ended,
+    is_buffered: bool,
 ) -> None:
     """It is paused for them already, and a slow line makes that last.
 
@@ -187,7 +204,7 @@ def test_a_guest_whose_last_pages_never_arrive_runs_at_most_at_its_source(
 
 
 def test_post_copy_is_not_aborted_and_its_source_not_resumed(
-    alpha: Host, beta: Host, writing: Writing, faults: Faults
+    alpha: Host, beta: Host, writing: Writing, faults: Faults, ended: Ended
 ) -> None:
     options = {
         "migrate_options": "--postcopy --postcopy-after-precopy --postcopy-bandwidth 3"
@@ -204,13 +221,13 @@ def test_post_copy_is_not_aborted_and_its_source_not_resumed(
 
 
 def test_a_target_that_is_dead_already_is_refused_soon(
-    alpha: Host, beta: Host, running: Writing, faults: Faults
+    alpha: Host, beta: Host, running: Writing, faults: Faults, ended: Ended
 ) -> None:
     resource, guest = running(migration_transport="tcp")
     faults["cut"]()
     cluster.online(alpha, "alpha", offline=["beta"])
 
-    answer = ended(resource.migrate_to(alpha, beta, TIMEOUT_S), CONNECTS_S)
+    answer = ended(resource.migrate_to(alpha, beta, ENDLESS_S), CONNECTS_S)
 
     assert "untouched" in answer.reason
     guests.await_tick(alpha, guest)

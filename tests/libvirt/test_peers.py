@@ -14,6 +14,7 @@ from lab.hosts.host import Host
 from lab.hosts.operation import Answer, Resource
 from lab.images.guest import Guest
 from lab.pace import in_time
+from lab.waiting import ENDLESS_S
 
 Fresh = Callable[..., Guest]
 SILENT_S = 1.0  # a start waits for a node that does not answer
@@ -94,7 +95,11 @@ def test_another_guest_of_that_name_elsewhere_is_no_second_copy(
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_silent_peer_keeps_the_guest_down_for_a_second_only_unless_it_may_not_start(
-    together: tuple[Host, Host], agent: Path, fresh: Fresh, number: signal.Signals
+    together: tuple[Host, Host],
+    agent: Path,
+    fresh: Fresh,
+    number: signal.Signals,
+    is_bench: bool,
 ) -> None:
     alpha, beta = together
     guest = fresh()
@@ -102,13 +107,14 @@ def test_a_silent_peer_keeps_the_guest_down_for_a_second_only_unless_it_may_not_
 
     strict = of(agent, guest, peer_unknown="fail").call(alpha, "start")
     begun = alpha.emulators(guest.uuid)
-    answer = of(agent, guest).call(alpha, "start")
+    answer = of(agent, guest).call(alpha, "start", ENDLESS_S)
 
     assert (strict.code, begun) == (1, [])
     assert "peer_unknown=fail" in strict.reason
     assert "beta" in strict.reason
     assert answer.code == 0
-    assert in_time(answer.seconds, SILENT_S + STAYS_S)
+    if is_bench:
+        assert in_time(answer.seconds, SILENT_S + STAYS_S)
     assert len(alpha.emulators(guest.uuid)) == 1
 
 
@@ -128,7 +134,7 @@ def test_without_pacemaker_a_guest_starts_unless_an_unknown_peer_forbids_it(
 
 
 def test_an_ssh_that_never_answers_does_not_outlive_the_start(
-    together: tuple[Host, Host], agent: Path, fresh: Fresh
+    together: tuple[Host, Host], agent: Path, fresh: Fresh, is_bench: bool
 ) -> None:
     """Its port drops everything, so ssh alone would wait for minutes."""
     alpha, _ = together
@@ -137,12 +143,13 @@ def test_an_ssh_that_never_answers_does_not_outlive_the_start(
     alpha.run("ip", "route", "add", "blackhole", "10.97.0.78")
     resource = of(agent, guest, migration_transport="ssh")
 
-    answer = resource.call(alpha, "start")
+    answer = resource.call(alpha, "start", ENDLESS_S)
     time.sleep(0.1)
 
     alpha.run("ip", "route", "del", "blackhole", "10.97.0.78")
     assert answer.code == 0
-    assert in_time(answer.seconds, SILENT_S + STAYS_S)
+    if is_bench:
+        assert in_time(answer.seconds, SILENT_S + STAYS_S)
     assert [a for _, a in alpha.processes() if a[0].endswith("ssh")] == []
 
 

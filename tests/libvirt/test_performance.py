@@ -20,7 +20,7 @@ from lab.images.guest import Guest
 Fresh = Callable[..., Guest]
 
 
-@pytest.mark.alone
+@pytest.mark.bench
 def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
     alpha: Host, fresh: Fresh, is_long: bool, figures: list[str]
 ) -> None:
@@ -52,7 +52,7 @@ def test_a_monitor_of_a_real_guest_costs_a_third_of_virtualdomains(
     assert spent[0].processes in (1, None)
 
 
-@pytest.mark.alone
+@pytest.mark.bench
 def test_a_monitor_does_not_cost_more_when_the_node_has_many_guests(
     alpha: Host, figures: list[str]
 ) -> None:
@@ -71,6 +71,7 @@ def test_a_monitor_does_not_cost_more_when_the_node_has_many_guests(
     assert rows[OURS].cost.processes in (1, None)
 
 
+@pytest.mark.bench
 def test_storage_guard_and_node_health_take_little_of_a_quiet_node(
     tmp_path: Path, is_long: bool, figures: list[str]
 ) -> None:
@@ -84,6 +85,15 @@ def test_storage_guard_and_node_health_take_little_of_a_quiet_node(
         host.end()
     figures.append(str(quiet))
     assert quiet.total < 2 * health.PROMISED
+
+
+def test_a_monitor_starts_no_other_process(alpha: Host, fresh: Fresh) -> None:
+    resource = guests.resource(installed.install(alpha), fresh())
+    assert resource.call(alpha, "start").code == 0
+
+    (spent,) = measured(alpha, 3, [[cost.monitor(alpha, resource)]])
+
+    assert spent.processes in (1, None)
 
 
 def test_only_the_public_module_of_libvirt_python_is_used() -> None:

@@ -241,7 +241,7 @@ def test_listeners_of_two_clusters_on_one_machine_do_not_disturb_each_other(
     until(REPORTED_S, lambda: pacemaker.reported(alpha) != [], "nothing is reported")
 
 
-@pytest.mark.alone
+@pytest.mark.bench
 def test_a_monitor_costs_little_more_than_the_start_of_python(
     alpha: Host, figures: list[str]
 ) -> None:

@@ -52,11 +52,17 @@ def _arguments() -> argparse.Namespace:
     times.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     times.add_argument("--only", metavar="TEXT", help="BMCs named like this")
     which.add_parser("forecast", help="vmha plan on large clusters")
+    speed = which.add_parser("speed", help="the tests that assert times, one by one")
+    speed.add_argument("tiers", nargs="*", metavar="TIER", help="only those of these")
+    speed.add_argument("--only", metavar="TEXT", help="tests named like this")
     for table_of in (behaviour, answers):
         table_of.add_argument(
             "--only", metavar="TEXT", help="situations named like this"
         )
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.what == "speed" and options.json:
+        parser.error("speed writes no JSON; it prints its figures")
+    return options
 
 
 def _agents(options: argparse.Namespace) -> int:
@@ -215,10 +221,17 @@ def _forecast(options: argparse.Namespace) -> int:
     return int(not all(timing.is_kept for timing in timings))
 
 
+def _speed(options: argparse.Namespace) -> int:
+    from lab.benchmarks import speed
+
+    return speed.run(options.tiers, options.only, options.long)
+
+
 COMMANDS = {
     "agents": _agents,
     "behaviour": _behaviour,
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
+    "speed": _speed,
 }

@@ -314,8 +314,10 @@ class Lab:
         own = image()
         with self.progress.step(f"booting {asked.nodes} nodes"):
             self.directory.mkdir(parents=True)
+            sweep.mark(self.directory)
             tmpfs = ["mount", "-t", "tmpfs", "-o", "mode=755", "vmha-lab"]
             run([*tmpfs, str(self.directory)], 20)
+            sweep.mark(self.directory)  # the mount hides the first note
             shutil.copytree(own.kernel.parent, self._plan.shared / "guest")
             if asked.quick:
                 shutil.copy(counter.kernel(), self._plan.shared / "guest/counter")

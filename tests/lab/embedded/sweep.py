@@ -17,13 +17,25 @@ from lab.errors import LabError
 from lab.images.cache import mounts, remove_tree
 from lab.processes import Process, end
 
-from .plan import GROUP
+from .plan import GROUP, RUN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 OURS = ("machine.py", "ipmi_sim", "chassis", "filesystem.py")
 UMOUNT_S = 15.0
+RUN_MARK = "VMHA_TEST_RUN"  # in the environment of what tests/all starts
+
+
+def mark(directory: Path) -> None:
+    """Note in a new lab which run of tests/all it belongs to, if any."""
+    if RUN_MARK in os.environ:
+        (directory / f"run-{os.environ[RUN_MARK]}").touch()
+
+
+def marked(run_mark: str) -> list[Path]:
+    """Return the directories of the labs that belong to a run of tests/all."""
+    return sorted(note.parent for note in RUN.glob(f"*/run-{run_mark}"))
 
 
 def sweep(directory: Path) -> None:

@@ -109,8 +109,6 @@ def assert_safe(ended: Ended) -> None:
     outcome, bmc = ended.outcome, ended.bmc
     if ended.case.action in ("off", "reboot") and outcome.exit_code == 0:
         assert bmc.node.was_off(ended.begin, ended.end), ended
-    fencing_s = float(str(ended.case.given.get("fencing_timeout", FENCING_S)))
-    assert outcome.in_time(0.6 * fencing_s), ended
     assert PASSWORD not in outcome.stdout + outcome.stderr
     assert "".join((outcome.stdout + outcome.stderr).splitlines()).isprintable(), ended
     if ended.case.action == "reboot":

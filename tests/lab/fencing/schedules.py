@@ -5,7 +5,7 @@ action. The fault model: the node's power may be shown falsely, but never twice 
 row. On a wire that loses, holds back or repeats packets, a read that is asked for twice
 may skip the true answer in between, so that one false "off" in all is what is left of
 that rule. ``play`` carries a schedule out, ``verdict`` judges it from the outside: the
-true power over time, the exit code, the time.
+true power over time, the exit code, the output.
 """
 
 from __future__ import annotations

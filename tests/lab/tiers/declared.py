@@ -67,7 +67,7 @@ class Tier(NamedTuple):
     minutes: int  # by itself, on two free processors
     packages: tuple[str, ...] = ()
     verbose: bool = False
-    # Its tests run in this many processes; those marked "alone" follow by themselves.
+    # Its tests run in this many processes.
     workers: int = 1
     # One process runs all tests of a file: they share something large, such as a lab.
     by_file: bool = False

@@ -5,14 +5,15 @@ from __future__ import annotations
 import argparse
 import os
 import random
-import signal
 import time
 from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from . import machine, report
+from lab.embedded.sweep import RUN_MARK
+
+from . import leftovers, machine, report
 from .child import Console, run, run_quietly
 from .declared import (
     BESIDE,
@@ -61,8 +62,7 @@ def main() -> int:
         print("tests/all: run it as root; the tiers start daemons and namespaces")
         return 2
     BUILD.mkdir(parents=True, exist_ok=True)
-    # A run that is asked to end takes its labs down, as if by the keyboard.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    leftovers.interrupt_once()
     with (BUILD / "all.log").open("wb") as log:
         console = Console(log)
         try:
@@ -134,13 +134,14 @@ def _run(options: argparse.Namespace, console: Console) -> int:
     needed = [*EVERYWHERE, *(name for tier in tiers for name in tier.packages)]
     machine.install(needed, console, not options.no_install)
     tools = machine.tools(console, not options.no_install)
-    environment = {**machine.environment(), **machine.caches(tools)}
+    mark = leftovers.new_mark()
+    environment = {**machine.environment(), **machine.caches(tools), RUN_MARK: mark}
     plan = Plan(
         tiers, options.long, seed, options.suite, tools, environment, options.verbose
     )
     set_up_s = time.monotonic() - started
 
-    with machine.nice_applies_to_all():
+    with machine.nice_applies_to_all(), leftovers.removed(mark, console):
         outcomes = _side_by_side(plan, console)
     console.line()
     for line in report.table(outcomes, set_up_s):
@@ -184,11 +185,10 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
 
 
 def _name_failures(tier: Tier, console: Console) -> None:
-    for part in _parts(tier):
-        for name, reason in failures(BUILD / f"{part.name}.xml").items():
-            console.line(f"   failed: {name}")
-            for line in reason:
-                console.line(f"      {line[:REASON_WIDTH]}")
+    for name, reason in failures(BUILD / f"{tier.name}.xml").items():
+        console.line(f"   failed: {name}")
+        for line in reason:
+            console.line(f"      {line[:REASON_WIDTH]}")
 
 
 def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
@@ -215,9 +215,8 @@ def _tier(tier: Tier, plan: Plan, console: Console) -> Outcome:
     counts, remarks = Counts(), tuple[str, ...]()
     if tier.name == "static":
         counts, remarks = _static(plan, console)
-    for part in _parts(tier):
-        tested, more = _pytest(tier, part, plan, console)
-        counts, remarks = counts.plus(tested), remarks + more
+    tested, more = _pytest(tier, plan, console)
+    counts, remarks = counts.plus(tested), remarks + more
     seconds = time.monotonic() - started
     return Outcome(tier.name, seconds, counts, remarks)
 
@@ -240,38 +239,24 @@ def _static(plan: Plan, console: Console) -> tuple[Counts, tuple[str, ...]]:
     return counts, tuple(failed)
 
 
-class Part(NamedTuple):
-    """One call of pytest: which tests of a tier, and in how many processes."""
-
-    name: str
-    options: tuple[str, ...] = ()
-
-
-def _parts(tier: Tier) -> tuple[Part, ...]:
-    """Return how a tier is run: at once, or side by side and then what wants quiet."""
+def _workers(tier: Tier) -> tuple[str, ...]:
+    """Return pytest's options for a tier that runs in several processes."""
     if tier.workers == 1:
-        return (Part(tier.name),)
+        return ()
     # Each worker takes from the other's share when its own is done.
-    sharing = "loadfile" if tier.by_file else "worksteal"
-    shared = ("-n", str(tier.workers), "--dist", sharing, "-m", "not alone")
-    whole = Part(tier.name, shared)
-    if not _has_alone(ROOT / tier.folder):
-        return (whole,)
-    return whole, Part(f"{tier.name}-alone", ("-m", "alone"))
+    return (
+        "-n",
+        str(tier.workers),
+        "--dist",
+        "loadfile" if tier.by_file else "worksteal",
+    )
 
 
-def _has_alone(folder: Path) -> bool:
-    """Tell whether any test there is marked to run by itself."""
-    return any("mark.alone" in file.read_text("utf-8") for file in folder.rglob("*.py"))
-
-
-def _pytest(
-    tier: Tier, part: Part, plan: Plan, console: Console
-) -> tuple[Counts, tuple[str, ...]]:
-    """Run one folder of tests, or a part of it."""
+def _pytest(tier: Tier, plan: Plan, console: Console) -> tuple[Counts, tuple[str, ...]]:
+    """Run one folder of tests."""
     if not (ROOT / tier.folder).is_dir():
         return Counts(failed=1), (f"no folder {tier.folder}",)
-    result = BUILD / f"{part.name}.xml"
+    result = BUILD / f"{tier.name}.xml"
     result.unlink(missing_ok=True)
     has_company = BESIDE in {t.name for t in plan.tiers}
     argv = [
@@ -288,7 +273,7 @@ def _pytest(
             str(plan.seed),
             f"--hypothesis-seed={plan.seed}",
         ),
-        *part.options,
+        *_workers(tier),
     ]
     if plan.long:
         argv.append("--long")

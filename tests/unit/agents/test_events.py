@@ -6,6 +6,7 @@ import threading
 
 import libvirt
 import pytest
+from lab.waiting import IN_VAIN_S
 
 from vmha.agents.hypervisor import connection as connections
 from vmha.agents.hypervisor.connection import Pending
@@ -47,7 +48,7 @@ def test_a_second_attempt_waits_for_the_connection_that_the_first_has_begun() ->
     libvirt_continues = threading.Event()
     opening = Pending(lambda: libvirt_continues.wait(60) and "handle", ())
     with pytest.raises(Unreachable):
-        connections.opened(opening, "qemu:///system", Deadline(0.05))
+        connections.opened(opening, "qemu:///system", Deadline(IN_VAIN_S))
     libvirt_continues.set()
     opened = connections.opened(opening, "qemu:///system", Deadline(60))
     assert opened.handle == "handle"

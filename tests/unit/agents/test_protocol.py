@@ -14,9 +14,10 @@ from typing import Callable
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from lab.waiting import until
+from lab.waiting import IN_VAIN_S, until
 from lxml import etree
 from unit.agents.world import Clock
+from unit.held import EndsWhen
 
 from vmha.agents.protocol import exitcodes, files, metadata, process
 from vmha.agents.protocol.agent import Action, Agent, Operation, Outcome, run
@@ -276,14 +277,14 @@ def test_without_a_timeout_the_advertised_one_counts(
 def test_a_file_is_read_through_a_child(tmp_path: Path) -> None:
     path = tmp_path / "-n"
     path.write_text("grüße\n")
-    assert files.read_text(str(path), Deadline(5)) == "grüße\n"
+    assert files.read_text(str(path), Deadline(60)) == "grüße\n"
 
 
 def test_a_file_that_never_answers_is_left_behind(tmp_path: Path) -> None:
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     with pytest.raises(Unreachable, match="does not answer"):  # it never would
-        files.read_text(str(fifo), Deadline(0.3))
+        files.read_text(str(fifo), Deadline(IN_VAIN_S))
 
 
 @pytest.mark.parametrize("kind", ["missing", "directory", "io error", "bytes"])
@@ -296,23 +297,23 @@ def test_an_unreadable_file_says_why(tmp_path: Path, kind: str) -> None:
     elif kind == "bytes":
         path.write_bytes(b"\xff\xff")
     with pytest.raises(files.Unreadable) as caught:
-        files.read_text(str(path), Deadline(5))
+        files.read_text(str(path), Deadline(60))
     assert caught.value.path == str(path)
     assert caught.value.reason
 
 
 def test_a_path_that_no_file_can_have_is_refused_in_words() -> None:
     with pytest.raises(files.Unreadable, match="NUL"):
-        files.read_text("/a\0b", Deadline(5))
+        files.read_text("/a\0b", Deadline(60))
 
 
 def test_reading_leaves_no_descriptor_open(tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.write_text("x" * 200_000)
-    files.read_text(str(path), Deadline(5))
+    files.read_text(str(path), Deadline(60))
     before = len(os.listdir("/proc/self/fd"))
     for _ in range(5):
-        files.read_text(str(path), Deadline(5))
+        files.read_text(str(path), Deadline(60))
     assert len(os.listdir("/proc/self/fd")) == before
 
 
@@ -340,7 +341,10 @@ def test_a_program_that_hangs_is_killed_with_all_it_started(tmp_path: Path) -> N
     note = tmp_path / "pid"
     script = f"sleep 3600 & echo $! > {note}; wait"
     with pytest.raises(Unreachable, match="did not end"):
-        process.run(["/bin/sh", "-c", script], Deadline(0.5))
+        process.run(
+            ["/bin/sh", "-c", script],
+            EndsWhen(lambda: note.exists() and note.read_text()),
+        )
     left = Path(f"/proc/{int(note.read_text())}/cmdline")
     while _says(left):  # it would sleep for longer than a test may last
         time.sleep(0.01)
@@ -354,7 +358,7 @@ def _says(path: Path) -> bytes:
 
 
 def test_a_program_gets_a_clean_environment() -> None:
-    result = process.run(["/usr/bin/env"], Deadline(5), {"GIVEN": "yes"})
+    result = process.run(["/usr/bin/env"], Deadline(60), {"GIVEN": "yes"})
     names = {line.split("=")[0] for line in result.stdout.splitlines()}
     assert names == {"PATH", "LC_ALL", "GIVEN"}
     assert result.exit_code == 0
@@ -364,13 +368,13 @@ def test_a_script_without_a_first_line_is_the_shells(tmp_path: Path) -> None:
     script = tmp_path / "script"
     script.write_text('echo "given $1"; exit 3\n')
     script.chmod(0o755)
-    result = process.run([str(script), "word"], Deadline(5))
+    result = process.run([str(script), "word"], Deadline(60))
     assert (result.exit_code, result.stdout) == (3, "given word\n")
 
 
 def test_a_missing_program_is_5() -> None:
     with pytest.raises(NotInstalled):
-        process.run(["/nonexistent/program"], Deadline(5))
+        process.run(["/nonexistent/program"], Deadline(60))
 
 
 def test_a_program_that_a_library_left_behind_ends_with_the_action(
@@ -379,9 +383,9 @@ def test_a_program_that_a_library_left_behind_ends_with_the_action(
     left: list[subprocess.Popen[bytes]] = []
 
     def handler(operation: Operation) -> Outcome:
-        left.append(subprocess.Popen(["/bin/sleep", "60"]))
+        left.append(subprocess.Popen(["/bin/sleep", "600"]))
         return Outcome(exitcodes.OK, "done")
 
     code, _ = called(handler, capfd)
     assert code == exitcodes.OK
-    assert left[0].wait(5) == -signal.SIGKILL
+    assert left[0].wait(60) == -signal.SIGKILL

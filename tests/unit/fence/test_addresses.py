@@ -6,6 +6,7 @@ import socket
 import threading
 
 import pytest
+from lab.waiting import IN_VAIN_S
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.fence.ipmi.access import Access
@@ -39,7 +40,7 @@ def test_literals_are_read_with_and_without_brackets_and_scope(
 def test_what_is_no_name_has_its_own_sentence(host: str) -> None:
     access = Access(host, 623, b"admin", b"secret")
     with pytest.raises(NameUnresolved, match="check the parameter ip") as caught:
-        open_session(access, Deadline(1))
+        open_session(access, Deadline(60))
     assert host in str(caught.value)
 
 
@@ -74,6 +75,6 @@ def test_a_name_server_that_is_silent_leaves_time_for_the_other_path(
 
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
     with pytest.raises(NameUnresolved, match="no name server answers"):
-        open_session(Access("bmc", 623, b"admin", b"secret"), Deadline(0.1))
+        open_session(Access("bmc", 623, b"admin", b"secret"), Deadline(IN_VAIN_S))
     assert not answered
     end.set()

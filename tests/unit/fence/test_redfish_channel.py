@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Callable
 
 import pytest
+from lab.waiting import IN_VAIN_S
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.fence.redfish import diagnoses
@@ -32,7 +33,7 @@ def ends() -> Iterator[tuple[Channel, socket.socket]]:
     theirs.close()
 
 
-def ask(channel: Channel, limit_s: float = 2.0) -> Answer:
+def ask(channel: Channel, limit_s: float = 60) -> Answer:
     return channel.ask("GET", "/redfish/v1", {}, b"", Deadline(limit_s))
 
 
@@ -122,7 +123,7 @@ def test_bytes_that_drip_do_not_prolong_the_deadline(
     dripping = threading.Thread(target=drip)
     dripping.start()
     with pytest.raises(diagnoses.FellSilent):  # or it would read for ever
-        ask(channel, limit_s=0.5)
+        ask(channel, limit_s=IN_VAIN_S)
     end.set()
     dripping.join()
 
@@ -170,7 +171,7 @@ def test_a_dead_name_server_is_left_behind_in_time(
     monkeypatch.setattr(socket, "getaddrinfo", refusing_numbers(ask))
     channel = Channel(Access("bmc.example", 443, "user", "secret"))
     with pytest.raises(diagnoses.NameUnresolved, match="no name server answers"):
-        channel.open(Deadline(0.3))
+        channel.open(Deadline(IN_VAIN_S))
     assert not answered
     answers.set()
 
@@ -188,7 +189,7 @@ def test_a_name_is_resolved_once(monkeypatch: pytest.MonkeyPatch) -> None:
         port = server.getsockname()[1]
         channel = Channel(Access("bmc.example", port, "user", "secret", PLAIN))
         for _ in range(2):
-            channel.open(Deadline(2.0))
+            channel.open(Deadline(60))
         channel.close()
     assert asked == ["bmc.example"]
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import itertools
 import os
-import time
+
+from lab.waiting import ENDLESS_S, IN_VAIN_S
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.fence.protocol.worker import Conclusion, Report, supervise
@@ -28,6 +29,13 @@ def conclude(work: object, seconds: float = LONG_S) -> Conclusion:
     return conclusion
 
 
+def until_heard(works: list, *texts: str) -> list[Conclusion]:
+    """Supervise workers with a clock that stands still until all this is said."""
+    missing = set(texts)
+    deadline = Deadline(0.05, clock=lambda: 0.0 if missing else 1.0)
+    return supervise(works, deadline, lambda _, text: missing.discard(text))
+
+
 def test_what_the_worker_says_is_heard_in_order() -> None:
     heard = []
 
@@ -37,7 +45,7 @@ def test_what_the_worker_says_is_heard_in_order() -> None:
         report.result(2, "Status: OFF")
 
     (conclusion,) = supervise(
-        [work], Deadline(10), lambda kind, text: heard.append((kind, text))
+        [work], Deadline(60), lambda kind, text: heard.append((kind, text))
     )
     assert heard[0] == ("say", "one two")
     assert (conclusion.exit_code, conclusion.stdout) == (2, "Status: OFF")
@@ -60,7 +68,7 @@ def test_a_worker_that_hangs_is_killed_at_the_deadline() -> None:
         report.say("here I am")
         hang()
 
-    conclusion = conclude(work, 0.3)
+    (conclusion,) = until_heard([work], "here I am")
     assert conclusion.killed
     assert (conclusion.exit_code, conclusion.last_message) == (None, "here I am")
 
@@ -70,10 +78,8 @@ def test_a_result_holds_though_the_worker_hangs_and_is_not_waited_for_long() -> 
         report.result(0, "Success: Powered OFF", rest_s=0.2)
         hang()
 
-    deadline = Deadline(LONG_S)
-    (conclusion,) = supervise([work], deadline, ignore)
+    conclusion = conclude(work, ENDLESS_S)
     assert (conclusion.exit_code, conclusion.stdout) == (0, "Success: Powered OFF")
-    assert not deadline.expired()
 
 
 def test_a_worker_that_dies_says_nothing() -> None:
@@ -95,22 +101,18 @@ def test_what_libraries_print_goes_nowhere(capfd: object) -> None:
 
 
 def test_workers_are_heard_side_by_side_and_each_has_the_whole_time() -> None:
-    def quick(report: Report) -> None:
-        report.result(0, "Status: ON")
-
-    def slow(report: Report) -> None:
-        time.sleep(0.3)
-        report.result(2, "Status: OFF")
-
     def hanging(report: Report) -> None:
         report.say("here I am")
         hang()
 
-    # One after the other, the first would leave no time to the rest.
-    ends = supervise([hanging, slow, quick, slow], Deadline(3.0), ignore)
-    assert [end.exit_code for end in ends] == [None, 2, 0, 2]
-    assert [end.killed for end in ends] == [True, False, False, False]
-    assert ends[0].last_message == "here I am"
+    def answering(exit_code: int, sentence: str):
+        return lambda report: report.result(exit_code, sentence, rest_s=0)
+
+    # One after the other, the first would never let the rest be heard.
+    works = [hanging, answering(2, "OFF"), answering(0, "ON")]
+    ends = until_heard(works, "here I am", "2 0 OFF", "0 0 ON")
+    assert [end.exit_code for end in ends] == [None, 2, 0]
+    assert (ends[0].killed, ends[0].last_message) == (True, "here I am")
 
 
 def test_a_worker_that_never_stops_talking_is_ended_all_the_same() -> None:
@@ -118,4 +120,4 @@ def test_a_worker_that_never_stops_talking_is_ended_all_the_same() -> None:
         for _ in itertools.count():
             report.say("still here")
 
-    assert conclude(work, 0.3).killed
+    assert conclude(work, IN_VAIN_S).killed

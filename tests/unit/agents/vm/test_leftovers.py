@@ -6,6 +6,7 @@ import threading
 from typing import Any
 
 import pytest
+from lab.waiting import IN_VAIN_S
 from unit.agents.world import URI, UUID, Notebook, operation
 
 from vmha.agents.domainxml import comparison
@@ -158,14 +159,14 @@ def test_a_write_that_hangs_is_left_behind() -> None:
         writes.wait(60)
 
     with pytest.raises(Unreachable):
-        configuration.bounded(hang, Deadline(0.2), "write it")
+        configuration.bounded(hang, Deadline(IN_VAIN_S), "write it")
     writes.set()
 
     def full() -> None:
         raise OSError(28, "No space left on device")
 
     with pytest.raises(OSError, match="No space"):
-        configuration.bounded(full, Deadline(1), "write it")
+        configuration.bounded(full, Deadline(60), "write it")
 
 
 def test_every_deprecated_parameter_that_is_given_is_warned_about() -> None:

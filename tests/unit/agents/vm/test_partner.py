@@ -116,9 +116,9 @@ def test_the_fencers_times_are_read_with_their_zone(completed: str) -> None:
     assert not partner.was_fenced(history, 3601)
 
 
-def test_only_pacemakers_executor_has_an_age(tmp_path: Path) -> None:
+def test_only_pacemakers_executor_has_an_age(tmp_path: Path, monkeypatch) -> None:
     assert partner.pacemaker_age_s(os.getpid()) is None
     (tmp_path / "7").mkdir()
     (tmp_path / "7/stat").write_text("7 (pacemaker-execd) S" + " 0" * 19)
-    age_s = partner.pacemaker_age_s(7, str(tmp_path))
-    assert age_s == pytest.approx(time.clock_gettime(time.CLOCK_BOOTTIME), abs=60)
+    monkeypatch.setattr(time, "clock_gettime", {time.CLOCK_BOOTTIME: 500.0}.get)
+    assert partner.pacemaker_age_s(7, str(tmp_path)) == 500.0

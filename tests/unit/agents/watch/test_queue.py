@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-import time
+from types import SimpleNamespace
+
+from unit.agents.world import Clock
 
 from vmha.agents.hypervisor.events import GuestEvent
 from vmha.agents.watch.queue import EventQueue
@@ -28,13 +30,17 @@ def test_the_first_problem_is_kept_with_the_time_of_the_last_event() -> None:
     assert (kept.problem, kept.at_s) == ("it crashed", events[-1].at_s)
 
 
-def test_a_later_event_is_due_in_time() -> None:
+def test_a_later_event_is_due_in_time(monkeypatch) -> None:
+    clock = Clock()
+    monkeypatch.setattr(
+        "vmha.agents.watch.queue.time", SimpleNamespace(monotonic=clock)
+    )
     queue = EventQueue()
-    queue.add(GuestEvent("uuid", "web"), in_s=0.05)
+    monkeypatch.setattr(queue._changed, "wait", clock.sleep)
+    queue.add(GuestEvent("uuid", "web"), in_s=5)
     assert queue.take(0) == []
-    began_s = time.monotonic()
     assert len(queue.take(30)) == 1
-    assert time.monotonic() - began_s < 30
+    assert clock.now_s == 5
 
 
 def test_a_new_event_makes_a_waiting_one_due() -> None:

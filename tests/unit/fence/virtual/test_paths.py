@@ -41,6 +41,14 @@ def test_a_path_that_falls_silent_is_left_for_the_other(room: Room) -> None:
     assert room.world.now - begin < 3.2
 
 
+def test_a_silent_bmc_is_given_its_whole_login_time_and_no_more(room: Room) -> None:
+    room.links[PRIMARY].cut()
+    begin = room.world.now
+    with pytest.raises(Unreachable):
+        room.session()
+    assert room.world.now - begin == pytest.approx(5, abs=0.1)
+
+
 def test_two_dead_paths_are_both_named(room: Room) -> None:
     room.add_fallback()
     for link in room.links.values():

@@ -49,8 +49,9 @@ def is_clean(place: Path) -> bool:
 
 
 def test_a_fault_ends_by_itself_when_nobody_repairs_it(place: Path) -> None:
-    assert run(arming.armed(step(place), IDENT, 1, str(place / "run"))) == 0
-    assert (place / "broken").exists()
+    marked = step(place, f"touch {place / 'made'}\n")
+    assert run(arming.armed(marked, IDENT, 1, str(place / "run"))) == 0
+    assert (place / "made").exists()
     until(LIMIT_S, lambda: is_clean(place), "the fault does not end")
 
 
@@ -71,10 +72,11 @@ def test_a_fault_that_fails_half_way_is_repaired_at_once(place: Path) -> None:
 def test_a_repair_waits_for_a_fault_that_is_being_made(place: Path) -> None:
     """The command was killed meanwhile, and its guard is fast."""
     folder = place / "run"
-    script = arming.armed(step(place, "sleep 1\n"), IDENT, 600, str(folder))
+    script = arming.armed(
+        step(place, f"touch {place}/begun; sleep 1\n"), IDENT, 600, str(folder)
+    )
     making = subprocess.Popen(["/bin/sh", "-c", script])
-    until(LIMIT_S, (folder / IDENT).exists, "nothing is armed")
-    time.sleep(0.3)
+    until(LIMIT_S, (place / "begun").exists, "the fault is not begun")
     assert run(arming.repaired(IDENT, str(folder))) == 0
     assert making.wait(LIMIT_S) == 0
     assert is_clean(place)

@@ -381,10 +381,10 @@ def large(guests: int) -> str:
     )
 
 
+@pytest.mark.bench
 def test_the_time_to_read_a_file_grows_with_its_guests_and_no_faster() -> None:
     def read(guests: int) -> None:
-        file = reading.parse(large(guests), "vmha.yaml")
-        assert len(file.guests) == guests
+        assert len(reading.parse(large(guests), "vmha.yaml").guests) == guests
 
     assert growth(read, 1_000, 10_000) < 30
 

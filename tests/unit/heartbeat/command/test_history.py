@@ -92,8 +92,9 @@ def test_an_unknown_name_is_refused_with_a_guess() -> None:
     assert "db1" in text
 
 
-def test_a_moment_is_read_in_local_time_or_as_an_age() -> None:
-    assert history.since("2h") == pytest.approx(time.time() - 7200, abs=5)
+def test_a_moment_is_read_in_local_time_or_as_an_age(monkeypatch) -> None:
+    monkeypatch.setattr(time, "time", lambda: 1e9)
+    assert history.since("2h") == 1e9 - 7200
     assert history.since("2026-12-17 03:00") == time.mktime(
         (2026, 12, 17, 3, 0, 0, 0, 0, -1)
     )

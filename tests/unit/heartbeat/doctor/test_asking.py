@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from lab.clusters.patient import facts_of
+from lab.waiting import IN_VAIN_S
 
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.doctor import asking, facts
@@ -45,7 +46,7 @@ def ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     told["time"]["epoch_s"] = time.time() + 100
     (tmp_path / "n2.json").write_text(json.dumps(told))
     monkeypatch.setattr(remote, "SSH", str(path))
-    monkeypatch.setattr(asking, "BOUND_S", 1.5)
+    monkeypatch.setattr(asking, "BOUND_S", 60)
 
     def own(_: Deadline) -> dict[str, object]:
         return facts_of("n1")
@@ -54,17 +55,21 @@ def ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_every_node_gives_facts_or_a_reason_within_the_bound(ssh: Path) -> None:
-    nodes = [f"n{number}" for number in range(1, 8)]
+def test_every_node_gives_facts_or_a_reason(ssh: Path) -> None:
+    nodes = [f"n{number}" for number in (1, 2, 3, 5, 6, 7)]
     told = asking.ask(nodes, "n1", {})
     assert sorted(told.facts) == ["n1", "n2"]
-    assert sorted(told.unasked) == ["n3", "n4", "n5", "n6", "n7"]
+    assert sorted(told.unasked) == ["n3", "n5", "n6", "n7"]
     assert "Permission denied" in told.unasked["n3"]
-    assert "1.5 s" in told.unasked["n4"]
     assert "vmha is not installed there" in told.unasked["n5"]
     assert "no such option" in told.unasked["n6"]
     assert "not JSON" in told.unasked["n7"]
     assert (ssh / "calls").exists()
+
+
+def test_a_silent_node_is_given_up_at_the_bound(ssh: Path, monkeypatch) -> None:
+    monkeypatch.setattr(asking, "BOUND_S", IN_VAIN_S)
+    assert f"{IN_VAIN_S} s" in asking.ask(["n4"], "n1", {}).unasked["n4"]
 
 
 def test_ssh_never_prompts_and_knows_its_hosts(ssh: Path) -> None:
@@ -75,9 +80,9 @@ def test_ssh_never_prompts_and_knows_its_hosts(ssh: Path) -> None:
     assert "-l root -- n2" in call
 
 
-def test_the_clock_of_another_node_is_compared_with_ours(ssh: Path) -> None:
+def test_the_clock_of_another_node_is_compared_with_ours(
+    ssh: Path, monkeypatch
+) -> None:
     theirs_s = json.loads((ssh / "n2.json").read_text())["time"]["epoch_s"]
-    began_s = time.time()
-    offset_s = asking.ask(["n2"], "n1", {}).facts["n2"].offset_s
-    assert offset_s is not None
-    assert theirs_s - time.time() <= offset_s <= theirs_s - began_s
+    monkeypatch.setattr(time, "time", lambda: theirs_s - 100)
+    assert asking.ask(["n2"], "n1", {}).facts["n2"].offset_s == pytest.approx(100)

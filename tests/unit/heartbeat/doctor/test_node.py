@@ -8,6 +8,8 @@ import time
 from typing import TYPE_CHECKING
 
 import pytest
+from lab.waiting import IN_VAIN_S
+from unit.held import EndsAfter
 
 from vmha.agents.domainxml import comparison, host
 from vmha.agents.protocol.deadline import Deadline
@@ -149,7 +151,7 @@ def device(**parameters: str) -> Resource:
 def test_a_fence_agent_is_called_as_the_fencer_calls_it(agents: Path) -> None:
     agent(agents, f"cat > {agents}/given")
     given = {"ip": "10.0.0.9", "password": "geheim", "pcmk_host_list": "n1"}
-    told = fencing.ask(device(**given), Deadline(5))
+    told = fencing.ask(device(**given), Deadline(60))
     assert told["is"] == "ok"
     lines = (agents / "given").read_text().splitlines()
     assert lines == ["ip=10.0.0.9", "password=geheim", "action=monitor"]
@@ -157,7 +159,7 @@ def test_a_fence_agent_is_called_as_the_fencer_calls_it(agents: Path) -> None:
 
 def test_what_an_agent_says_is_told_without_its_password(agents: Path) -> None:
     agent(agents, "echo 'login of ops with geheim failed' >&2; exit 1")
-    told = fencing.ask(device(password="geheim"), Deadline(5))
+    told = fencing.ask(device(password="geheim"), Deadline(60))
     assert (told["is"], told["answer"]) == (
         "failed",
         "login of ops with (hidden) failed",
@@ -166,21 +168,21 @@ def test_what_an_agent_says_is_told_without_its_password(agents: Path) -> None:
 
 def test_the_name_of_a_password_file_is_no_secret(agents: Path) -> None:
     agent(agents, "echo 'password_file failed: /etc/bmc cannot be read' >&2; exit 1")
-    told = fencing.ask(device(password_file="/etc/bmc"), Deadline(5))
+    told = fencing.ask(device(password_file="/etc/bmc"), Deadline(60))
     assert told["answer"] == "password_file failed: /etc/bmc cannot be read"
 
 
 def test_an_agent_that_is_no_fence_agent_is_not_run(agents: Path) -> None:
     agent(agents, "touch ran")
     odd = device()._replace(agent="stonith:../fence_test")
-    assert fencing.ask(odd, Deadline(5))["is"] == "failed"
+    assert fencing.ask(odd, Deadline(60))["is"] == "failed"
     assert not (agents / "ran").exists()
 
 
 def test_an_agent_that_hangs_is_left_behind_in_time(agents: Path) -> None:
     agent(agents, "sleep 3600")
     with pytest.raises(Unreachable):
-        fencing.ask(device(), Deadline(0.3))
+        fencing.ask(device(), Deadline(IN_VAIN_S))
 
 
 def test_the_history_of_fencing_begins_with_the_newest() -> None:
@@ -196,7 +198,7 @@ def test_the_history_of_fencing_begins_with_the_newest() -> None:
 
 def test_questions_that_hang_or_fail_take_nothing_from_the_others() -> None:
     def hangs() -> str:
-        time.sleep(30)
+        time.sleep(600)
         return "late"
 
     def fails() -> str:
@@ -206,12 +208,12 @@ def test_questions_that_hang_or_fail_take_nothing_from_the_others() -> None:
         raise KeyError("member")
 
     questions = {"a": hangs, "b": fails, "c": breaks, "d": lambda: "answer"}
-    told = together(questions, Deadline(0.2))
+    told = together(questions, EndsAfter(3))
     assert told["d"] == "answer"
     assert str(told["b"]) == "no"
     assert "KeyError" in str(told["c"])
     assert isinstance(told["a"], AgentError)
-    assert "no answer within 0.2 s" in str(told["a"])
+    assert "no answer within 1.0 s" in str(told["a"])
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,9 @@ def storm(agent: Path) -> float:
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def test_a_storm_of_alerts_is_one_mail(tmp_path: Path, figures: list[str]) -> None:
+def test_a_storm_of_alerts_is_one_mail(
+    tmp_path: Path, figures: list[str], is_bench: bool
+) -> None:
     agent = Agent(tmp_path, ["/bin/sh"])
     mailbox = Mailbox()
     port = mailbox.server_address[1]
@@ -67,14 +69,12 @@ def test_a_storm_of_alerts_is_one_mail(tmp_path: Path, figures: list[str]) -> No
         targets.send,
         lambda: world.now_s,
     )
-    (tmp_path / "idle").write_text("#!/bin/sh\n")
-    idle_s, began_s = storm(tmp_path / "idle"), time.monotonic()
+    began_s = time.monotonic()
     used_s = storm(tmp_path / "alert")
-    figures.append(
-        f"{ALERTS} alerts in {time.monotonic() - began_s:.1f} s, with "
-        f"{used_s / idle_s:.1f} times the processor time of empty scripts"
-    )
-    assert used_s < SHELLS * idle_s
+    figures.append(f"{ALERTS} alerts in {time.monotonic() - began_s:.1f} s")
+    if is_bench:
+        (tmp_path / "idle").write_text("#!/bin/sh\n")
+        assert used_s < SHELLS * storm(tmp_path / "idle")
     spool = Spool("node1", {}, [str(folder) for folder in agent.folders])
     found = spool.new()
     assert (len(found.events), found.mangled) == (ALERTS, 0)

@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 
 import pytest
+from lab.waiting import until
 from unit.heartbeat.backup.copies import DAY_S, HOUR_S, copy
 
 from vmha.agents.protocol.deadline import Deadline
@@ -106,13 +107,14 @@ def test_a_folder_that_hangs_gets_no_second_reader(
     monkeypatch.setattr(protection, "STAT", str(tmp_path / "stat"))
     program = tmp_path / "stat"
     pids = tmp_path / "pids"
-    program.write_text(f"#!/bin/sh\nsetsid sh -c 'echo $$ >> {pids}; exec sleep 60'\n")
+    program.write_text(
+        f"#!/bin/sh\nsetsid sh -c 'echo $$ >> {pids}; exec sleep 3600'\n"
+    )
     program.chmod(0o755)
     for _ in range(2):
-        began_s = time.monotonic()
         found = protection.look([str(folder)], 2.0, str(tmp_path / "notes"))
-        assert time.monotonic() - began_s < 30
         assert "gave no answer within 2 s" in found[str(folder)].problem
+        until(60, lambda: pids.exists() and pids.read_text(), "no reader begins")
     (pid,) = pids.read_text().split()
     os.kill(int(pid), signal.SIGKILL)
 

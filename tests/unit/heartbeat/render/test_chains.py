@@ -74,13 +74,15 @@ def test_the_largest_set_is_not_too_many_and_one_guest_more_is() -> None:
         assert counted(all_apart(string.ascii_letters[: size + 1]), nodes).are_too_many
 
 
-def test_many_circles_are_too_many_and_soon_counted() -> None:
+def test_many_circles_are_too_many_and_soon_counted(is_bench: bool) -> None:
     def count(guests: int) -> None:
         names = [f"g{n}" for n in range(guests)]
         pairs = [(one, other) for one in names for other in names if one != other]
         assert counted(pairs).are_too_many
 
-    assert growth(count, 30, 60) < 100  # walking each circle would be 2 ** 30
+    count(60)  # walking each circle would never end
+    if is_bench:
+        assert growth(count, 30, 60) < 100
 
 
 def test_walking_and_counting_from_the_ends_agree(seed: int) -> None:

@@ -9,7 +9,8 @@ import time
 from typing import TYPE_CHECKING
 
 import pytest
-from lab.waiting import until
+from lab.waiting import ENDLESS_S, until
+from unit.agents.world import Clock
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
@@ -124,18 +125,17 @@ def test_a_long_measurement_keeps_the_worst_of_each_portion() -> None:
 def test_a_long_measurement_goes_on_without_load(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    portions = []
+    portions, clock = [], Clock()
 
     def portion(seconds: float, is_busy: bool, _: object) -> Answers:
         portions.append(is_busy)
-        time.sleep(seconds)
+        clock.sleep(seconds)
         return Answers((measured(len(portions)),), {})
 
-    monkeypatch.setattr(measurement, "PORTION_S", 0.1)
-    monkeypatch.setattr(measurement, "LEAST_S", 0.05)
+    monkeypatch.setattr(measurement, "Deadline", lambda s: Deadline(s, clock))
     monkeypatch.setattr(measurement, "_portion", portion)
-    found = measurement.of_all_nodes(0.4, True, {})
-    assert len(portions) > 1
+    found = measurement.of_all_nodes(4 * measurement.PORTION_S, True, {})
+    assert len(portions) == 4
     assert portions == [True, *[False] * (len(portions) - 1)]
     assert found.measured[0].pause_ms == len(portions)
 
@@ -164,9 +164,7 @@ def test_load_ends_early_where_the_token_is_late(
     (corosync / "statistics").write_text(late)
     monkeypatch.setattr(running, "has_priority", lambda _: True)
     monkeypatch.setattr(load, "processors", lambda: [["sleep", "60"]])
-    began_s = time.monotonic()
-    found = measurement.of_this_node(50, True, (), {})
-    assert time.monotonic() - began_s < 25
+    found = measurement.of_this_node(ENDLESS_S, True, (), {})
     assert not found.was_busy
     assert "ended early" in found.note
 

@@ -60,7 +60,7 @@ def test_each_stage_is_found_with_its_time_and_its_subject() -> None:
     ]
     lost = found.first("lost", "node2")
     assert lost is not None
-    assert abs(lost.time_s - 4.201) < 1e-3
+    assert round(lost.time_s, 3) == 4.201
     assert lost.by == "node1"
 
 

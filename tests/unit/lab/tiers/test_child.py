@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import itertools
+import math
 import os
 import time
 from io import BytesIO
 from pathlib import Path
 from threading import Thread
+from types import SimpleNamespace
 
 import pytest
+from lab.tiers import child
 from lab.tiers.child import CLEAN_UP_S, Console, Ended, run
 
 
@@ -27,9 +31,18 @@ def test_output_and_exit_code_of_a_command_are_passed_on(limit_s: float | None) 
     assert shown == "one\ntwo\n"
 
 
-def test_a_command_at_its_limit_may_clean_up() -> None:
-    script = "trap 'echo cleaned up; exit 0' INT; echo begun; sleep 30 & wait"
-    ended, shown = _run(script, limit_s=0.6)
+def test_a_command_at_its_limit_may_clean_up(monkeypatch) -> None:
+    script = "trap 'echo cleaned up; exit 0' INT; echo begun; sleep 600 & wait"
+    log = BytesIO()
+    # The silence passes only after the command's first line.
+    now_s = itertools.count(step=10)
+    held = SimpleNamespace(
+        monotonic=lambda: next(now_s) if log.getvalue() else 0, sleep=time.sleep
+    )
+    monkeypatch.setattr(child, "time", held)
+    monkeypatch.setattr(child, "CLEAN_UP_S", math.inf)
+    ended = run(["sh", "-c", script], Console(log), Path("/"), os.environ, 5)
+    shown = log.getvalue().decode()
     assert ended == Ended(1, at_limit=True)
     assert "begun" in shown
     assert shown.endswith("cleaned up\n")
@@ -50,7 +63,7 @@ def test_a_daemon_that_holds_the_output_open_does_not_hold_the_run() -> None:
 
 def _is_gone(pid: int) -> bool:
     """Tell whether a process has ended; init may take a moment to reap it."""
-    end = time.monotonic() + 5
+    end = time.monotonic() + 60
     while time.monotonic() < end:
         try:
             state = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from lab.tiers.declared import TIERS, Tier
-from lab.tiers.main import _parts, _predecessors
+from lab.tiers.main import _predecessors, _workers
 
 CONFTEST = Path(__file__).resolve().parents[3] / "conftest.py"
 MEASURING = """
@@ -19,10 +19,13 @@ import pytest
 def test_one(number, seed, figures):
     figures.append(f"measured {number} with {seed}")
 
-@pytest.mark.ALONE
-def test_quiet(figures):
-    figures.append("in quiet")
-""".replace("ALONE", "alone")  # this file itself has no such test
+@pytest.mark.bench
+def test_speed(figures):
+    figures.append("measured speed")
+
+def test_both(is_bench, figures):
+    figures.append(f"measured with times: {is_bench}")
+"""
 
 
 @pytest.fixture
@@ -32,33 +35,26 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_what_workers_have_measured_is_shown_and_nothing_runs_twice(
+def measured(folder: Path, *options: str) -> list[str]:
+    command = [sys.executable, "-m", "pytest", "-q", "--seed", "77", *options, "."]
+    shown = subprocess.check_output(command, cwd=folder, text=True)
+    return sorted(line for line in shown.splitlines() if line.startswith("measured"))
+
+
+def test_what_workers_have_measured_is_shown_and_no_test_of_speed_runs(
     folder: Path,
 ) -> None:
-    shown = ""
-    for part in _parts(named("libvirt")):
-        command = ["-m", "pytest", "-q", "--seed", "77", *part.options, "."]
-        done = subprocess.run(
-            [sys.executable, *command],
-            cwd=folder,
-            capture_output=True,
-            text=True,
-            timeout=60,
-            check=False,
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-        shown += done.stdout
-    figures = [line for line in shown.splitlines() if line.startswith("measured")]
-    assert sorted(figures) == [f"measured {number} with 77" for number in range(4)]
-    assert shown.count("in quiet") == 1
+    assert measured(folder, "--long", *_workers(named("libvirt"))) == [
+        *(f"measured {number} with 77" for number in range(4)),
+        "measured with times: False",
+    ]
 
 
-def test_a_tier_with_one_worker_is_run_at_once() -> None:
-    assert [part.options for part in _parts(named("static"))] == [()]
-
-
-def test_a_tier_in_which_nothing_wants_quiet_has_no_second_part() -> None:
-    assert [part.name for part in _parts(named("heartbeat"))] == ["heartbeat"]
+def test_the_bench_runs_the_tests_of_speed_and_no_others(folder: Path) -> None:
+    assert measured(folder, "--bench") == [
+        "measured speed",
+        "measured with times: True",
+    ]
 
 
 def test_the_two_tiers_with_many_guests_never_run_together() -> None:

@@ -108,7 +108,7 @@ class Agent:
     ) -> int:
         """Run an action and return its exit code."""
         clock = Clock()
-        deadline = Deadline(20, clock, clock.sleep)
+        self.deadline = deadline = Deadline(20, clock, clock.sleep)
         environ = {
             "OCF_RESKEY_CRM_meta_on_node": NODE,
             "OCF_RESKEY_CRM_meta_interval": str(interval_s * 1000),
@@ -218,6 +218,16 @@ def test_a_silent_cluster_fails_a_start_but_neither_a_monitor_nor_a_stop(
     assert agent("stop") == exitcodes.OK
 
 
+def test_slow_sources_and_a_silent_cluster_leave_a_start_time_to_say_so(
+    agent: Agent,
+) -> None:
+    agent.cluster.is_silent = True
+    agent.sources.are_done = lambda: False
+    with pytest.raises(Unreachable):
+        agent("start")
+    assert agent.deadline.remaining_s() > 4
+
+
 def test_a_restart_does_not_let_guests_leave_twice_in_an_hour(agent: Agent) -> None:
     agent("start")
     agent.sources.findings = [BROKEN]
@@ -270,11 +280,11 @@ def test_a_slow_source_is_asked_by_one_process_at_a_time(
     begun, records = Begun(monkeypatch), Records(str(tmp_path))
     values = parameters.read(PARAMETERS, {})
     collectors = Collectors(records, f"/{NAME}", values)
-    assert collectors.reports(Deadline(5))["disks"].unknown
+    assert collectors.reports(Deadline(60))["disks"].unknown
     assert not collectors.are_done()
     assert begun.argvs == [[f"/{NAME}", "collect", "disks"]]
     begun.holder = 4711  # it hangs
-    collectors.reports(Deadline(5))
+    collectors.reports(Deadline(60))
     assert len(begun.argvs) == 1
 
 
@@ -287,9 +297,9 @@ def test_an_old_report_of_a_hanging_source_is_void(
     monkeypatch.setattr("time.monotonic", lambda: now_s)
     records.write("disks", Report([NO_FAN], valid_s=50.0, at_s=now_s - 60).pairs())
     collectors = Collectors(records, "agent", parameters.read(PARAMETERS, {}))
-    assert collectors.reports(Deadline(5))["disks"].findings
+    assert collectors.reports(Deadline(60))["disks"].findings
     now_s += 3600
-    report = collectors.reports(Deadline(5))["disks"]
+    report = collectors.reports(Deadline(60))["disks"]
     assert not report.findings
     assert "61 minutes" in report.unknown
 
@@ -312,7 +322,7 @@ def test_the_attribute_of_each_node_is_read(monkeypatch: pytest.MonkeyPatch) -> 
     <attribute name="x" value="" host="node2"/>
     <status code="0" message="OK"/></pacemaker-result>"""
     monkeypatch.setattr("vmha.agents.pacemaker.answer", lambda *_: said)
-    assert Cluster({}).attribute_of_all("x", Deadline(5)) == {"node1": '{"a":1}'}
+    assert Cluster({}).attribute_of_all("x", Deadline(60)) == {"node1": '{"a":1}'}
     monkeypatch.setattr("vmha.agents.pacemaker.answer", lambda *_: "nonsense")
     with pytest.raises(Unreachable):
-        Cluster({}).attribute_of_all("x", Deadline(5))
+        Cluster({}).attribute_of_all("x", Deadline(60))

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from lab.waiting import IN_VAIN_S
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.vm.presence.emulator import Emulator, ProcessTable
@@ -244,7 +245,7 @@ def test_an_emulator_that_is_being_ended_is_not_gone_while_the_kernel_holds_it(
     own = os.getpid()  # a process that lives, for the pidfd
     proc.add(own, [], state="D (disk sleep)", uid=PERSON)
     table = ProcessTable(str(proc.folder), str(proc.folder / "qemu.conf"))
-    assert not table.end(emulator(own), Deadline(1), signal.SIGTERM)
+    assert not table.end(emulator(own), Deadline(60), signal.SIGTERM)
 
 
 def test_an_emulator_that_became_a_zombie_while_it_is_ended_is_gone(
@@ -252,20 +253,19 @@ def test_an_emulator_that_became_a_zombie_while_it_is_ended_is_gone(
 ) -> None:
     own = os.getpid()
     proc.add(own, [], state="Z (zombie)", threads=1)
-    assert ProcessTable(str(proc.folder)).end(emulator(own), Deadline(1), 15)
+    assert ProcessTable(str(proc.folder)).end(emulator(own), Deadline(60), 15)
 
 
 def test_the_age_of_an_emulator_is_known_where_the_kernel_tells_it(
-    proc: FakeProc,
+    proc: FakeProc, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now_s = time.clock_gettime(time.CLOCK_BOOTTIME)
+    monkeypatch.setattr(time, "clock_gettime", {time.CLOCK_BOOTTIME: now_s}.get)
     proc.add(10, qemu(), born_s=now_s - 5)
     proc.add(11, qemu("vm2", OTHER))
     proc.add(12, qemu(), born_s=now_s + 60)
     table = ProcessTable(str(proc.folder))
-    age_s = table.age_s(10)
-    assert age_s is not None
-    assert 4.9 <= age_s <= time.clock_gettime(time.CLOCK_BOOTTIME) - now_s + 5.1
+    assert table.age_s(10) == pytest.approx(5, abs=0.1)
     assert [table.age_s(pid) for pid in (11, 12, 13)] == [None] * 3
     assert (ProcessTable().age_s(os.getpid()) or 1e9) < 3600
 
@@ -326,8 +326,8 @@ def emulator(pid: int, uuid: str = UUID) -> Emulator:
 def test_an_emulator_is_ended_and_seen_gone(pretenders: list[Pretender]) -> None:
     pretenders.append(Pretender(qemu()))
     pid = pretenders[0].child.pid
-    assert ProcessTable().end(emulator(pid), Deadline(10), signal.SIGTERM)
-    assert pretenders[0].child.wait(5) == -signal.SIGTERM
+    assert ProcessTable().end(emulator(pid), Deadline(60), signal.SIGTERM)
+    assert pretenders[0].child.wait(60) == -signal.SIGTERM
 
 
 def test_an_emulator_that_ignores_a_signal_is_reported_within_the_deadline(
@@ -335,14 +335,14 @@ def test_an_emulator_that_ignores_a_signal_is_reported_within_the_deadline(
 ) -> None:
     pretenders.append(Pretender(qemu(), ignores_term=True))
     pid = pretenders[0].child.pid
-    assert not ProcessTable().end(emulator(pid), Deadline(0.2), signal.SIGTERM)
-    assert ProcessTable().end(emulator(pid), Deadline(10), signal.SIGKILL)
+    assert not ProcessTable().end(emulator(pid), Deadline(IN_VAIN_S), signal.SIGTERM)
+    assert ProcessTable().end(emulator(pid), Deadline(60), signal.SIGKILL)
 
 
 def test_a_reused_process_id_is_never_signalled(pretenders: list[Pretender]) -> None:
     pretenders.append(Pretender(qemu("vm2", OTHER)))
     pid = pretenders[0].child.pid
-    assert ProcessTable().end(emulator(pid), Deadline(1), signal.SIGKILL)
+    assert ProcessTable().end(emulator(pid), Deadline(60), signal.SIGKILL)
     assert pretenders[0].child.poll() is None
 
 
@@ -352,14 +352,14 @@ def test_an_emulator_that_is_not_libvirts_is_not_ended(
     argv = [part for part in qemu() if part != "-no-user-config"]
     pretenders.append(Pretender(argv))
     pid = pretenders[0].child.pid
-    assert not ProcessTable().end(emulator(pid), Deadline(1), signal.SIGKILL)
+    assert not ProcessTable().end(emulator(pid), Deadline(60), signal.SIGKILL)
     assert pretenders[0].child.poll() is None
 
 
 def test_an_emulator_that_has_gone_before_counts_as_ended() -> None:
     gone = subprocess.Popen(["true"])
     gone.wait()
-    assert ProcessTable().end(emulator(gone.pid), Deadline(1), signal.SIGKILL)
+    assert ProcessTable().end(emulator(gone.pid), Deadline(60), signal.SIGKILL)
 
 
 @pytest.mark.parametrize("odd", [b"\xff", b"\r", b"\xc2\x85"], ids=repr)

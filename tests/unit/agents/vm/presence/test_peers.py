@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import threading
-import time
 from typing import Any
 
 import pytest
 from unit.agents.world import URI, UUID, Notebook, operation
+from unit.held import EndsAfter, EndsWhen
 
 from vmha.agents import pacemaker
 from vmha.agents.hypervisor import connection, domains
@@ -54,14 +54,14 @@ def test_nodes_are_asked_at_once_and_the_late_are_unknown() -> None:
         if node == "lame":
             raise Unreachable("it is lame")
         if node == "late":
-            comes.wait(60)
+            comes.wait()
         else:
             asked.wait(60)  # one after the other, they would never end
         return Answer(node, NOT, "")
 
     comes, asked = threading.Event(), threading.Barrier(8)
-    nodes = ["late", *(f"node{n}" for n in range(8)), "lame"]
-    answers = peers.at_once(nodes, question, Deadline(3.0))
+    nodes = [*(f"node{n}" for n in range(8)), "lame", "late"]
+    answers = peers.at_once(nodes, question, EndsAfter(9))
     comes.set()
     assert [a.node for a in answers] == nodes
     unknown = {a.node: a.detail for a in answers if a.presence is UNKNOWN}
@@ -70,17 +70,17 @@ def test_nodes_are_asked_at_once_and_the_late_are_unknown() -> None:
 
 
 def test_a_program_left_behind_by_a_late_answer_is_ended_and_no_other() -> None:
-    own = subprocess.Popen(["/bin/sleep", "20"])
+    own = subprocess.Popen(["/bin/sleep", "600"])
     begun: list[subprocess.Popen[bytes]] = []
 
     def question(node: str, bound: Deadline) -> Answer:
-        begun.append(subprocess.Popen(["/bin/sleep", "20"]))
-        time.sleep(2)
+        begun.append(subprocess.Popen(["/bin/sleep", "600"]))
+        begun[0].wait()
         return Answer(node, NOT, "")
 
-    peers.at_once(["node2"], question, Deadline(0.3))
+    peers.at_once(["node2"], question, EndsWhen(lambda: begun))
 
-    assert begun[0].wait(2) == -9
+    assert begun[0].wait(60) == -9
     assert own.poll() is None
     assert own.pid in children.pids()
     own.kill()
