@@ -13,7 +13,7 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
-from vmha.heartbeat.render import health, listener, timeouts
+from vmha.heartbeat.render import backup, health, listener, timeouts
 from vmha.heartbeat.render.marks import MARK, is_marked
 from vmha.heartbeat.render.placement import SIZE
 from vmha.heartbeat.render.start_order import AFTER, DELAY, ORDER
@@ -66,8 +66,11 @@ def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
 def _settings(
     known: Configuration, ident: str, is_device: bool, memory: int
 ) -> Iterator[str]:
+    copied = (
+        {} if is_device else backup.attributes(backup.configured(known.meta(ident)))
+    )
     for name, value in _pairs(known, ident, "meta_attributes"):
-        if name not in CARRIED:
+        if name not in CARRIED and name not in copied:
             yield f"meta attribute {name}={value}"
     for name, value in _pairs(known, ident, "utilization"):
         if name not in _SIZES:

@@ -176,7 +176,8 @@ def test_what_a_file_has_no_words_for_is_told_once_for_all_that_share_it() -> No
     operations = etree.SubElement(one, "operations")
     words = {"id": "o", "name": "stop", "interval": "0", "timeout": "900s"}
     operations.append(element("op", **words))
-    made, _ = brought(document(one, two))
+    made, _ = brought(document(one, two, guest("c", vmha_backup_folder="/copies")))
+    assert not any("backup" in text for text in made.left_out), "the file has that"
     assert "guest a, guest b: meta attribute migration-threshold=3" in made.left_out
     assert (
         "guest a: operation stop has a timeout of 900 s, and vmha would set 190 s"
