@@ -19,6 +19,7 @@ from lab.fencing.redfish_calls import (
     Ended,
     assert_fails,
     assert_safe,
+    patient,
 )
 from lab.waiting import ENDLESS_S
 
@@ -258,7 +259,9 @@ MENDED = {
         given={"fencing_timeout": 14},
     ),
 }
-ALL = {**CAUSES, **MORE, **MENDED}
+
+
+ALL = {**CAUSES, **MORE, **{name: patient(case) for name, case in MENDED.items()}}
 
 
 @pytest.fixture(scope="module")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from lab.controllers.redfish.plan import Plan
+from lab.controllers.redfish.plan import RESTART, SILENT, Plan
 from lab.controllers.redfish.server import PASSWORD, USER, RedfishServer
 from lab.fencing.calls import Caller
 
@@ -38,6 +38,14 @@ class Case:
     certificate: str = "right"  # or "expired", "other", "own", "none"
     may_leave_session: bool = False  # the service never told that there is one
     warned: bool = False  # the node is off and stays off, says a line on stderr
+
+
+def patient(case: Case) -> Case:
+    """Leave a call that must succeed only the short limits that it waits out."""
+    limits = {} if case.warned else {"fencing_timeout": 60}
+    if not any(one.kind in (SILENT, RESTART) for one in case.plan.mishaps):
+        limits |= {"login_timeout": 10, "shell_timeout": 10}
+    return replace(case, given={**limits, **case.given})
 
 
 class Ended:

@@ -7,8 +7,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from vmha.agents.protocol import events
-
 
 @pytest.fixture(autouse=True)
 def keep_mask() -> Iterator[None]:
@@ -17,10 +15,3 @@ def keep_mask() -> Iterator[None]:
     os.umask(mask)
     yield
     os.umask(mask)
-
-
-@pytest.fixture(autouse=True)
-def patient_log(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Wait for each event's writer: a late one would silence the next test's log."""
-    monkeypatch.setattr(events, "PATIENCE_S", 60.0)
-    monkeypatch.setattr(events, "_late", [])

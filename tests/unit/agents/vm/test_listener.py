@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from lab.waiting import IN_VAIN_S
 
 from vmha.agents.vm import listener
 
@@ -90,7 +91,7 @@ def test_the_listeners_answer_comes_back(answering: Callable[[bytes], str]) -> N
 def test_a_listener_that_is_silent_gives_no_answer(
     answering: Callable[[bytes], str],
 ) -> None:
-    assert listener.ask(answering(b""), b"?", 0.05) == b""
+    assert listener.ask(answering(b""), b"?", IN_VAIN_S) == b""
 
 
 def test_without_a_listener_there_is_no_answer(tmp_path: Path) -> None:
@@ -115,7 +116,7 @@ def test_another_user_cannot_answer(
 
     path = answering(b"")
     monkeypatch.setattr(_socket, "socket", Visible)
-    assert listener.ask(path, b"?", 0.05) == b""
+    assert listener.ask(path, b"?", IN_VAIN_S) == b""
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root: gives a file away")

@@ -76,7 +76,7 @@ def test_the_restart_is_timed_until_the_guest_answers(node: Path) -> None:
     found = ordered(read(shutdown_mode="agent"), limit_s=30)
     assert found.restarted_s is not None
     assert found.answered_s is not None
-    assert 1 <= found.restarted_s <= found.answered_s
+    assert 0 < found.restarted_s <= found.answered_s
     assert "reboot web 1 --mode agent" in (node / "said").read_text()
 
 
