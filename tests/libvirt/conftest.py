@@ -99,8 +99,12 @@ def writing(
 ) -> Callable[..., tuple[Resource, Guest]]:
     """Give a guest on alpha that writes to 16 MiB of its memory over and over."""
 
-    def take(*, linux: bool = False, **parameters: str) -> tuple[Resource, Guest]:
+    def take(
+        *, linux: bool = False, as_root: bool = False, **parameters: str
+    ) -> tuple[Resource, Guest]:
         made.append(pool.defined(dirty_mib=16, linux=linux))
+        if as_root:
+            guests.put_config(alpha, made[-1], guests.as_root(made[-1]))
         resource = guests.resource(agent, made[-1], **parameters)
         assert resource.call(alpha, "start").code == 0
         guests.await_tick(alpha, made[-1])

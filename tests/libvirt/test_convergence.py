@@ -75,7 +75,11 @@ def test_post_copy_brings_it_over_as_the_last_resort(
 ) -> None:
     capped = {"migration_speed": "16", "migration_auto_converge": "no"}
     resource, guest = writing(
-        **TCP, **capped, migration_downtime_max="0", migration_postcopy="yes"
+        **TCP,
+        **capped,
+        migration_downtime_max="0",
+        migration_postcopy="yes",
+        as_root=True,
     )
 
     answer = resource.migrate_to(alpha, beta, timeout_s=24).answer()

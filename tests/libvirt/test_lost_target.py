@@ -209,7 +209,7 @@ def test_post_copy_is_not_aborted_and_its_source_not_resumed(
     options = {
         "migrate_options": "--postcopy --postcopy-after-precopy --postcopy-bandwidth 3"
     }
-    resource, guest = writing(**ENDLESS, **options)
+    resource, guest = writing(**ENDLESS, **options, as_root=True)
     migrating = sending(resource, guest, alpha, beta, "postcopy-active")
 
     faults["cut"]()

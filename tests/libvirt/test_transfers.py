@@ -196,6 +196,7 @@ def test_a_feature_that_qemu_refuses_is_dropped_and_the_guest_crosses_encrypted(
     is_allowed = Path("/proc/sys/vm/unprivileged_userfaultfd").read_text() == "1\n"
     wanted = {"migration_postcopy": "yes", "migration_compression": "xbzrle"}
     resource, guest = running(**TCP, **wanted, migration_tls="yes")
+    is_allowed |= Path(f"/proc/{alpha.emulators(guest.uuid)[0]}").stat().st_uid == 0
 
     seen = cross(alpha, beta, resource, guest)
 

@@ -89,6 +89,16 @@ def crash(host: Host, guest: Guest) -> None:
     )
 
 
+def as_root(guest: Guest) -> str:
+    """Return a definition whose QEMU is root, and so may use post-copy.
+
+    The packaged user needs vm.unprivileged_userfaultfd, which all labs of the machine
+    would share.
+    """
+    label = "<seclabel type='static' model='dac' relabel='no'><label>+0:+0</label>"
+    return guest.xml().replace("</domain>", f"{label}</seclabel></domain>")
+
+
 def other_uuid(guest: Guest) -> str:
     """Return the definition of a guest with the same name and another UUID."""
     stranger = replace(guest, name=guest.name + "-stranger")
