@@ -152,6 +152,21 @@ def size_bytes(path: str) -> int:
         return int.from_bytes(file.read(8), "big")
 
 
+def chain(path: str) -> list[str]:
+    """Return a copy's image and those that it needs, the newest first.
+
+    Raises Refused if one cannot be opened.
+    """
+    words = ["info", "--backing-chain", "--output=json", "-f", COPIED, path]
+    return [image["filename"] for image in json.loads(_ask(words))]
+
+
+def create(path: str, size_bytes: int) -> None:
+    """Make an empty image that only its owner can read; raises Refused."""
+    os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600))
+    _ask(["create", "-q", "-f", COPIED, path, str(size_bytes)])
+
+
 def lock(path: str) -> str:
     """Return why an image may be in use by an emulator, "" if it surely is not.
 

@@ -1,11 +1,14 @@
 """The definition with which a copy boots for a restore drill, shut in. Pure.
 
 Called by ``trial`` after ``identity`` has made it another guest. Its network cards end
-at a bridge that leads nowhere; its disks, logs and firmware are in one folder, which is
-thrown away; it takes no processors and no memory that are reserved for others.
+at a bridge that leads nowhere; its disks are overlays above read-only devices; it takes
+no processors and no memory that are reserved for others. Its QEMU runs as the user that
+libvirt is configured with.
 """
 
 from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
 
 from lxml import etree
 
@@ -13,18 +16,20 @@ from vmha.heartbeat.backup.identity import at, parsed, remove, strip, written
 
 LOCAL = "127.0.0.1"
 CONSOLE = "console{}.log"
-"""The file in the guest's folder with what a serial port says."""
+"""The end of the name of the file with what a serial port says."""
 # What a guest's software sees of a network card.
 _SEEN = ("mac", "model", "address", "boot")
 _RESERVED = ("cputune", "numatune", "memtune", "blkiotune", "memoryBacking")
-# The copies' folder is readable by root alone, and libvirt must not change the owner
-# of a copy's files. The emulator has no capabilities, and AppArmor or SELinux as usual.
-_AS_ROOT = """\
-<seclabel type='static' model='dac' relabel='no'><label>+0:+0</label></seclabel>"""
 
 
-def isolated(definition: str, bridge: str, folder: str) -> str:
-    """Return the definition of a guest that reaches nobody and leaves nothing."""
+def isolated(
+    definition: str, bridge: str, logs: str, chains: Mapping[str, Sequence[str]]
+) -> str:
+    """Return the definition of a guest that reaches nobody and leaves nothing.
+
+    ``logs`` begins the paths of its consoles. ``chains`` has, by the path of each
+    overlay, the block devices with the qcow2 images below it, the newest first.
+    """
     root = parsed(definition)
     for card in root.iterfind("devices/interface"):
         for child in [child for child in card if child.tag not in _SEEN]:
@@ -32,7 +37,8 @@ def isolated(definition: str, bridge: str, folder: str) -> str:
         card.attrib.clear()
         card.set("type", "bridge")
         etree.SubElement(card, "source", bridge=bridge)
-    _consoles(root, folder)
+    _consoles(root, logs)
+    _backing_stores(root, chains)
     for display in root.iterfind("devices/graphics[@autoport]"):
         for listen in display.findall("listen"):
             display.remove(listen)
@@ -47,13 +53,35 @@ def isolated(definition: str, bridge: str, folder: str) -> str:
         processor.set("check", "none")  # the node may lack a feature that others have
     for one in at(root, "vcpu | cpu/numa/cell"):
         strip(one, "cpuset", "memAccess")
-    for label in root.findall("seclabel[@model='dac']"):
-        root.remove(label)
-    root.append(etree.fromstring(_AS_ROOT))
+    _default_user(root)
     return written(root)
 
 
-def _consoles(root: etree._Element, folder: str) -> None:
+def _backing_stores(root: etree._Element, chains: Mapping[str, Sequence[str]]) -> None:
+    for disk in root.iterfind("devices/disk"):
+        source = disk.find("source")
+        devices = () if source is None else chains.get(str(source.get("file")), ())
+        above = disk
+        for device in devices:
+            above = etree.SubElement(above, "backingStore", type="block")
+            etree.SubElement(above, "format", type="qcow2")
+            etree.SubElement(above, "source", dev=device)
+        if devices:  # the end: libvirt would follow the image to the copy's files
+            etree.SubElement(above, "backingStore")
+
+
+def _default_user(root: etree._Element) -> None:
+    """Drop the original's own user; the read-only disks that both have stay its."""
+    if at(root, "seclabel[@model='dac' and @type='static']"):
+        for source in at(root, "devices/disk[readonly]//source"):
+            for label in source.findall("seclabel[@model='dac']"):
+                source.remove(label)
+            etree.SubElement(source, "seclabel", model="dac", relabel="no")
+    for label in root.findall("seclabel[@model='dac']"):
+        root.remove(label)
+
+
+def _consoles(root: etree._Element, logs: str) -> None:
     """Keep what the guest writes to its serial ports: it says how far a boot got."""
     for console in root.findall("devices/console"):
         target = console.find("target")
@@ -63,4 +91,4 @@ def _consoles(root: etree._Element, folder: str) -> None:
         for source in port.findall("source"):
             port.remove(source)
         port.set("type", "file")
-        etree.SubElement(port, "source", path=f"{folder}/{CONSOLE.format(number)}")
+        etree.SubElement(port, "source", path=f"{logs}{CONSOLE.format(number)}")

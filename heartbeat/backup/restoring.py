@@ -155,6 +155,7 @@ class Restoring:
     def _image(self, file: Path, source: str, kind: str) -> Callable[[str], None]:
         def make(new: str) -> None:
             watch = RoomWatch(os.path.realpath(source), self._say)
+            Path(new).touch(0o600)  # nobody else reads it while it is written
             images.copy(str(file), images.COPIED, new, watch, kind)
             _owned_like(source, new)
 
@@ -280,6 +281,7 @@ def _check_fit(copy: Copy, definition: Document) -> None:
 
 
 def _like(old: str, source: Path, new: str) -> None:
+    Path(new).touch(0o600)
     shutil.copyfile(source, new)
     _owned_like(old, new)
 

@@ -1,9 +1,9 @@
 """A restore drill: boots a copy where it reaches nobody, and throws it away.
 
 Called by ``vmha backup drill``. The guest boots from overlays above the copy's images,
-which are only read. It has another identity, a network that leads nowhere, and a folder
-of this node with all that it writes. libvirt destroys it when this process ends, also
-if it is killed; what is left on the disk then is cleared by the next drill.
+which it gets as read-only devices (``loop``). It has another identity, a network that
+leads nowhere, and a folder of this node for what it writes. libvirt destroys it when
+this process ends, also if it is killed; the next drill clears what is left then.
 """
 
 from __future__ import annotations
@@ -12,16 +12,15 @@ import fcntl
 import os
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Callable
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import domains
-from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import identity, images, isolation
+from vmha.heartbeat.backup import access, identity, images, isolation, loop
 from vmha.heartbeat.backup.copying import DEFINITION, NVRAM, SPARE_BYTES, TPM
 from vmha.heartbeat.backup.life import Boot, Result, Sign
 from vmha.heartbeat.records.trials import FAILED
@@ -34,7 +33,8 @@ if TYPE_CHECKING:
 
 FOLDER = Path("/var/lib/vmha/trials")
 LOCK = "/run/vmha/trial.lock"
-PIDS = Path("/run/libvirt/qemu")
+LOGS = Path("/var/log/libvirt/qemu")  # SELinux lets virtlogd write there
+CONSOLE = isolation.CONSOLE.format(0)
 PREFIX = "vmha-trial-"
 LONGEST_NAME = 50
 ANSWERS_S = 20.0
@@ -86,18 +86,19 @@ class Trials:
         self.clear()
         own = identity.new(f"{PREFIX}{copy.guest}"[:LONGEST_NAME], {})
         place = self._root / own.uuid
-        place.mkdir(mode=0o700, parents=True)
+        access.make_searchable(self._root.parent, self._root, place)
+        devices = ExitStack()
         try:
-            xml = self._prepared(copy, folder / copy.name, own, place)
+            xml = self._prepared(copy, folder / copy.name, own, devices)
             self._enclosure.make()
             say(f"{copy.guest}: booting {copy.name}")
             domain = self._started(own.name, xml)
-            console = place / isolation.CONSOLE.format(0)
-            boot = Boot(self._connection, domain, xml, console, self._obstacle)
+            boot = Boot(self._connection, domain, xml, place / CONSOLE, self._obstacle)
             return boot.result(sign)
         except CannotBoot as error:
             return Result(FAILED, str(error))
         finally:
+            devices.close()  # they go when QEMU has closed them, too
             self.clear()
 
     def clear(self) -> None:
@@ -108,26 +109,27 @@ class Trials:
             if seen.domain is not None:
                 domains.destroy(self._connection, limit, seen.domain)
             shutil.rmtree(Path(firmware.TPM_FOLDER, place.name), ignore_errors=True)
+            for log in LOGS.glob(f"{PREFIX}{place.name}-*"):
+                log.unlink()
             shutil.rmtree(place)
         self._enclosure.remove()
 
     def _prepared(
-        self, copy: Copy, source: Path, own: identity.Identity, place: Path
+        self, copy: Copy, source: Path, own: identity.Identity, devices: ExitStack
     ) -> str:
         """Lay out the guest's files, and return its definition."""
-        own_images = {one.target: f"{place}/{one.file}" for one in copy.disks}
-        for disk in copy.disks:
-            _overlay(str(source / disk.file), own_images[disk.target])
-        nvram = ""
-        if (source / NVRAM).exists():
-            nvram = str(place / NVRAM)
-            shutil.copyfile(source / NVRAM, nvram)
-        if (source / TPM).is_dir():
-            shutil.copytree(source / TPM, Path(firmware.TPM_FOLDER, own.uuid))
+        place = self._root / own.uuid
+        overlays = {one.target: f"{place}/{one.file}" for one in copy.disks}
+        chains = {
+            path: _overlay(str(source / disk.file), path, devices)
+            for disk, path in zip(copy.disks, overlays.values())
+        }
         definition = (source / DEFINITION).read_text("utf-8")
-        own = own._replace(images=own_images, nvram=nvram)
+        own = own._replace(images=overlays, nvram=_firmware(source, place))
         renewed = identity.renewed(definition, own).xml
-        return isolation.isolated(renewed, self._enclosure.name, str(place))
+        logs = f"{LOGS}/{PREFIX}{own.uuid}-"
+        (place / CONSOLE).symlink_to(f"{logs}{CONSOLE}")
+        return isolation.isolated(renewed, self._enclosure.name, logs, chains)
 
     def _started(self, name: str, xml: str) -> Any:
         """Start the guest, as the least important one of this node."""
@@ -152,18 +154,36 @@ class Trials:
         return ""
 
 
-def _overlay(copy: str, path: str) -> None:
-    """Make an image that takes all writes, above one that is only read."""
-    words = ["create", "-q", "-f", images.COPIED, "-F", images.COPIED, "-b", copy, path]
-    answer = process.run([images.QEMU_IMG, *words], Deadline(ANSWERS_S))
-    if answer.exit_code != 0:
-        raise CannotBoot(f"the copy cannot be opened: {answer.stderr}")
+def _overlay(copy: str, path: str, devices: ExitStack) -> list[str]:
+    """Make an image that takes all writes; return the devices that go below it."""
+    try:
+        files = images.chain(copy)
+    except Refused as error:
+        raise CannotBoot(f"the copy cannot be opened: {error}") from error
+    images.create(path, images.size_bytes(copy))
+    return [devices.enter_context(loop.attached(file)) for file in files]
+
+
+def _firmware(source: Path, place: Path) -> str:
+    """Copy UEFI variables and TPM state; return the variables' path, "" for none.
+
+    libvirt gives both to the users of QEMU and swtpm.
+    """
+    if (source / TPM).is_dir():
+        state = Path(firmware.TPM_FOLDER, place.name)
+        access.make_searchable(state.parent)
+        shutil.copytree(source / TPM, state)
+        access.make_searchable(state)
+    if not (source / NVRAM).exists():
+        return ""
+    (place / NVRAM).touch(0o600)
+    return str(shutil.copyfile(source / NVRAM, place / NVRAM))
 
 
 def _offer_to_kernel(name: str) -> None:
     """Have the kernel end this guest first if the node runs out of memory."""
     try:
-        pid = int((PIDS / f"{name}.pid").read_text("ascii"))
+        pid = int((access.STATUS / f"{name}.pid").read_text("ascii"))
         Path(f"/proc/{pid}/oom_score_adj").write_text(FIRST_TO_GO, "ascii")
     except (OSError, ValueError):
         return

@@ -198,7 +198,7 @@ def test_in_a_drill_every_network_card_ends_at_the_closed_bridge() -> None:
 <address type='pci' slot='0x03'/></interface>
 <interface type='user'/><interface type='direct' trustGuestRxFilters='yes'>
 <source dev='eth0' mode='bridge'/><bandwidth/></interface>"""
-    found = etree.fromstring(isolated(defined(cards), "closed", "/run/trial"))
+    found = etree.fromstring(isolated(defined(cards), "closed", "/run/trial/", {}))
     for card in found.iterfind("devices/interface"):
         assert words(card) == {"type": "bridge"}
         assert [words(one) for one in card.iterfind("source")] == [{"bridge": "closed"}]
@@ -206,12 +206,28 @@ def test_in_a_drill_every_network_card_ends_at_the_closed_bridge() -> None:
     assert len(found.findall("devices/interface/address")) == 1
 
 
+def test_a_drill_has_the_default_user_and_takes_no_disk_from_the_original() -> None:
+    own = "<seclabel type='static' model='dac'><label>db:db</label></seclabel>"
+    disks = """<disk><source file='/run/vda'/><target dev='vda'/></disk>
+<disk><source file='/srv/tools'/><target dev='vdb'/><readonly/></disk>"""
+    chains = {"/run/vda": ["/dev/loop3", "/dev/loop1"]}
+    found = etree.fromstring(isolated(defined(disks, own), "closed", "/log-", chains))
+    assert found.find("seclabel") is None
+    overlay, shared = found.findall("devices/disk")[-2:]
+    below = [one.find("source") for one in overlay.iter("backingStore")]
+    assert [one.get("dev") for one in below[:-1]] == chains["/run/vda"]
+    assert below[-1] is None, "libvirt would look for the copy's own files"
+    assert words(shared.find("source/seclabel")) == {"model": "dac", "relabel": "no"}
+
+
 def test_in_a_drill_nothing_is_reserved_and_all_is_written_to_its_folder() -> None:
     reserved = "<cputune><vcpupin vcpu='0' cpuset='2'/></cputune><memoryBacking/>"
     ports = """<serial type='pty'><target port='0'/></serial><console type='pty'>
 <target type='serial' port='0'/></console><graphics type='vnc' autoport='yes'
 listen='0.0.0.0'><listen type='address' address='0.0.0.0'/></graphics>"""
-    found = etree.fromstring(isolated(defined(ports, reserved), "closed", "/run/trial"))
+    found = etree.fromstring(
+        isolated(defined(ports, reserved), "closed", "/run/trial/", {})
+    )
     assert found.find("cputune") is None
     assert found.find("memoryBacking") is None
     assert found.find("vcpu").attrib == {}  # type: ignore[union-attr]
