@@ -251,6 +251,7 @@ def _require_in_libvirt(
         hosting.missing_network(connection, deadline, wanted.networks, must_run)
         or hosting.missing_pool(connection, deadline, wanted.pools, must_run)
         or hosting.missing_volume(connection, deadline, wanted.volumes)
+        or hosting.missing_secret(connection, deadline, wanted.secrets)
     )
     if missing:
         raise Missing(missing)

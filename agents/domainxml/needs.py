@@ -1,4 +1,4 @@
-"""What a guest needs on a node: files, devices, interfaces, a machine type.
+"""What a guest needs on a node: files, devices, interfaces, secrets, a machine type.
 
 Used by NodeCapacity on nodes where the guest does not run, and before a migration.
 Source of the format: libvirt's domain XML (``disk``, ``filesystem``, ``os``,
@@ -20,10 +20,11 @@ class Needs:
     ``paths`` are files and devices. ``networks`` and ``pools`` belong to libvirt;
     ``volumes`` are pairs of pool and volume. ``machine`` has the arguments of
     getDomainCapabilities: emulator, architecture, machine type, virtualization type
-    (each "" for libvirt's choice).
+    (each "" for libvirt's choice). ``secrets`` are the keys that libvirt keeps for it:
+    ("uuid", UUID), or a type ("ceph", "iscsi", "passphrase") and its usage.
     """
 
-    __slots__ = ("machine", "networks", "paths", "pools", "volumes")
+    __slots__ = ("machine", "networks", "paths", "pools", "secrets", "volumes")
 
     def __init__(
         self,
@@ -32,12 +33,14 @@ class Needs:
         pools: list[str],
         volumes: list[tuple[str, str]],
         machine: tuple[str, str, str, str],
+        secrets: list[tuple[str, str]],
     ) -> None:
         self.paths = paths
         self.networks = networks
         self.pools = pools
         self.volumes = volumes
         self.machine = machine
+        self.secrets = secrets
 
 
 def of(document: Document) -> Needs:
@@ -54,6 +57,7 @@ def of(document: Document) -> Needs:
             _first(document.attributes("os/type", "machine")),
             document.attribute("type"),
         ),
+        _secrets(document),
     )
 
 
@@ -83,6 +87,19 @@ def _paths(document: Document) -> list[str]:
         path = f"devices/interface[@type='{kind}']/source"
         found += [INTERFACES + name for name in document.attributes(path, attribute)]
     return list(dict.fromkeys(path for path in found if path.startswith("/")))
+
+
+def _secrets(document: Document) -> list[tuple[str, str]]:
+    """Return the secrets for logins to storage, and for encrypted disks and TPMs."""
+    found = [
+        ("uuid", secret.attribute("uuid"))
+        if secret.attribute("uuid")
+        else (secret.attribute("type"), secret.attribute("usage"))
+        for holder in ("auth", "encryption")
+        for secret in document.parts(f"devices//{holder}/secret")
+    ]
+    tpms = document.attributes("devices/tpm/backend/encryption", "secret")
+    return list(dict.fromkeys([*found, *(("uuid", uuid) for uuid in tpms)]))
 
 
 def _first(texts: list[str]) -> str:

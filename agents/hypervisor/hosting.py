@@ -21,6 +21,12 @@ _NO_SUCH_MACHINE = (
     libvirt.VIR_ERR_INVALID_ARG,
     libvirt.VIR_ERR_CONFIG_UNSUPPORTED,
 )
+# A secret's type in a guest's definition, and its type of usage in libvirt.
+_USAGES = {
+    "ceph": libvirt.VIR_SECRET_USAGE_TYPE_CEPH,
+    "iscsi": libvirt.VIR_SECRET_USAGE_TYPE_ISCSI,
+    "passphrase": libvirt.VIR_SECRET_USAGE_TYPE_VOLUME,
+}
 
 
 def missing_network(
@@ -63,6 +69,25 @@ def missing_volume(
         except Refused as refusal:
             if _code(refusal) == libvirt.VIR_ERR_NO_STORAGE_VOL:
                 return f"storage pool {name} has no volume {volume}"
+            raise
+    return ""
+
+
+def missing_secret(
+    connection: Connection, deadline: Deadline, secrets: list[tuple[str, str]]
+) -> str:
+    """Check that secrets are defined (``Needs.secrets``); never reads their values."""
+    for kind, name in secrets:
+        what, handle = f"look for secret {name}", connection.handle
+        try:
+            if kind == "uuid":
+                connection.call(what, deadline, handle.secretLookupByUUIDString, name)
+            elif kind in _USAGES:
+                lookup = handle.secretLookupByUsage
+                connection.call(what, deadline, lookup, _USAGES[kind], name)
+        except Refused as refusal:
+            if _code(refusal) == libvirt.VIR_ERR_NO_SECRET:
+                return f"secret {name} is not defined"
             raise
     return ""
 

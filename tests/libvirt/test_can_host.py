@@ -135,6 +135,13 @@ def test_a_guest_that_could_start_here_can_be_hosted(
 
 DISK = "<disk type='file' device='disk'><source file='/run/guests/no.img'/>"
 NIC = "<interface type='network'><source network='nonesuch'/></interface>"
+REMOTE = (
+    "<disk type='network'><source protocol='{0}' name='p/1'><host name='localhost'/>"
+    "<auth username='u'><secret type='{1}' usage='nokey'/></auth></source>"
+    "<target dev='vda'/></disk><serial "
+)
+NO_KEY = "7b2f1c8e-6f1d-4a43-9b39-1f6d0b0c0002"
+TPM = f"<tpm><backend type='emulator'><encryption secret='{NO_KEY}'/></backend></tpm>"
 MISSING = {
     "disk": ("<serial ", DISK + "<target dev='vda'/></disk><serial ", "/run/guests/no"),
     "network": ("<serial ", NIC + "<serial ", "network nonesuch is not defined"),
@@ -144,6 +151,9 @@ MISSING = {
         "</disk><serial ",
         "storage pool nopool is not defined",
     ),
+    "ceph": ("<serial ", REMOTE.format("rbd", "ceph"), "secret nokey is not defined"),
+    "iscsi": ("<serial ", REMOTE.format("iscsi", "iscsi"), "secret nokey is not"),
+    "tpm": ("<serial ", TPM + "<serial ", f"secret {NO_KEY} is not defined"),
     "machine": ("machine='pc'", "machine='pc-nonsense'", "pc-nonsense"),
     "emulator": ("<devices>", "<devices><emulator>/bin/no</emulator>", "/bin/no"),
     "kernel": ("<kernel>", "<kernel>/nowhere", "/nowhere"),

@@ -28,6 +28,11 @@ BACKUP = """\
   </disks>
 </domainbackup>
 """
+SECRET = """\
+<secret private='yes'>
+  <uuid>{uuid}</uuid><usage type='volume'><volume>{path}</volume></usage>
+</secret>
+"""
 
 
 def started(
@@ -132,6 +137,36 @@ def test_a_storage_pool_that_is_not_there_keeps_the_guest_here_or_is_started(
     starting = resource.but(start_resources="yes")
     assert starting.migrate_to(alpha, beta).answer().code == 0
     assert starting.migrate_from(alpha, beta).code == 0
+
+
+@pytest.mark.parametrize("by", ["uuid", "usage"])
+def test_a_secret_that_is_not_there_keeps_the_guest_here(alpha, beta, agent, fresh, by):
+    guest = fresh()
+    path = f"/run/guests/{guest.name}.luks"
+    name = {"uuid": guest.uuid, "usage": path}[by]
+    secret = f"/run/guests/{guest.name}-secret.xml"
+    key = ["--object", "secret,id=key,data=sesame", "-o", "key-secret=key,iter-time=1"]
+    create = ["qemu-img", "create", "-q", "-f", "luks", *key, alpha.path(path), "1M"]
+    subprocess.run(create, check=True, timeout=120)
+    beta.path(path).write_bytes(alpha.path(path).read_bytes())
+
+    def define(host):
+        host.path(secret).write_text(SECRET.format(uuid=guest.uuid, path=path))
+        host.virsh("secret-define", secret)
+        host.virsh("secret-set-value", guest.uuid, "--base64", "c2VzYW1l")
+
+    define(alpha)
+    locked = f"<encryption format='luks'><secret type='passphrase' {by}='{name}'/>"
+    device = disk(path).replace("<target", f"{locked}</encryption><readonly/><target")
+    resource = started(alpha, beta, agent, guest, device)
+
+    answer = resource.migrate_to(alpha, beta).answer()
+    assert untouched(alpha, beta, guest, answer)
+    assert f"secret {name} is not defined" in answer.reason
+
+    define(beta)
+    assert resource.migrate_to(alpha, beta).answer().code == 0
+    assert resource.migrate_from(alpha, beta).code == 0
 
 
 def test_a_backup_is_ended_for_a_migration(

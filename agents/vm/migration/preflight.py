@@ -204,6 +204,7 @@ class Preflight:
                 parsed, self._target.connect(), self._operation.deadline
             ).problem(transfer, is_unsafe),
             lambda: self._missing_bridge(needed),
+            lambda: self._missing_secret(needed),
             lambda: self._taken_port(devices.display_ports(parsed)),
         ):
             problem = self._unless_silent(ask)
@@ -340,6 +341,12 @@ class Preflight:
                         f"create the bridge or device {path[len(INTERFACES) :]} there"
                     )
         return ""
+
+    def _missing_secret(self, needed: Needs) -> str:
+        """Return the problem if the target's libvirt lacks a key of the guest."""
+        there, limit = self._target.connect(), self._target.limit()
+        problem = hosting.missing_secret(there, limit, needed.secrets)
+        return problem and f"its {problem} there; define it, and set its value"
 
     def _taken_port(self, wanted: list[int]) -> str:
         """Return the problem if another guest there uses the port of a display."""

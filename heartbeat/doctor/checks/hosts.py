@@ -56,16 +56,17 @@ def guest_definition(evidence: Evidence) -> Iterator[Answer]:
 
 @check(
     "guest-storage",
-    "Disk or storage pool of a guest missing on a node",
+    "Disk, storage pool or secret of a guest missing on a node",
     Severity.ERROR,
     "Pacemaker may choose any node that no rule excludes. On a node without the "
     "disk the start fails, and the guest is down for longer.",
-    "Mount or export the storage there, start the pool, or exclude the node with a "
-    "rule (with ocf:vmha:NodeCapacity and can_host=all this works automatically).",
+    "Mount or export the storage there, start the pool, define the secret and set its "
+    "value, or exclude the node with a rule (with ocf:vmha:NodeCapacity and "
+    "can_host=all this works automatically).",
     (CIB, FACTS + "guests"),
 )
 def guest_storage(evidence: Evidence) -> Iterator[Answer]:
-    """Look at what each node misses of the guests' files, pools and volumes."""
+    """Look at what each node misses of the guests' files, pools, volumes, secrets."""
     return _missing(evidence, ("disks", "pools"))
 
 

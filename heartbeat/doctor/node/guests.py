@@ -230,6 +230,8 @@ def _of_libvirt(
     for pool in wanted.pools:
         yield "pools", hosting.missing_pool(connection, deadline, [pool], must_run)
     yield "pools", hosting.missing_volume(connection, deadline, wanted.volumes)
+    for secret in wanted.secrets:
+        yield "pools", hosting.missing_secret(connection, deadline, [secret])
     ask = hosting.impossible_machine
     yield "machine", ask(connection, deadline, wanted.machine)
     cpu = Features(parsed).cpu
