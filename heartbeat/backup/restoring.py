@@ -146,7 +146,8 @@ class Restoring:
                 raise Refused(
                     f"disk {disk.target} ({source or 'on the network'}) is no file or "
                     "raw block device on this node and cannot be exchanged; restore "
-                    "the guest beside this one with --as"
+                    "the guest beside this one with --as NAME --disks FOLDER, or write "
+                    "the copy into the disk with qemu-img (RBD: docs/storage.md)"
                 )
         for own, copied in _firmware(place, definition):
             if copied.exists() and os.path.isfile(own):

@@ -204,6 +204,14 @@ def writing() -> Recipe:
     return Recipe(modules, (*APPLETS, "rm"), {**PLACES, "/init": init})
 
 
+def confirming() -> Recipe:
+    """The guest that writes, and says "confirmed N" when its disk has confirmed N."""
+    recipe, written = writing(), "conv=notrunc,fsync 2>/dev/null\n    done\n"
+    said = 'conv=notrunc,fsync 2>/dev/null || exit\n    done\n    echo "confirmed $m"\n'
+    init = recipe.places["/init"].replace(written, said)
+    return replace(recipe, places={**recipe.places, "/init": init})
+
+
 def talking(own: str, neighbour: str) -> Recipe:
     """The guest that writes to its disk, with an address, which talks to another."""
     begins, words = "\nn=0\n", TALKS.format(own=own, neighbour=neighbour)
