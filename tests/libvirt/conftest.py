@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shutil
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Callable
@@ -25,6 +27,15 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     hosts = bring_up(tmp_path_factory.mktemp("hosts"))
     yield hosts
     hosts.end()
+
+
+@pytest.fixture
+def tmp_path() -> Iterator[Path]:
+    """A folder that both hosts have and QEMU can reach; pytest's is for root alone."""
+    folder = Path(tempfile.mkdtemp(prefix="vmha-test-"))
+    folder.chmod(0o711)
+    yield folder
+    shutil.rmtree(folder, ignore_errors=True)
 
 
 @pytest.fixture

@@ -28,6 +28,7 @@ from lab.hosts.host import PATH, Host
 from lab.hosts.operation import Resource
 from lab.images import guest as tiny
 from lab.images.guest import Guest
+from lab.stock import USER
 from lab.storage import Storage
 from lab.waiting import until
 
@@ -153,6 +154,7 @@ def test_raw_block_and_network_disks_are_copied_and_a_shared_one_is_named(
     socket = "/run/guests/disk.sock"
     serve = ["qemu-nbd", "--fork", "-f", "raw", "-k", socket, str(files["vdd"])]
     subprocess.run(alpha.inside(serve), check=True, timeout=60)  # ends with the guest
+    alpha.run("chown", USER, socket)  # libvirt does that for files only
     host = f"<host transport='unix' socket='{socket}'/>"
     sources = (
         ("file", f"<source file='{files['vdb']}'/>"),

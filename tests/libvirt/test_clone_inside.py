@@ -56,11 +56,14 @@ exec chroot {tools} virt-sysprep "$@"' sh "$@"
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """A folder that the host sees as well."""
+def folder(alpha: Host) -> Iterator[Path]:
+    """A folder that the host may write as well, unlike the rest of the cache."""
     with scratch(CACHE) as made:
         made.chmod(0o755)
+        alpha.run("mount", "--bind", str(made), str(made))
+        alpha.run("mount", "-o", "remount,bind,rw", str(made))
         yield made
+        alpha.run("umount", "--lazy", str(made))
 
 
 def installed(folder: Path) -> None:

@@ -22,7 +22,7 @@ TCP = {"migration_transport": "tcp"}
 SIZE = 1 << 20
 BACKUP = """\
 <domainbackup mode='pull'>
-  <server transport='unix' socket='/run/guests/backup.sock'/>
+  <server transport='unix' socket='/var/lib/libvirt/qemu/backup.sock'/>
   <disks>
     <disk name='vda' type='file'><scratch file='/run/guests/scratch'/></disk>
   </disks>

@@ -13,7 +13,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from lab.hosts.host import CERTIFICATES, Host
+from lab.hosts.host import Host
+from lab.stock import CERTIFICATES
 
 DAY = datetime.timedelta(days=1)
 

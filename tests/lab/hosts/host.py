@@ -13,33 +13,15 @@ import uuid
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from lab import stock
 from lab.images import emulator
+from lab.images.cache import CACHE
 from lab.waiting import until
 
 KEEPER = Path(__file__).with_name("keeper.py")
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 COMMAND_S = 40
-CERTIFICATES = "/run/pki"  # empty until a test fills it
-
-QEMU_CONF = f"""\
-{emulator.QUICK_START}
-security_driver = "none"
-user = "root"
-group = "root"
-cgroup_controllers = []
-namespaces = []
-stdio_handler = "file"
-remember_owner = 0
-dynamic_ownership = 0
-migrate_tls_x509_cert_dir = "{CERTIFICATES}"
-"""
-LIBVIRTD_CONF = """\
-listen_tls = 0
-listen_tcp = 1
-auth_tcp = "none"
-auth_unix_rw = "none"
-host_uuid = "{uuid}"
-"""
+VIRTLOGD = "/usr/sbin/virtlogd"
 
 
 class Host:
@@ -54,13 +36,14 @@ class Host:
         self._log = folder / "libvirtd.log"
         configuration = folder / "libvirt"
         configuration.mkdir(parents=True)
-        (configuration / "qemu.conf").write_text(QEMU_CONF)
+        own = stock.appended((stock.HOSTS, stock.QUICK), str(uuid.uuid4()))
+        for file in Path(stock.FOLDER).glob("*.conf"):
+            text = file.read_text() + own.get(file.name, "")
+            (configuration / file.name).write_text(text)
         emulator.install(configuration)
-        text = LIBVIRTD_CONF.format(uuid=uuid.uuid4())
-        (configuration / "libvirtd.conf").write_text(text)
         (folder / "hosts").write_text(hosts_file)
         apart = ("-m", "-u", "-n", "-i", "-p", "-f", "--mount-proc")
-        keeper = ("/usr/bin/python3", "-I", str(KEEPER), name, str(folder))
+        keeper = ("/usr/bin/python3", "-I", str(KEEPER), name, str(folder), str(CACHE))
         self._keeper = subprocess.Popen(
             ["unshare", *apart, "--kill-child=KILL", *keeper],
             stdin=subprocess.PIPE,
@@ -102,6 +85,10 @@ class Host:
             raise AssertionError(f"{' '.join(argv)}: {done.stderr or done.stdout}")
         return done
 
+    def output(self, *argv: str) -> str:
+        """Return what a command inside the host prints."""
+        return self.run(*argv).stdout
+
     def virsh(self, *argv: str, check: bool = True) -> str:
         """Run one virsh command and return what it printed."""
         done = self.run("virsh", "-q", "-c", "qemu:///system", *argv, check=check)
@@ -121,6 +108,8 @@ class Host:
     def start_libvirtd(self) -> None:
         """Start the daemon and wait until it answers; one before it has ended."""
         self._await_daemon()
+        if not self.pids(VIRTLOGD):
+            self.run(VIRTLOGD, "--daemon")
         log = self._log.open("ab")
         self._daemon = subprocess.Popen(
             self.inside(["/usr/sbin/libvirtd", "--listen"]),

@@ -1,7 +1,7 @@
 """PID 1 of a host; run as a program by ``host``, inside fresh namespaces.
 
-``keeper.py NAME FOLDER`` covers what two hosts must not share, says "ready" and reaps
-orphans (libvirt waits for ever on a QEMU zombie). It ends when its standard input
+``keeper.py NAME FOLDER CACHE`` covers what two hosts must not share, says "ready" and
+reaps orphans (libvirt waits for ever on a QEMU zombie). It ends when its standard input
 closes, which is when the test run ends, however that ends; everything in the host dies
 with it.
 """
@@ -37,15 +37,17 @@ MADE = (
 
 def main() -> None:
     """Set the host up and keep it until the test run lets go."""
-    name, folder = sys.argv[1:]
+    name, folder, cache = sys.argv[1:]
     socket.sethostname(name)
     for place in COVERED:
-        os.makedirs(place, exist_ok=True)
-        _run("mount", "-t", "tmpfs", "-o", "mode=755", "vmha-test", place)
+        _cover(place)
+    os.makedirs(cache, exist_ok=True)
+    _run("mount", "--bind", "-o", "ro", cache, cache)
     for source, place in BOUND.items():
         _run("mount", "--bind", f"{folder}/{source}", place)
     for place in MADE:
         os.makedirs(place)
+    _hide_kvm()
     _run("ip", "link", "set", "lo", "up")
     # libvirt's lxc driver wants version 1 alone, where a machine has both.
     subprocess.run(
@@ -54,8 +56,28 @@ def main() -> None:
     # It names a container's cgroup by process id and name, and hosts share cgroups.
     with open("/proc/sys/kernel/ns_last_pid", "w", encoding="ascii") as last:
         last.write(str(random.randrange(1_000, 25_000)))
+    # As systemd does: later mounts reach each QEMU's namespace, but not the machine.
+    _run("mount", "--make-rshared", "/")
     print("ready", flush=True)
     _keep()
+
+
+def _cover(place: str) -> None:
+    """Give the host an empty folder; libvirt's has the packages' folders in it."""
+    os.makedirs(place, exist_ok=True)
+    entries = os.scandir(place) if place.endswith("/libvirt") else ()
+    packaged = {one.path: one.stat() for one in entries if one.is_dir()}
+    _run("mount", "-t", "tmpfs", "-o", "mode=755", "vmha-test", place)
+    for path, status in packaged.items():
+        os.mkdir(path, status.st_mode)
+        os.chown(path, status.st_uid, status.st_gid)
+
+
+def _hide_kvm() -> None:
+    """libvirt examines QEMU anew at each call if only root may open /dev/kvm."""
+    if os.path.exists("/dev/kvm"):
+        os.close(os.open("/run/no-kvm", os.O_CREAT, 0o600))
+        _run("mount", "--bind", "/run/no-kvm", "/dev/kvm")
 
 
 def _keep() -> None:

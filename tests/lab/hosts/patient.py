@@ -20,6 +20,7 @@ from lab.images import guest as tiny
 from lab.images import initramfs
 from lab.images.cache import CACHE
 from lab.images.guest import Guest, Image
+from lab.stock import USER
 from lab.waiting import until
 
 BOOTS_S = 180
@@ -96,6 +97,7 @@ class Patient:
         self._folder = f"/run/guests/{guest.name}-full"
         socket = f"/run/guests/{guest.name}.nbd"
         self.disk = FaultyDisk(str(host.path(socket)))
+        host.run("chown", USER, socket)  # libvirt does that for files only
         size = "size=64k,mode=755"
         host.run("mkdir", self._folder)
         host.run("mount", "-t", "tmpfs", "-o", size, "vmha-test", self._folder)
