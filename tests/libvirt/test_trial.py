@@ -8,12 +8,15 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Callable
 
 import pytest
+from lab import stock
 from lab.hosts import guests
+from lab.hosts.backups import write
 from lab.hosts.command import CIB, words
 from lab.hosts.host import Host
 from lab.images import initramfs
@@ -23,6 +26,7 @@ from lab.waiting import until
 
 STORE = "/run/copies"
 TRIALS = "/var/lib/vmha/trials"
+LOGS = "/var/log/libvirt/qemu"
 BRIDGE, OWN, NODE = "production", "192.0.2.5", "192.0.2.1"
 CARD = f"""<interface type='bridge'><mac address='52:54:00:00:00:05'/>
 <source bridge='{BRIDGE}'/><model type='virtio'/></interface>
@@ -89,7 +93,9 @@ def copied(
     until(60, lambda: "neighbour" in guests.console(alpha, guest), "it cannot talk")
     assert BRIDGE in capture.devices()
     capture.end()
-    drill(alpha, "create", guest.name)
+    for start_mib in (8, 16):  # a full copy, and one that needs it
+        write(alpha, guest, start_mib, "1M")
+        drill(alpha, "create", guest.name)
     assert resource.call(alpha, "stop").code == 0
     alpha.path(LOOK).write_text(SCRIPT)
     alpha.path(LOOK).chmod(0o755)
@@ -133,6 +139,10 @@ def left(host: Host) -> list[str]:
     found = [str(path) for path in folder.iterdir()] if folder.exists() else []
     found += drilled(host)
     links = host.run("ip", "-o", "link").stdout
+    found += [str(log) for log in host.path(LOGS).glob("vmha-trial-*console*")]
+    own = host.output("mountpoint", "-d", "/run").split()  # all hosts see all devices
+    devices = host.output("losetup", "-n", "-O", "BACK-MAJ:MIN,NAME").splitlines()
+    found += [line for line in devices if line.split()[:1] == own]
     return found + ["the bridge"] * ("vmha-trial" in links)
 
 
@@ -151,6 +161,44 @@ def test_a_copy_boots_and_reaches_nobody_outside(
 
     assert drill(alpha, "drill", "--list")["trials"] == [trial]
     drill(alpha, "verify", copied.name)
+
+
+def test_qemu_reads_a_copy_without_privileges_and_its_files_stay_as_they_are(
+    alpha: Host, copied: Guest
+) -> None:
+    def files() -> str:  # a change of owner, mode or label sets the ctime
+        return alpha.output("find", STORE, "-name", "*.qcow2", "-printf", "%p %C@\n")
+
+    before, done = files(), "/run/guests/seen"
+    alpha.path(LOOK).write_text(f"#!/bin/sh\ntouch {done}.asked; rm {done}\n")
+    with ThreadPoolExecutor() as pool:
+        words = ("drill", copied.name, "--script", LOOK, "--timeout", "120")
+        answer = pool.submit(drill, alpha, *words)
+        asked = alpha.path(f"{done}.asked")
+        until(120, lambda: asked.exists() or answer.done(), "no copy boots")
+        try:
+            assert not answer.done(), answer.result()
+            assert_confined(alpha, *drilled(alpha))
+        finally:
+            alpha.path(done).touch()
+    assert answer.result()["trials"][0]["outcome"] == "passed"
+    assert files() == before
+    assert left(alpha) == []
+
+
+def assert_confined(host: Host, name: str) -> None:
+    """Check the QEMU of a drill, and that its disk has what both copies have."""
+    pid = int(host.path(f"/run/libvirt/qemu/{name}.pid").read_text())
+    assert stock.privileges(host.output, pid) == []
+    assert f"{LOGS}/vmha-trial-" in host.virsh("dumpxml", name)
+    assert host.output("find", TRIALS, "-type", "f", "-perm", "/077") == ""
+    target = f"/run/guests/{name}.raw"
+    host.virsh(
+        "blockcopy", name, "vda", target, "--format", "raw", "--wait", "--finish"
+    )
+    reads = ("-c", "read -P 5 8M 1M", "-c", "read -P 5 16M 1M", "-c", "read -P 0 9M 7M")
+    host.run("qemu-io", "-r", "-f", "raw", *reads, target)
+    host.run("rm", target)
 
 
 @pytest.mark.long
