@@ -26,6 +26,7 @@ SHUTDOWN_METHODS = {
     "paravirt": libvirt.VIR_DOMAIN_SHUTDOWN_PARAVIRT,
 }
 
+DOMAIN_0 = "00000000-0000-0000-0000-000000000000"  # libxl_driver.c, libxlAddDom0
 LEAST_SHARES = 10  # of cpu_shares; others have 100 (cgroup v2) or 1024
 
 
@@ -84,11 +85,11 @@ def look(connection: Connection, deadline: Deadline, name: str, uuid: str) -> Si
 
 
 def active_uuids(connection: Connection, deadline: Deadline) -> set[str]:
-    """Return the UUIDs of all active domains."""
+    """Return the UUIDs of all active guests; Xen's Domain-0 is none."""
     flag = libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE
     listing = connection.handle.listAllDomains
     domains = connection.call("list the active guests", deadline, listing, flag)
-    return {str(domain.UUIDString()) for domain in domains}
+    return {str(domain.UUIDString()) for domain in domains} - {DOMAIN_0}
 
 
 def arrivals(connection: Connection, deadline: Deadline) -> list[Sight]:

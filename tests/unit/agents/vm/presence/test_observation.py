@@ -24,6 +24,7 @@ from vmha.agents.vm.presence.states import Presence, Process
 
 UUID = "11111111-2222-3333-4444-555555555555"
 OTHER = "99999999-2222-3333-4444-555555555555"
+DOMAIN_0 = "00000000-0000-0000-0000-000000000000"  # Xen's, as libvirt lists it
 URI = "qemu:///system"
 
 
@@ -242,6 +243,8 @@ NAMELESS = [
     ("esx://host/", None, [], None),
     ("esx://host/", [], None, []),
     ("esx://host/", [UUID], [], [UUID]),
+    ("xen:///system", [DOMAIN_0], [], []),
+    ("xen:///system", [DOMAIN_0, UUID], [], [UUID]),
 ]
 
 
