@@ -77,9 +77,9 @@ def test_it_runs_from_start_to_stop(guard: Guard) -> None:
     assert guard("monitor") == 7
     assert guard("stop") == 0
     assert guard("start") == 0
+    assert guard("monitor", 10) == 0, "Pacemaker's first monitor finds it degraded"
     assert guard("start") == 0
     assert guard("monitor") == 0
-    until(NOTICED_S, lambda: guard("monitor", 10) == 0, "the storage works")
     assert guard.seen() is Condition.WORKS
     assert guard("stop") == 0
     assert guard("monitor", 10) == 7

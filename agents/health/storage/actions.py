@@ -25,6 +25,7 @@ from vmha.agents.vm.storage import (
 AGAIN_S = 0.05
 FROZEN_S = 15.0  # a round takes less, even if the cluster hangs
 ENDS_S = 4.0
+FIRST_PROBE_S = 5.0
 CLUSTER_ANSWERS_S = 3.0
 
 
@@ -32,7 +33,8 @@ def start(operation: Operation, guard: list[str]) -> Outcome:
     """Start the guard by its command line, and wait for its first round.
 
     It succeeds whatever the storage does: a failed start would ban the guard from this
-    node until a cleanup.
+    node until a cleanup. It gives the first probe a moment, because a monitor follows
+    at once, and Pacemaker would keep its "degraded" as a failed action.
     """
     require_storage(operation.values)
     name, began_s = _name(operation), time.monotonic()
@@ -42,6 +44,10 @@ def start(operation: Operation, guard: list[str]) -> Outcome:
         if operation.deadline.expired():
             raise Refused("the guard was started but does not work: see the log")
         operation.deadline.sleep(AGAIN_S)
+    left_s = operation.deadline.remaining_s()
+    patience = operation.deadline.part(min(FIRST_PROBE_S, left_s / 2))
+    while _said(name)[1] == Condition.UNCLEAR.name and not patience.expired():
+        patience.sleep(AGAIN_S)
     return Outcome(exitcodes.OK, f"the guard runs: {_said(name)[2]}")
 
 
