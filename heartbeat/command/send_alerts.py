@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import argparse
-from typing import NoReturn
+from typing import Callable, NoReturn
 
 from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -13,6 +14,7 @@ Send messages about failures, until it is terminated. systemd runs this on each 
 vmha-alerts.service; only one node sends."""
 EXAMPLES = "  systemctl status vmha-alerts"
 ANSWERS_S = 20.0
+AGAIN_S = 1.0
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -28,9 +30,19 @@ def run(arguments: argparse.Namespace, streams: Streams) -> NoReturn:
     from vmha.heartbeat.history.alerts.sender import TICK_S, Sender
 
     del arguments
-    node = Tools(streams.environ).node_name(Deadline(ANSWERS_S))
+    node = own_name(Tools(streams.environ).node_name, Deadline(ANSWERS_S))
     log = Log("vmha-alerts", streams.environ)
     sender = Sender(node, Cluster(streams.environ), log)
     while True:
         sender.step()
         Deadline(TICK_S).sleep(TICK_S)
+
+
+def own_name(ask: Callable[[Deadline], str], deadline: Deadline) -> str:
+    """Return this node's name; systemd starts the service before Pacemaker answers."""
+    while deadline.remaining_s() > 2 * AGAIN_S:
+        try:
+            return ask(deadline)
+        except (Refused, Unreachable):
+            deadline.sleep(AGAIN_S)
+    return ask(deadline)
