@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 from lab.clusters.examples import deadline
 from lab.clusters.mountstats import ROOT, nfs
@@ -33,6 +35,15 @@ MOUNT = """<primitive id="m" class="ocf" provider="heartbeat" type="Filesystem">
 def test_each_kind_of_mount_has_its_wait(mount, locks, wait_s):
     mounts = shares.read(ROOT + mount + nfs("/other", 77))
     assert shares.around("/srv/guests/web.qcow2", mounts)[2:] == (locks, wait_s)
+
+
+def test_the_mounts_of_a_real_node_are_read():
+    """Recorded on Debian 12, with two exports of a server that has its defaults."""
+    path = Path(__file__).resolve().parents[3] / "data/doctor/mountstats-linux-6.1.txt"
+    assert list(filter(None, shares.read(path.read_text()).values())) == [
+        ("/srv/backup", "nas:/backup", LEASE, 90),
+        ("/srv/guests", "192.0.2.50:/guests", LEASE, 90),
+    ]
 
 
 def test_the_innermost_and_latest_mount_counts():
