@@ -278,14 +278,14 @@ def _build(work: Path, what: Recipe) -> Path:
     finished = work / "finished"
     finished.mkdir(mode=0o755)
     root = work / "root"
-    for package in (_kernel_package(what.kernel), BUSYBOX, "lz4"):
+    for package in (kernel_package(what.kernel), BUSYBOX, "lz4"):
         unpack(package, work, root)
     kernel = next(root.glob("boot/vmlinuz-*"), None)
     if kernel is None:
         raise CannotHost(f"{what.kernel} of this machine's archive holds no kernel")
     unpacked = _unpacked(kernel.read_bytes(), root / "usr/bin/lz4")
     (finished / "vmlinuz").write_bytes(unpacked)
-    (finished / "initrd.img").write_bytes(b"".join(_cpio(_files(root, what))))
+    (finished / "initrd.img").write_bytes(b"".join(cpio(files(root, what))))
     for file in finished.iterdir():
         file.chmod(0o644)
     return finished
@@ -309,7 +309,7 @@ def _unpacked(kernel: bytes, lz4: Path) -> bytes:
     ).stdout
 
 
-def _kernel_package(kernel: str) -> str:
+def kernel_package(kernel: str) -> str:
     """The package with the kernel itself, which the meta package depends on."""
     wanted = re.compile(r"Depends:\s*(linux-image-\d\S*-amd64)")
     for _ in range(2):
@@ -336,7 +336,7 @@ def unpack(package: str, work: Path, root: Path) -> None:
     run(["dpkg-deb", "-x", str(next(downloads.glob("*.deb"))), str(root)], 120)
 
 
-def _files(root: Path, what: Recipe) -> Iterator[tuple[str, int, bytes]]:
+def files(root: Path, what: Recipe) -> Iterator[tuple[str, int, bytes]]:
     """Everything in the initramfs: path, mode, content (a link: its target)."""
     for directory in ("bin", "dev", "mnt", "proc", "sys", "modules"):
         yield directory, stat.S_IFDIR | 0o755, b""
@@ -376,10 +376,10 @@ def _plain(module: Path) -> bytes:
     return lzma.decompress(content) if module.suffix == ".xz" else content
 
 
-def _cpio(files: Iterable[tuple[str, int, bytes]]) -> Iterator[bytes]:
+def cpio(entries: Iterable[tuple[str, int, bytes]]) -> Iterator[bytes]:
     """A newc archive (kernel: Documentation/driver-api/early-userspace)."""
     number = 0
-    for number, (name, mode, content) in enumerate(files, 1):
+    for number, (name, mode, content) in enumerate(entries, 1):
         yield from _entry(number, name, mode, content)
     yield from _entry(number + 1, "TRAILER!!!", 0, b"")
 

@@ -47,6 +47,9 @@ SANLOCK = ("libvirt-sanlock", "sanlock")
 # A whole Debian as a guest, and the disk for its cloud-init.
 CLONES = ("debootstrap", "e2fsprogs", "xorriso")
 
+# A disk that UEFI boots from.
+DISKS = ("e2fsprogs", "fdisk", "mtools")
+
 # What packaging/build-deb builds with; the lab installs that package in its nodes.
 BUILD = ("debhelper", "dh-python", "dpkg-dev")
 
@@ -139,7 +142,7 @@ TIERS = (
     Tier(
         "cluster",
         14,
-        (*BUILD, *LAB, COMPILER, GUEST_AGENT, "busybox-static", "iputils-ping"),
+        (*BUILD, *LAB, *DISKS, COMPILER, GUEST_AGENT, "busybox-static", "iputils-ping"),
         verbose=True,
         workers=3,
         by_file=True,
