@@ -13,6 +13,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from lab import stock
 from lab.images import emulator
 
 if TYPE_CHECKING:
@@ -26,27 +27,6 @@ PROGRAMS = "/usr/local/bin"
 # After each message the token goes round 30 times before it rests. Without a cable to
 # slow it down, that only takes time from the processors that all nodes share.
 ROUNDS = "seqno_unchanged_const"
-
-QEMU_CONF = """\
-security_driver = "none"
-cgroup_controllers = []
-stdio_handler = "file"
-remember_owner = 0
-user = "root"
-group = "root"
-"""
-# The lab's network is a namespace: nobody but its nodes is on it.
-LIBVIRTD_CONF = """\
-listen_tls = 0
-listen_tcp = 1
-auth_tcp = "none"
-host_uuid = "{uuid}"
-log_filters = "3:remote 4:event 3:rpc"
-log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
-"""
-CLIENT_CONF = """\
-uri_default = "qemu:///system"
-"""
 
 
 def corosync_conf(plan: Plan) -> str:
@@ -120,21 +100,27 @@ def hosts(plan: Plan) -> str:
 
 
 def texts(plan: Plan, name: str) -> dict[str, str]:
-    """Every file the lab writes to a node's disk: path, content."""
+    """Every file the lab writes to a node's disk: path, content.
+
+    libvirt's are appended to the packaged ones.
+    """
     own = uuid.uuid5(uuid.NAMESPACE_DNS, f"{plan.name}.{name}")
     fresh = {"/etc/hostname": f"{name}\n", "/etc/machine-id": f"{own.hex}\n"}
     if plan.bare:
         return fresh
+    libvirt = stock.appended(kinds(plan), str(own))
     return {
         **fresh,
         "/etc/hosts": hosts(plan),
         "/etc/corosync/corosync.conf": corosync_conf(plan),
         "/etc/corosync/authkey": hashlib.sha512(plan.name.encode()).hexdigest(),
-        "/etc/libvirt/qemu.conf": QEMU_CONF
-        + (emulator.QUICK_START if plan.quick else ""),
-        "/etc/libvirt/libvirtd.conf": LIBVIRTD_CONF.format(uuid=own),
-        "/etc/libvirt/libvirt.conf": CLIENT_CONF,
+        **{f"{stock.FOLDER}/{file}": text for file, text in libvirt.items()},
     }
+
+
+def kinds(plan: Plan) -> tuple[str, ...]:
+    """Which of the differences from a stock host this lab has."""
+    return (stock.NODES, stock.QUICK) if plan.quick else (stock.NODES,)
 
 
 def install(plan: Plan, name: str) -> None:
@@ -142,12 +128,19 @@ def install(plan: Plan, name: str) -> None:
     disk = plan.node_directory(name) / "upper"
     for path, text in texts(plan, name).items():
         _directory(plan, disk, Path(path).parent)
-        (disk / path.lstrip("/")).write_text(text)
+        before = _packaged(plan, path) if path.startswith(stock.FOLDER) else ""
+        (disk / path.lstrip("/")).write_text(before + text)
     if plan.bare:
         return
     for place in (GUESTS, SERIALS, PROGRAMS):
         _directory(plan, disk, Path(place))
     emulator.install(disk / PROGRAMS[1:])
+
+
+def _packaged(plan: Plan, path: str) -> str:
+    """Return a file of the base below the disk."""
+    below = (Path(lower, path.lstrip("/")) for lower in plan.lower)
+    return next((file.read_text() for file in below if file.exists()), "")
 
 
 def _directory(plan: Plan, disk: Path, directory: Path) -> None:

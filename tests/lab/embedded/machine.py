@@ -167,6 +167,8 @@ class Machine:
             os.makedirs(root + target, exist_ok=True)
             ns.bind(source, root + target)
         if not self.bare:
+            kernels = f"{root}/shared/guest"
+            ns.bind(kernels, kernels, read_only=True)
             os.mkdir(f"{root}/run/lab")
             own = Path(__file__).with_name("supervisor.py").read_text()
             Path(f"{root}/run/lab/supervisor.py").write_text(own)

@@ -109,7 +109,10 @@ def settings(file: Path) -> dict[str, str]:
 SERVICES = {
     service.name: service
     for service in (
-        Service("libvirtd", ["/usr/sbin/libvirtd", "--listen"], 0.1),
+        Service("virtlogd", ["/usr/sbin/virtlogd"], 0.1),
+        Service(
+            "libvirtd", ["/usr/sbin/libvirtd", "--listen"], 0.1, needs=("virtlogd",)
+        ),
         Service("corosync", ["/usr/sbin/corosync", "-f"], None),
         Service(
             "pacemaker",

@@ -29,9 +29,6 @@ for i in "${!words[@]}"; do
 done
 exec /usr/bin/qemu-system-x86_64 "${words[@]}"
 """
-# For qemu.conf: libvirt then asks a new QEMU for its processor's features at once, not
-# one by one, which costs half a second. What is timed against the peers goes without.
-QUICK_START = 'capability_filters = ["cpu-unavailable-features"]\n'
 
 
 def install(folder: Path) -> None:
