@@ -17,6 +17,7 @@ import pytest
 from lab.hosts import guests
 from lab.hosts.host import Host
 from lab.images.guest import Guest
+from lab.stock import USER
 from lab.waiting import until
 
 Fresh = Callable[..., Guest]
@@ -130,9 +131,9 @@ def test_a_guest_with_a_user_of_its_own_is_seen_and_stopped_without_libvirt(
     alpha: Host, agent: Path, fresh: Fresh
 ) -> None:
     guest = fresh()
-    label = (
+    label = (  # only this group may enter the packaged /var/lib/libvirt/qemu
         "<seclabel type='static' model='dac' relabel='no'>"
-        f"<label>+{OWN_USER}:+{OWN_USER}</label></seclabel></domain>"
+        f"<label>+{OWN_USER}:{USER}</label></seclabel></domain>"
     )
     guests.put_config(alpha, guest, guest.xml().replace("</domain>", label))
     resource = guests.resource(agent, guest, force_stop="yes")

@@ -11,6 +11,7 @@ import signal
 import subprocess
 import uuid
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from lab import stock
@@ -128,9 +129,19 @@ class Host:
 
     def libvirtd(self) -> int:
         """Return the daemon's process id as the machine sees it."""
-        found = self.pids("/usr/sbin/libvirtd")
+        found = self._daemons()
         assert len(found) == 1, f"libvirtd on {self.name}: {found}"
         return found[0]
+
+    def _daemons(self) -> list[int]:
+        """Return libvirtd without its forks, which change owners and end at once."""
+        pids, found = self.pids("/usr/sbin/libvirtd"), []
+        for pid in pids:
+            with suppress(OSError):
+                fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2]
+                if int(fields.split()[1]) not in pids:
+                    found.append(pid)
+        return found
 
     def signal_libvirtd(self, number: signal.Signals) -> None:
         """Send the daemon a signal; after SIGKILL, wait until it is gone."""
@@ -140,10 +151,10 @@ class Host:
 
     def revive(self) -> None:
         """Bring the daemon back, whatever a test has done to it."""
-        for pid in self.pids("/usr/sbin/libvirtd"):
+        for pid in self._daemons():
             os.kill(pid, signal.SIGCONT)
             self._wake_nsenter()
-        if not self.pids("/usr/sbin/libvirtd"):
+        if not self._daemons():
             self.start_libvirtd()
 
     def _wake_nsenter(self) -> None:
