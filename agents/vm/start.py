@@ -51,6 +51,8 @@ LOCKED = (
     "Lockspace resource '.*' is locked",  # virtlockd, util/virlockspace.c
     "Failed to acquire lock: Lease (is|was) [a-z]+ by another host",  # sanlock
     "Could not lock access to lockfile",  # swtpm, in its own log
+    # With SELinux, libvirt meets swtpm's lock first: it labels that file (qemu_tpm.c).
+    r"unable to lock .*/\.lock for metadata change",
 )
 LOCKED_AGAIN_S, LAST_TRY_S = 2.0, 10.0
 STAYS_S = 0.5  # a guest must keep running for this time after its start
