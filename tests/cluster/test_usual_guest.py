@@ -1,4 +1,4 @@
-"""The commands meet the guest that users have.
+"""Every command that touches a guest meets the guest that users have.
 
 It has q35, UEFI, a TPM, a network card and the guest agent, and boots from its qcow2
 disk. What it keeps in UEFI variables and in the TPM is read from inside.
@@ -32,7 +32,7 @@ from lab.images import uefi
 from lab.waiting import until
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
-NEW_ADDRESS = "192.0.2.50"
+CLONE, NEW_ADDRESS = "office2", "192.0.2.50"
 CHANGE = ("--file", FILE, "--yes", "--wait", "300")
 ADD = ("add", Lab.guest_file(GUEST), "--class", "gold", *CHANGE)
 TOKEN_MS = 5000  # the firmware takes a whole processor while it boots
@@ -85,6 +85,21 @@ def found(lab):
     return {one["check"] for one in findings if GUEST in str(one)}
 
 
+def test_with_a_local_tpm_it_is_added_only_by_force_and_migrates_live(own_lab, watch):
+    lab, desk = own_lab, own_lab.nodes[-1]
+    assert "TPM" in answer(desk, *ADD, codes=(1,))["objections"][0]
+    vmha(desk, *ADD, "--force")
+    try:
+        kept, source, booted = mark(lab), home(lab), boot(lab)
+        assert "guest-firmware" in found(lab)
+        vmha(desk, "maintain", source.name, "--yes", "--no-return", "--", "true")
+        assert home(lab) is not source
+        assert (boot(lab), marks(lab)) == (booted, kept)
+        await_address(lab, uefi.ADDRESS)
+    finally:
+        vmha(desk, "remove", GUEST, *CHANGE)
+
+
 def test_the_commands_that_only_look_know_it(lab):
     desk, node, booted = lab.nodes[-1], home(lab).name, boot(lab)
     assert "guest-firmware" not in found(lab)
@@ -108,6 +123,21 @@ def test_the_commands_that_only_look_know_it(lab):
     assert boot(lab) == booted
 
 
+def test_its_copy_boots_in_a_drill_and_as_a_clone_with_an_empty_tpm(lab):
+    copied, node = mark(lab), home(lab)
+    vmha(node, "backup", "create", GUEST)
+    kept = mark(lab)
+    (trial,) = answer(node, "backup", "drill", GUEST, "--timeout", "400")["trials"]
+    assert trial["outcome"] == "passed"
+    vmha(node, "clone", GUEST, CLONE, "--address", "192.0.2.6/24", "--yes")
+    try:
+        assert marks(lab, CLONE) == copied._replace(tpm="")
+        uefi.remember(inside(lab, CLONE), "other")
+        assert marks(lab) == kept
+    finally:
+        lab.cluster.pcs("resource", "delete", CLONE, timeout_s=WORKS_S)
+
+
 def test_a_restore_brings_back_its_disk_variable_and_tpm(lab):
     old = mark(lab)
     (copy,) = answer(home(lab), "backup", "create", GUEST)["copies"]
@@ -118,6 +148,37 @@ def test_a_restore_brings_back_its_disk_variable_and_tpm(lab):
     assert marks(lab) == old
     vmha(home(lab), "backup", "revert", GUEST, "--yes")
     assert marks(lab) == new
+
+
+def test_maintenance_restarts_it_only_with_consent(lab):
+    """Only swtpm 0.8 and later can hand shared state over to another node."""
+    desk, source, kept, booted = lab.nodes[-1], home(lab), mark(lab), boot(lab)
+    maintain = ("maintain", source.name, "--yes", "--no-return")
+    abilities = source.run(["swtpm", "socket", "--print-capabilities"]).stdout
+    migrates = "cmdarg-migration" in abilities
+    assert ("guest-immovable" in found(lab)) != migrates
+    if not migrates:
+        assert "swtpm" in vmha(desk, *maintain, "--", "true", codes=(1,))
+        assert boot(lab) == booted
+        maintain += ("--allow-restart",)
+    vmha(desk, *maintain, "--", "true")
+    assert home(lab) is not source
+    assert (boot(lab) == booted) == migrates
+    assert marks(lab) == kept
+
+
+def test_it_keeps_all_when_it_is_removed_and_comes_back_from_virtualdomain(lab):
+    desk, kept = lab.nodes[-1], mark(lab)
+    vmha(desk, "remove", GUEST, *CHANGE)
+    assert not any(node.guests() for node in lab.nodes)
+    lab.cluster.add_guest(GUEST, lab.guest_file(GUEST), peers=True)
+    try:
+        booted = boot(lab)
+        lab.wait_idle(WORKS_S)
+        vmha(desk, "switch", GUEST)
+        assert (boot(lab), marks(lab)) == (booted, kept)
+    finally:
+        lab.cluster.pcs("resource", "delete", GUEST, timeout_s=WORKS_S)
 
 
 def test_its_variable_and_tpm_survive_a_reboot_and_a_crash(lab):
