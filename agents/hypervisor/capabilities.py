@@ -35,7 +35,6 @@ class Driver:
         "process",
         "shutdown",
         "sources",
-        "tested",
         "undefine",
     )
 
@@ -47,7 +46,6 @@ class Driver:
         asked_by: tuple[str, ...] = ("",),
         undefine: tuple[str, ...] = (),
         process: str = "",
-        tested: bool = False,
         note: str = "",
     ) -> None:
         self.can = can
@@ -56,7 +54,6 @@ class Driver:
         self.asked_by = asked_by
         self.undefine = undefine
         self.process = process
-        self.tested = tested
         self.note = note
 
 
@@ -84,7 +81,6 @@ DRIVERS = {
         shutdown=("acpi", "agent"),
         undefine=("managed save", "nvram", "tpm", "snapshots", "checkpoints"),
         process=QEMU_PROCESS,
-        tested=True,
     ),
     "lxc": Driver(
         can=("transient", "pause", "autostart", "events"),
@@ -92,7 +88,6 @@ DRIVERS = {
         shutdown=("initctl", "signal"),
         asked_by=("signal", "initctl"),
         process=LXC_PROCESS,
-        tested=True,
         note="A container ends with its first process. Its controller is outside the "
         "container, so both processes are checked. The driver's own shutdown method "
         "writes to a FIFO, initctl, and reports success even if there is none. So a "
@@ -108,7 +103,6 @@ DRIVERS = {
             "events",
         ),
         sources=("src/test/test_driver.c",),
-        tested=True,
         note="libvirt's mock driver: no guest is executed. virDomainGetDiskErrors is "
         "not used, because it returns an invented error. With test:///default each "
         "process has its own hypervisor; through libvirtd (test+unix) it persists.",

@@ -92,15 +92,19 @@ def test_the_documented_abilities_are_the_declared_ones() -> None:
 
 
 def test_the_documented_sources_and_proofs_are_the_declared_ones() -> None:
-    _, _, *rows = _rows("| Driver | Tested")
+    _, _, *rows = _rows("| Driver | Shutdown")
     assert [row[0] for row in rows] == list(capabilities.DRIVERS)
-    for name, tested, shutdown, undefine, process, sources in rows:
+    for name, shutdown, undefine, process, sources in rows:
         row = capabilities.DRIVERS[name]
-        assert tested == ("yes" if row.tested else "not on a real host")
         assert shutdown.split(" (")[0] == (", ".join(row.shutdown) or "none")
         assert undefine == (", ".join(row.undefine) or "-")
         assert process == (row.process or "-")
         assert sources == ", ".join(f"`{source}`" for source in row.sources)
+
+
+def test_the_document_says_of_each_driver_what_has_run() -> None:
+    _, _, *rows = _rows("| Driver | What has run")
+    assert sorted(row[0] for row in rows) == sorted(capabilities.DRIVERS)
 
 
 def test_the_document_holds_every_note_and_every_meaning() -> None:
