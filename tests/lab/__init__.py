@@ -1,6 +1,7 @@
 """What the tests stand on; the tests themselves are in the folders beside this one.
 
 embedded         a real cluster on this machine: the class Lab, and the command ``lab``
+machines         whole emulated Debian machines, each with its own kernel
 images           what it boots: the nodes' Debian, the tiny guest; built once, then kept
 hosts            two hosts with a libvirtd each and no cluster, for the resource agents
 controllers      BMCs, real simulators and scripted ones, and a bad network before them

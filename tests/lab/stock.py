@@ -2,7 +2,8 @@
 
 A lab that is kinder than a real host proves nothing. So libvirt's configuration in a
 lab is the packaged one with ``SETTINGS`` appended, and a test of each lab compares the
-two (``differences``). The tier machines has none of these differences.
+two (``differences``). The tier machines has none of these differences; its own are in
+``MACHINES``.
 """
 
 from __future__ import annotations
@@ -84,6 +85,18 @@ OTHERS = {
     "the guests' kernels are read-only": "labs share them, so libvirt may not chown",
 }
 """What differs besides settings. Bare nodes have systemd and the packaged files."""
+
+MACHINES = {
+    "an emulated processor and clock": "the host needs no KVM, and may be busy",
+    "no kernel mitigations": "they cost much under emulation, and change no behaviour",
+    "a quicker AppArmor compiler": "the profiles are the packaged ones",
+    "Corosync without real-time priority": "it would take the only processor",
+    "a long token, rarer monitors, masked timers": "a machine is 50 times slower",
+    "pcs runs outside, with -f": "each call would take twenty seconds",
+    "a fenced node stays off": "a test says when it comes back",
+    "Xen: one model of processor lacks a flag": "libvirt knows none that QEMU emulates",
+}
+"""What differs in tests/lab/machines. libvirt's files are the packaged ones there."""
 
 
 def appended(labs: Iterable[str], uuid: str) -> dict[str, str]:

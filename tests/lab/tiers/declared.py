@@ -172,9 +172,15 @@ TIERS = (
         workers=2,
         by_file=True,
     ),
+    Tier(
+        "machines",
+        7,
+        (*BUILD, *LAB, *QEMU, COMPILER, "e2fsprogs", "openssh-client"),
+        verbose=True,
+    ),
 )
 
-LEFT_OUT_BY_FAST = ("cluster",)
+LEFT_OUT_BY_FAST = ("cluster", "machines")
 
 # It mostly waits, so it runs beside the others, which give way to it: its nodes must
 # hear from each other in time.
@@ -184,3 +190,5 @@ GIVES_WAY = ("nice", "-n", "5")
 # that the labs leave. So these begin when the labs are gone, and
 # give way to nobody.
 TIMED = ("libvirt", "bmc")
+# One busy process for many minutes, whose clock ignores the load: it begins at once.
+EMULATED = "machines"

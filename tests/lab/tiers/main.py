@@ -17,6 +17,7 @@ from . import leftovers, machine, report
 from .child import Console, run, run_quietly
 from .declared import (
     BESIDE,
+    EMULATED,
     EVERYWHERE,
     GIVES_WAY,
     LEFT_OUT_BY_FAST,
@@ -197,6 +198,7 @@ def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
     apart: dict[Tier, Tier | None] = {}
     if labs:
         apart = {labs: None, **{tier: labs for tier in tiers if tier.name in TIMED}}
+    apart.update({tier: None for tier in tiers if tier.name == EMULATED})
     queue = [tier for tier in tiers if tier not in apart]
     return {**apart, **dict(zip(queue, [None, *queue]))}
 
@@ -259,8 +261,9 @@ def _pytest(tier: Tier, plan: Plan, console: Console) -> tuple[Counts, tuple[str
     result = BUILD / f"{tier.name}.xml"
     result.unlink(missing_ok=True)
     has_company = BESIDE in {t.name for t in plan.tiers}
+    gives_way = has_company and tier.name not in (BESIDE, EMULATED, *TIMED)
     argv = [
-        *(GIVES_WAY if has_company and tier.name not in (BESIDE, *TIMED) else ()),
+        *(GIVES_WAY if gives_way else ()),
         str(plan.tools / "bin/python"),
         *("-m", "pytest", tier.folder, "-v" if tier.verbose else "-q"),
         *("--color=no", "--durations=5", "--durations-min=1", f"--junitxml={result}"),

@@ -60,7 +60,8 @@ def test_the_bench_runs_the_tests_of_speed_and_no_others(folder: Path) -> None:
 def test_the_two_tiers_with_many_guests_never_run_together() -> None:
     before = _predecessors(TIERS)
     assert before[named("libvirt")] == named("cluster")
-    assert [tier.name for tier in TIERS if not before[tier]] == ["static", "cluster"]
+    first = [tier.name for tier in TIERS if not before[tier]]
+    assert first == ["static", "cluster", "machines"]
 
 
 def test_without_the_cluster_one_tier_follows_the_other() -> None:

@@ -1,0 +1,31 @@
+"""The smallest guest that boots from its disk and writes to it: one sector, no Linux.
+
+It is for the emulated machines, where a guest's every instruction is emulated twice.
+It keeps a count in its disk's second sector, and says on its serial console:
+
+    found N.       at its boot: the count on the disk
+    wrote N.       each second, after the disk has confirmed the next count
+    failed N.      the disk has reported an error
+    power button.  before it switches itself off
+"""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+
+from lab.commands import run
+
+SOURCE = Path(__file__).with_suffix(".S")
+ASSEMBLE = (
+    *("gcc", "-m32", "-nostdlib", "-static"),
+    "-Wl,-Ttext=0x7c00,--oformat=binary,--build-id=none",
+)
+
+
+def image() -> bytes:
+    """Return the beginning of a disk: the program, and a count of 0."""
+    with tempfile.TemporaryDirectory() as folder:
+        sector = Path(folder, "sector")
+        run([*ASSEMBLE, "-o", str(sector), str(SOURCE)], 120)
+        return sector.read_bytes() + bytes(512)
