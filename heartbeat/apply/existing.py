@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
     from lxml import etree
 
+_QUORUM = "no-quorum-policy"
 _REFERENCES = ("rsc", "with-rsc", "first", "then", "id-ref", "reference")
 _REFERRERS = {
     "constraints/*": "constraint",
@@ -38,7 +39,7 @@ def fitted(
     """Return the configuration that fits the cluster, and what is left out of it."""
     present = Cib(live).primitives
     timed = (_with_own_start(one, present.get(one.id)) for one in wanted.resources)
-    wanted = replace(wanted, resources=tuple(timed))
+    wanted = _with_freeze(Cib(live), replace(wanted, resources=tuple(timed)))
     if not any(one.agent == health.AGENT for one in wanted.resources):
         return wanted, ()
     why = health.obstacle(Cib(live)) or _loose(Cib(live), wanted)
@@ -54,6 +55,13 @@ def fitted(
         ),
     )
     return bare, (f"node health, so policy.health has no effect: {why}",)
+
+
+def _with_freeze(cib: Cib, wanted: Configuration) -> Configuration:
+    """Let a cluster with dlm keep its quorum policy: dlm cannot stop without quorum."""
+    if cib.options.get(_QUORUM) != "freeze" or not cib.of_agents(("controld",)):
+        return wanted
+    return replace(wanted, properties={**wanted.properties, _QUORUM: "freeze"})
 
 
 def _with_own_start(wanted: Primitive, present: etree._Element | None) -> Primitive:
