@@ -90,11 +90,11 @@ def of_definition(xml: str, uri: str, known: Mounts, deadline: Deadline) -> list
 
 
 def _locked(xml: str, uri: str, deadline: Deadline) -> list[str]:
-    """Return the files that QEMU locks for itself: written disks, UEFI variables."""
+    """Return what QEMU and swtpm lock: written disks, UEFI variables, TPM state."""
     from vmha.agents.domainxml import devices, document, firmware
 
     parsed = document.parse(xml, "the guest's definition")
-    paths = [firmware.nvram_path(parsed)]
+    paths = [firmware.nvram_path(parsed), firmware.tpm_path(parsed)]
     for element in parsed.parts("devices/disk"):
         disk = devices.Disk(element)
         if disk.is_written:

@@ -95,11 +95,14 @@ def test_guests_wait_for_the_files_that_qemu_locks_for_them(share, tmp_path):
         "plain": disk(share / "a"),
         "linked": disk(tmp_path / "images/b"),
         "uefi": f"<os><nvram>{share}/vars</nvram></os>",
+        "tpm": "<devices><tpm><backend type='emulator'>"
+        f"<source type='dir' path='{share}/tpm'/></backend></tpm></devices>",
         "reader": disk(share / "c", "<readonly/>"),
         "local": disk(tmp_path / "d"),
         "diskless": "",
     }
-    assert waiting(tmp_path, definitions) == {LEASE: ["linked", "plain", "uefi"]}
+    locking = ["linked", "plain", "tpm", "uefi"]
+    assert waiting(tmp_path, definitions) == {LEASE: locking}
 
 
 def test_libvirt_is_asked_where_a_volume_is(share, tmp_path, monkeypatch):
