@@ -125,10 +125,10 @@ def _unmovable(evidence: Evidence) -> Iterator[Answer]:
     Severity.ERROR,
     "On another node the guest gets new UEFI variables and an empty TPM. It may not "
     "find its boot loader, and BitLocker asks for its recovery key.",
-    "Stop the guest, and copy the files with cp -a from the node where it ran to "
-    "shared storage. Name the UEFI variables in <nvram>. Only then mount the TPM's "
-    "new folder at /var/lib/libvirt/swtpm on every node. The steps are in "
-    "docs/firmware.md.",
+    "Save a copy of the TPM state first, because a stop may delete it. Stop the guest, "
+    "and copy the files with cp -a from the node where it ran to shared storage. Name "
+    "the UEFI variables in <nvram>. Only then mount the TPM's new folder at "
+    "/var/lib/libvirt/swtpm on every node. The steps are in docs/firmware.md.",
     (CIB, FACTS + "guests"),
 )
 def guest_firmware(evidence: Evidence) -> Iterator[Answer]:
