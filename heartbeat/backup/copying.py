@@ -217,7 +217,8 @@ class Copier:
         if nvram and os.path.isfile(nvram):
             shutil.copyfile(nvram, place / NVRAM)
         tpm = Path(firmware.TPM_FOLDER, parsed.text_at("uuid"))
-        if firmware.has_emulated_tpm(parsed) and tpm.is_dir():
+        is_moved = firmware.tpm_source(parsed)  # then libvirt's folder has an old state
+        if firmware.has_emulated_tpm(parsed) and not is_moved and tpm.is_dir():
             shutil.copytree(tpm, place / TPM)
 
     def _record(

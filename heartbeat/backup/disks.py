@@ -10,6 +10,8 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.domainxml import firmware
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -39,7 +41,7 @@ class Disk(NamedTuple):
 
 
 def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
-    """Return the disks to copy, and those that are left out, each with the reason."""
+    """Return the disks to copy, and what is left out, each with the reason."""
     found, left_out = [], []
     for element in definition.parts("devices/disk"):
         is_medium = element.attribute("device") in ("cdrom", "floppy")
@@ -57,6 +59,8 @@ def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
         paths += element.attributes("source", "dev")
         kinds = element.attributes("driver", "type")
         found.append(Disk(target, paths[0] if paths else "", (kinds or ["raw"])[0]))
+    if firmware.tpm_source(definition):
+        left_out.append("the TPM state (in its own <source>)")
     return found, left_out
 
 

@@ -252,7 +252,7 @@ def _firmware(place: Path, definition: Document) -> Iterator[tuple[str, Path]]:
     persistent is deleted by the stop.
     """
     yield firmware.nvram_path(definition), place / NVRAM
-    if firmware.keeps_tpm_state(definition):
+    if firmware.keeps_tpm_state(firmware.with_kept_tpm(definition)):
         own = Path(firmware.TPM_FOLDER, definition.text_at("uuid"))
         for copied in (place / TPM).glob("*/*.permall"):
             yield str(own / copied.relative_to(place / TPM)), copied

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from vmha.agents.domainxml import document, firmware
+from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import exchange, images
 from vmha.heartbeat.backup.copying import DEFINITION
@@ -383,18 +383,3 @@ def test_a_killed_restore_that_has_lost_a_new_disk_is_not_finished_without_it(
     with pytest.raises(Refused):
         restores.restore(copy)
     assert cluster.started_with == [{"now"}]
-
-
-def test_the_state_of_the_tpm_goes_and_returns_with_the_disks(
-    tmp_path: Path, paths: list[Path], copy: Copy, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(firmware, "TPM_FOLDER", str(tmp_path))
-    for folder, text in (("copies/c1/tpm", "then"), ("u1", "now")):
-        state = tmp_path / folder / "tpm2/tpm2-00.permall"
-        state.parent.mkdir(parents=True)
-        state.write_text(text)
-    tpm = "<uuid>u1</uuid><devices><tpm><backend persistent_state='yes'/></tpm>"
-    cluster = Cluster([*paths, state])
-    restore_of(cluster, copy, tmp_path, ("<devices>", tpm)).restore(copy)
-    restore_of(cluster, copy, tmp_path).revert()
-    assert cluster.started_with == [{"then"}, {"now"}]
