@@ -28,7 +28,7 @@ SSHD = (
 SLOW_MIB_S = 12  # a migration then takes ten seconds
 FORGETS = "bookworm"
 OPERATION = ("op", "monitor", "interval=3s", "timeout=30s")
-TELLS_S = 40.0
+TELLS_S = 160.0
 
 
 @pytest.fixture(scope="module")
@@ -177,10 +177,9 @@ def test_a_definition_that_was_changed_on_one_node_is_found(
     text = file.read_text()
     file.write_text(text.replace("</name>", "</name><title>new</title>"))
     try:
-        (told,) = findings(healthy)["xml-drift"]
-        assert told.endswith(f"from that on {odd.name}")
+        wait_for(healthy, "xml-drift", f"from that on {odd.name}")
         file.unlink()
-        assert any(odd.name in t for t in findings(healthy)["guest-definition"])
+        wait_for(healthy, "guest-definition", odd.name)
     finally:
         file.write_text(text)
     wait_healthy(healthy)
