@@ -15,7 +15,7 @@ HOLD = """
     qemu-img create -q -f qcow2 /srv/guests/held.qcow2 1M
     systemd-run -q qemu-io -n -c 'write 0 512' -c 'sleep 9000000' /srv/guests/held.qcow2
 """
-IS_LOCKED = 'grep "POSIX.*:$(stat -c %i /guests/held.qcow2) " /proc/locks'
+IS_LOCKED = 'grep "POSIX.*:$(cd /guests; stat -c %i held.qcow2) " /proc/locks'
 OPEN = "qemu-io -c quit /srv/guests/held.qcow2"
 
 
