@@ -28,6 +28,7 @@ def test_a_guest_that_may_run_on_one_node_only_loses_no_firmware():
 def test_firmware_that_was_not_examined_is_unknown():
     ill = Patient()
     ill.tell("n1", "guests", "guests", "web1", "unanswered", value=["firmware: late"])
+    ill.tell("n1", "guests", "guests", "web1", "shares", value=[])
     assert unknown(ill) == {"guest-firmware"}
 
 
