@@ -116,7 +116,7 @@ def test_an_emulator_that_libvirt_does_not_know_is_not_started_over_but_stopped(
     resource = launched(alpha, agent, guest)
     orphan = alpha.emulators(guest.uuid)
     _kill(alpha)
-    shutil.rmtree(alpha.path("/run/libvirt"))
+    shutil.rmtree(alpha.path("/run/libvirt/qemu"))
     alpha.start_libvirtd()
     assert guest.name not in alpha.virsh("list", "--all", "--name")
 
