@@ -106,6 +106,8 @@ class Web:
         source = self.home
         target = self._cluster.other(source)
         boots = self.said(target, "found")
+        # An idle libvirtd ends, and here it starts more slowly than the agent waits.
+        target.run("systemd-run -q virsh event --all --loop; virsh version")
         source.run("crm_resource --move --resource web")
         self._cluster.settle()
         source.run("crm_resource --clear --resource web")
