@@ -44,9 +44,9 @@ def test_the_guest_runs_on_while_the_lease_is_shortened(pair, web):
     node = web.home
     boots = web.said(node, "found")
     pair.type("The server's lease")
-    # nfsd ends its grace time when all clients have reclaimed their locks; lockd never.
-    pair.server.until("grep -x Y /proc/fs/nfsd/v4_end_grace")
-    pair.server.run("echo Y >/proc/fs/lockd/nlm_end_grace")
+    # The server expires no client before its whole grace time is over. Only it is asked
+    # meanwhile: a node that is kept busy would be too slow to reclaim its locks.
+    pair.server.until("grep -x Y /proc/fs/lockd/nlm_end_grace")
     for one in pair.nodes:
         one.until("grep -q lease_time=10, /proc/self/mountstats")
     web.wait_written(node, web.said(node, "wrote")[-1])

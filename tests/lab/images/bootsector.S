@@ -5,6 +5,7 @@
  */
         .code16
         .set COUNT, 0x8000              /* the disk's second sector */
+        .set PIC_MASK, 0x21
         .set SERIAL, 0x3f8
         .set PM_STATUS, 0x600
         .set PM_ENABLE, 0x602
@@ -53,7 +54,15 @@ transfer:
         mov $packet, %si
         movw $1, 2(%si)
         mov drive, %dl
-        int $0x13
+        push %ax                        /* see bootsector.py: no interrupt meanwhile */
+        mov $0xff, %al
+        out %al, $PIC_MASK
+        pop %ax
+        cli
+        pushf
+        lcall *0x13 * 4
+        mov $0xfe, %al                  /* the timer alone */
+        out %al, $PIC_MASK
         pop %si
         jnc 1f
         mov $failed, %si

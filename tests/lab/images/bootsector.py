@@ -7,6 +7,9 @@ It keeps a count in its disk's second sector, and says on its serial console:
     wrote N.       each second, after the disk has confirmed the next count
     failed N.      the disk has reported an error
     power button.  before it switches itself off
+
+It calls the BIOS without interrupts, and wants no SMM (``<smm state='off'/>``). That is
+a precaution: with both, under a KVM that QEMU emulates, the BIOS can hang in a write.
 """
 
 from __future__ import annotations

@@ -18,13 +18,7 @@ if TYPE_CHECKING:
     from .room import Room
 
 PAGE = "storage.md"
-# Smaller volumes. And the idle NFS server's clock runs ahead of those of busy nodes,
-# which would miss its grace time and lose their locks.
-SCALED = {
-    "--size 20G": "--size 32M",
-    "--size 100G": "--size 1G",
-    "grace-time=90": "grace-time=3600",
-}
+SCALED = {"--size 20G": "--size 32M", "--size 100G": "--size 1G"}
 WEB_CONSTRAINT = re.compile(r"^(?=pcs constraint .* web\b)", re.MULTILINE)
 # With a real-time priority, Corosync takes a machine's only processor for good. The
 # token is long because a busy machine looks slow to an idle one: see machine.CLOCK.

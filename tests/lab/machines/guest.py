@@ -27,7 +27,7 @@ KVM = f"""\
   <memory unit='MiB'>64</memory>
   <vcpu>1</vcpu>
   <os><type arch='x86_64' machine='q35'>hvm</type></os>
-  <features><acpi/><apic/></features>
+  <features><acpi/><apic/><smm state='off'/></features>
   <cpu mode='host-model'/>
   <devices>
     <disk type='{{kind}}' device='disk'>
