@@ -119,7 +119,7 @@ def named(element: etree._Element) -> set[str]:
 
 
 def referrer(configuration: etree._Element, resource: etree._Element) -> str:
-    """Return what of others refers to a resource or to a part of it, "" if nothing.
+    """Return the user's entry that refers to a resource or a part of it, else "".
 
     Pacemaker accepts no configuration with a reference to an id that is gone.
     """

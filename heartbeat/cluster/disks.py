@@ -1,7 +1,7 @@
 """On which shares the guests' disks are, as this node sees it.
 
 Called by the doctor, plan, add and drills. Files are touched only by child processes,
-because a dead mount keeps whoever touches it. A node without a share asks nothing.
+because any access to a dead mount blocks. A node without a share asks nothing.
 """
 
 from __future__ import annotations

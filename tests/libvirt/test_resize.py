@@ -217,7 +217,7 @@ def test_a_card_on_a_bridged_network_goes_and_comes_back(bridged, unstarted):
     assert unstarted.ask(RUN, before=after, after=before) == {}
     assert unstarted.hardware().macs == before.macs
 
-    # What libvirt refuses is told in its words; the guest is not to blame.
+    # libvirt's own refusal is shown; the guest is not to blame.
     after = Asked(removed=(FIXED_MAC,)).others(before)
     assert "multifunction" in unstarted.ask(RUN, before=before, after=after)["refused"]
 
