@@ -1,28 +1,45 @@
 """Copies of guests: ``vmha backup`` brings back yesterday's data.
 
-- ``disks``         which disks are copied, and libvirt's XML for the job; pure
-- ``chain``         whether a copy is a full one or has only the changes; pure
-- ``images``        disk images through QEMU's own tools
-- ``copying``       one copy of a running guest
-- ``guard``         a program that thaws the guest and ends the job if the copy dies
-- ``safeguard``     freezes a guest under that guard
+Invariants:
+
+1. Verified means equal. The flushed bytes were compared with the guest's export. Every
+   file of a copy has a checksum. A copy is only as good as its chain; chains are read
+   again on a schedule, and before they are sent or displace another copy.
+2. The last restorable copy is never deleted or replaced, here or off site: not for a
+   damaged newer one, a wrong clock, or a setting that cannot be read.
+3. A copy belongs to a guest (UUID) of a cluster, not to a name. Foreign copies neither
+   count nor expire. Restoring one needs its own consent.
+4. A restore is one recorded state machine that any node can read. An image on which the
+   guest may have run is never overwritten or taken back unasked. While an exchange is
+   open, the agent refuses to start the guest. What is restored is what was asked for.
+5. A restore gives back the whole guest, or names what it does not. Other users can read
+   nothing of it at any moment.
+6. A restore works when the image, the definition or the whole cluster is lost.
+7. No limit assumes a small guest: progress is measured by I/O.
+8. A backup leaves the guest as it found it: thawed, with one bitmap of vmha.
+
+Rooms:
+
+- ``create``    copies a running guest, and deletes the copies that are not kept
+- ``restore``   gives a guest the disks of a copy
+- ``offsite``   copies in restic's repository, there and back
+- ``drill``     boots a copy where it reaches nobody
+- ``clone``     makes a new guest from a copy
+- ``snapshot``  snapshots inside a guest's images
+
+What they share:
+
+- ``store``         the folder of one guest: its own copies, and foreign ones
 - ``verification``  reads copies back
-- ``retention``     which copies are kept, and why; pure
 - ``hold``          keeps a copy while it is read, and deletes the others
 - ``schedule``      which guests are to be copied or tried out now; pure
-- ``node``          the backup of one guest of this node from end to end
-- ``restoring``     gives a guest the disks of a copy
-- ``exchange``      puts new disks in the place of the old ones, and back
-- ``offsite``       copies in restic's repository, there and back
+- ``images``        disk images through QEMU's own tools
+- ``progress``      bytes, rate and time left of long work
+- ``definition``    the definition with which a guest starts next
+- ``disks``         which disks are copied, and libvirt's XML for the job; pure
 - ``identity``      makes the definition of a copy that of another guest; pure
-- ``isolation``     shuts that guest in for a restore drill; pure
-- ``enclosure``     the network of a drill, which leads nowhere
-- ``trial``         a restore drill from end to end
-- ``life``          waits for a sign of life
-- ``beside``        the disks and the definition of a new guest
-- ``inside``        its host name, keys and address: virt-sysprep, cloud-init
-- ``resource``      its resource, made after the original's; pure
-- ``joining``       brings it into the cluster
+- ``access``        places where a guest's QEMU may create and open files
+- ``safeguard``     freezes a guest under a ``guard``, which thaws it if we die
 
 The copies' records are read by ``records.copies``, their age by ``records.protection``;
 how guests are backed up is in the CIB (``render.backup``). The guest never waits for

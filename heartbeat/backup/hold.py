@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import IO
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.copying import DEFINITION
 from vmha.heartbeat.records import copies
+from vmha.heartbeat.records.copies import DEFINITION
 
 
 @contextmanager

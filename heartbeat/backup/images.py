@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 QEMU_IMG, QEMU_IO = "/usr/bin/qemu-img", "/usr/bin/qemu-io"
 COPIED = "qcow2"
+NEW = "vmha-new"
+"""What the name of an image ends with while it is written."""
 LOOKS_S = 0.25
 MOST_READ = 1024 * 1024
 """Of one command of qemu-io, which keeps what it reads in memory."""

@@ -151,7 +151,7 @@ def _create(
 ) -> int:
     """Copy guests one after the other; those of other nodes there."""
     from vmha.agents.protocol.errors import AgentError
-    from vmha.heartbeat.backup import node
+    from vmha.heartbeat.backup.create import node
     from vmha.heartbeat.backup.safeguard import GaveWay
 
     if os.geteuid() != 0:
@@ -182,7 +182,7 @@ def copied(
     guest: str, backup: Backup, arguments: argparse.Namespace, streams: Streams
 ) -> Copy:
     """Copy a guest on the node where it runs."""
-    from vmha.heartbeat.backup import node
+    from vmha.heartbeat.backup.create import node
 
     if node.runs_here(guest):
         reason = "it was asked for" if arguments.full else ""
@@ -263,7 +263,7 @@ def _list(
 ) -> int:
     """Show the copies; 1 if a guest's newest verified one is too old."""
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.backup.retention import kept
+    from vmha.heartbeat.backup.create.retention import kept
     from vmha.heartbeat.command.tables import Table, show
     from vmha.heartbeat.history.times import duration
     from vmha.heartbeat.records import copies

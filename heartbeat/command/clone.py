@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from lxml import etree
 
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.beside import NewGuest, Wishes
-    from vmha.heartbeat.backup.inside import Network
-    from vmha.heartbeat.backup.joining import Newcomer
-    from vmha.heartbeat.backup.resource import Wanted
+    from vmha.heartbeat.backup.clone.beside import NewGuest, Wishes
+    from vmha.heartbeat.backup.clone.inside import Network
+    from vmha.heartbeat.backup.clone.joining import Newcomer
+    from vmha.heartbeat.backup.clone.resource import Wanted
     from vmha.heartbeat.cluster.definitions import File, Persistent
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
@@ -94,7 +94,7 @@ def _address(text: str) -> str:
 
 
 def _network(arguments: argparse.Namespace) -> Network | None:
-    from vmha.heartbeat.backup.inside import MAKES_ISO, Network
+    from vmha.heartbeat.backup.clone.inside import MAKES_ISO, Network
 
     gateway, dns = str(arguments.gateway or ""), tuple(map(str, arguments.dns or ()))
     if not arguments.address:
@@ -121,7 +121,7 @@ def add_common(parser: argparse._ActionsContainer) -> None:
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Make a copy, or take an older one, and a guest of it."""
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.beside import Wishes
+    from vmha.heartbeat.backup.clone.beside import Wishes
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.command import backup, restoring
 
@@ -166,7 +166,7 @@ def restore_beside(
     guest: str, settings: Backup, arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Make a guest ``arguments.new`` of the copy that ``arguments.at`` names."""
-    from vmha.heartbeat.backup.beside import Wishes
+    from vmha.heartbeat.backup.clone.beside import Wishes
     from vmha.heartbeat.command import restoring
 
     _check(arguments.new, streams)
@@ -199,9 +199,10 @@ def _create(
     """Plan the guest, ask, and make it; 1 if the forecast or a person refuses."""
     from vmha.agents.cib import Configuration
     from vmha.agents.protocol.files import name_for
-    from vmha.heartbeat.backup import beside, verification
+    from vmha.heartbeat.backup import verification
+    from vmha.heartbeat.backup.clone import beside
+    from vmha.heartbeat.backup.clone.joining import Newcomer
     from vmha.heartbeat.backup.hold import held
-    from vmha.heartbeat.backup.joining import Newcomer
     from vmha.heartbeat.cluster.live import Cluster
 
     place = Path(settings.folder, name_for(copy.guest), copy.name)
@@ -228,7 +229,7 @@ def _create(
 
 
 def _check_room(guest: NewGuest, copy: Copy, settings: Backup) -> None:
-    from vmha.heartbeat.backup import beside
+    from vmha.heartbeat.backup.clone import beside
     from vmha.heartbeat.records import copies
 
     known = copies.read(settings.folder, Deadline(ANSWERS_S), copy.guest)
@@ -261,7 +262,7 @@ def _wanted(
     parameters: dict[str, str],
 ) -> Wanted:
     """Return the resource; it needs as much beyond its own size as the original."""
-    from vmha.heartbeat.backup.resource import Wanted
+    from vmha.heartbeat.backup.clone.resource import Wanted
     from vmha.heartbeat.clusterfile import sizes
     from vmha.heartbeat.forecast.guests import size
 
@@ -278,7 +279,7 @@ def _objections(
     document: etree._Element, original: str, wanted: Wanted, streams: Streams
 ) -> list[str]:
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup import resource
+    from vmha.heartbeat.backup.clone import resource
     from vmha.heartbeat.command.plan import shown
     from vmha.heartbeat.corosync import quorum, reading
     from vmha.heartbeat.forecast import newcomer
@@ -322,7 +323,7 @@ def _hang_up(*_: object) -> NoReturn:
 def _made(new: Newcomer, arguments: argparse.Namespace, streams: Streams) -> int:
     """Make the guest, and wait until it runs."""
     from vmha.agents import pacemaker
-    from vmha.heartbeat.backup import joining
+    from vmha.heartbeat.backup.clone import joining
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.cluster.remote import Nodes
 

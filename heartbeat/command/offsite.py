@@ -76,13 +76,14 @@ def _result(names: list[str], sends: bool) -> str:
 
 
 def _due(backups: Mapping[str, Backup], streams: Streams) -> list[str]:
-    from vmha.heartbeat.backup import node, offsite
+    from vmha.heartbeat.backup.create import node
+    from vmha.heartbeat.backup.offsite import repository as offsite
 
     return list(offsite.due(backups, node.copies_here(backups, streams.say)))
 
 
 def _is_busy(error: AgentError) -> bool:
-    from vmha.heartbeat.backup.offsite import Busy
+    from vmha.heartbeat.backup.offsite.repository import Busy
 
     return isinstance(error, Busy)
 
@@ -91,8 +92,8 @@ def _sent(
     guest: str, backups: Mapping[str, Backup], cluster: str, streams: Streams
 ) -> list[str]:
     """Send the newest verified copy, if it is not there yet; return its name."""
-    from vmha.heartbeat.backup import offsite
     from vmha.heartbeat.backup.hold import held
+    from vmha.heartbeat.backup.offsite import repository as offsite
     from vmha.heartbeat.records import copies, protection
 
     backup = backups[guest]
@@ -125,7 +126,7 @@ def _sent(
 
 def _warn(copy: Copy, known: list[Copy], backup: Backup, streams: Streams) -> None:
     """Say beforehand how long it will take, if that is longer than the schedule."""
-    from vmha.heartbeat.backup.offsite import expected_s
+    from vmha.heartbeat.backup.offsite.repository import expected_s
     from vmha.heartbeat.history.times import duration
 
     lasts_s = expected_s(copy, known)
@@ -140,7 +141,8 @@ def _fetched(
     guest: str, backups: Mapping[str, Backup], cluster: str, streams: Streams
 ) -> list[str]:
     """Get what the newest off-site copy has and the folder lacks or has damaged."""
-    from vmha.heartbeat.backup import node, offsite
+    from vmha.heartbeat.backup.create import node
+    from vmha.heartbeat.backup.offsite import repository as offsite
     from vmha.heartbeat.backup.verification import verified
     from vmha.heartbeat.records import copies
 

@@ -22,7 +22,7 @@ from vmha.heartbeat.command.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.backup.restoring import Restoring
+    from vmha.heartbeat.backup.restore.restoring import Restoring
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
     from vmha.heartbeat.render.model import Backup
@@ -159,8 +159,8 @@ def _relayed(
 
 def _restoring(guest: str, backup: Backup, streams: Streams) -> Restoring:
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.restoring import Restoring
-    from vmha.heartbeat.backup.snapshots.definition import definition_of
+    from vmha.heartbeat.backup.definition import definition_of
+    from vmha.heartbeat.backup.restore.restoring import Restoring
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.command import downtime
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.snapshots.snapshot import Snapshot
+    from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
     from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -107,7 +107,7 @@ def _known(cib: Configuration, names: Sequence[str]) -> dict[str, Mapping[str, s
 
 
 def _check_words(arguments: argparse.Namespace) -> None:
-    from vmha.heartbeat.backup.snapshots.snapshot import NAME
+    from vmha.heartbeat.backup.snapshot.snapshot import NAME
 
     if arguments.name is None:
         arguments.name = time.strftime("%Y%m%dT%H%M%S", time.gmtime())
@@ -136,7 +136,7 @@ def _elsewhere(guest: str, streams: Streams) -> str:
     """Return the other node on which the guest runs, "" if it runs here or nowhere."""
     from vmha.agents import pacemaker
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.backup.node import runs_here
+    from vmha.heartbeat.backup.create.node import runs_here
     from vmha.heartbeat.cluster import observed
 
     if runs_here(guest):
@@ -168,7 +168,7 @@ def _create(
     arguments: argparse.Namespace,
     streams: Streams,
 ) -> int:
-    from vmha.heartbeat.backup.snapshots import running
+    from vmha.heartbeat.backup.snapshot import running
     from vmha.heartbeat.history.times import duration, moment
 
     ends_s = time.time() + _kept_s(arguments.kept)
@@ -194,8 +194,8 @@ def _list(
 ) -> int:
     """Show the snapshots of guests; 1 if some disks cannot be read."""
     from vmha.agents.protocol.errors import AgentError
-    from vmha.heartbeat.backup.snapshots.definition import disks_of
-    from vmha.heartbeat.backup.snapshots.stored import snapshots
+    from vmha.heartbeat.backup.definition import disks_of
+    from vmha.heartbeat.backup.snapshot.stored import snapshots
     from vmha.heartbeat.command.tables import Table, show
 
     found, failures = {}, {}
@@ -226,7 +226,7 @@ def _row(guest: str, one: Snapshot) -> tuple[str, ...]:
 
 
 def _delete(guest: str, arguments: argparse.Namespace, streams: Streams) -> int:
-    from vmha.heartbeat.backup.snapshots import running
+    from vmha.heartbeat.backup.snapshot import running
 
     with running.opened(guest) as one:
         wanted = _named(guest, arguments.name, one.snapshots())
@@ -240,7 +240,7 @@ def _delete(guest: str, arguments: argparse.Namespace, streams: Streams) -> int:
 
 def _expire(arguments: argparse.Namespace, streams: Streams) -> int:
     """Delete the snapshots whose end has come; 1 if one could not be."""
-    from vmha.heartbeat.backup.snapshots import running
+    from vmha.heartbeat.backup.snapshot import running
 
     deleted, failures = running.expire(time.time())
     for guest, reason in failures.items():
@@ -269,9 +269,9 @@ def _revert(
     streams: Streams,
 ) -> int:
     """Give the guest the disks of a snapshot; 1 if nobody consents."""
-    from vmha.heartbeat.backup.snapshots import stored
-    from vmha.heartbeat.backup.snapshots.definition import disks_of
-    from vmha.heartbeat.backup.snapshots.reverting import Reverting
+    from vmha.heartbeat.backup.definition import disks_of
+    from vmha.heartbeat.backup.snapshot import stored
+    from vmha.heartbeat.backup.snapshot.reverting import Reverting
     from vmha.heartbeat.command import downtime
     from vmha.heartbeat.history.times import duration
 

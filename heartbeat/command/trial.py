@@ -20,8 +20,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from vmha.heartbeat.backup.life import Result, Sign
-    from vmha.heartbeat.backup.trial import Trials
+    from vmha.heartbeat.backup.drill.life import Result, Sign
+    from vmha.heartbeat.backup.drill.trial import Trials
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
     from vmha.heartbeat.render.model import Backup
@@ -66,9 +66,9 @@ def run(
 ) -> int:
     """Boot the newest copy of each guest; 1 if one shows no sign of life."""
     from vmha.agents.hypervisor.connection import connect
-    from vmha.heartbeat.backup import trial
-    from vmha.heartbeat.backup.enclosure import Enclosure
-    from vmha.heartbeat.backup.life import Sign
+    from vmha.heartbeat.backup.drill import trial
+    from vmha.heartbeat.backup.drill.enclosure import Enclosure
+    from vmha.heartbeat.backup.drill.life import Sign
 
     if os.geteuid() != 0:
         raise CannotDo("a restore drill needs root: it reads the copies")
@@ -112,7 +112,8 @@ def history(
 
 def _wanted(chosen: Mapping[str, Backup], arguments: argparse.Namespace) -> list[str]:
     """Return the guests that were named, else those of this node, or the due ones."""
-    from vmha.heartbeat.backup import node, schedule
+    from vmha.heartbeat.backup import schedule
+    from vmha.heartbeat.backup.create import node
 
     if arguments.guests and not arguments.due:
         return list(chosen)
@@ -136,7 +137,7 @@ def _tried(
 ) -> Trial:
     """Boot the newest verified copy of a guest, and record the result."""
     from vmha.agents.protocol.files import name_for
-    from vmha.heartbeat.backup.life import Result
+    from vmha.heartbeat.backup.drill.life import Result
 
     began_s, folder = time.time(), Path(backup.folder, name_for(guest))
     copy = _newest(guest, backup)
@@ -161,9 +162,9 @@ def _booted(
     copy: Copy, folder: Path, engine: Trials, sign: Sign, streams: Streams
 ) -> Result:
     """Boot a copy if this node has the memory; raises Refused if it has not."""
-    from vmha.heartbeat.backup.copying import DEFINITION
     from vmha.heartbeat.backup.hold import held
     from vmha.heartbeat.clusterfile import sizes
+    from vmha.heartbeat.records.copies import DEFINITION
 
     definition = (folder / copy.name / DEFINITION).read_text("utf-8")
     needs_mib = sizes.of_xml(definition, DEFINITION).memory_mib + OVERHEAD_MIB
@@ -182,7 +183,7 @@ def _spare_mib(streams: Streams) -> int:
     """Return the memory of this node that is free also after the loss of another."""
     from vmha.agents import pacemaker
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.trial import available_mib
+    from vmha.heartbeat.backup.drill.trial import available_mib
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.corosync import quorum, reading
     from vmha.heartbeat.forecast.failures import Forecast

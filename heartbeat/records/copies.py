@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 RECORD = "record.json"
+DEFINITION, CHECKPOINT = "domain.xml", "checkpoint.xml"
+NVRAM, TPM = "nvram.fd", "tpm"
 NAMES = "%Y-%m-%dT%H%M%SZ"
 FORMAT = 1
 DEPTH = 3
@@ -54,6 +56,20 @@ class CopiedDisk(NamedTuple):
     sha256: str = ""
 
 
+class Origin(NamedTuple):
+    """The guest's own file from which a file of a copy was made.
+
+    ``user`` and ``group`` are names, or numbers without one. ``options`` are those of
+    an image, as ``qemu-img create -o`` takes them.
+    """
+
+    path: str
+    user: str
+    group: str
+    mode: int
+    options: str = ""
+
+
 class Copy(NamedTuple):
     """One copy of a guest; times are seconds since 1970, 0.0 where it has not happened.
 
@@ -63,6 +79,10 @@ class Copy(NamedTuple):
     frozen. ``damage`` says what the last verification found. ``offsite_s`` is when it
     was off site; for this ``sent_bytes`` left this site in ``sending_s``.
     ``left_out`` names the guest's disks that are not in it.
+
+    ``cluster`` and ``uuid`` say whose it is (``Owner``). ``checksums`` are those of its
+    files that are no disks. They and the ``origins`` are listed by the file's path in
+    the copy. Version 1 has none of these four.
     """
 
     guest: str
@@ -80,6 +100,10 @@ class Copy(NamedTuple):
     sent_bytes: int = 0
     sending_s: float = 0.0
     left_out: str = ""
+    cluster: str = ""
+    uuid: str = ""
+    checksums: Mapping[str, str] = {}
+    origins: Mapping[str, Origin] = {}
 
     @property
     def is_verified(self) -> bool:
@@ -97,11 +121,35 @@ class Copy(NamedTuple):
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs, as ``by_guest`` reads it."""
-        return {**self._asdict(), "disks": [disk._asdict() for disk in self.disks]}
+        return {
+            **self._asdict(),
+            "disks": [disk._asdict() for disk in self.disks],
+            "origins": {file: one._asdict() for file, one in self.origins.items()},
+        }
 
     def text(self) -> str:
         """Return the record, one line of JSON."""
         return f"{json.dumps({'format': FORMAT, **self.as_json()})}\n"
+
+
+class Owner(NamedTuple):
+    """A guest of a cluster.
+
+    ``uuid`` is "" if its definition has none, and None if it is not known.
+    """
+
+    cluster: str
+    uuid: str | None
+
+    def owns(self, copy: Copy) -> bool:
+        """Return whether a copy is known to be of this guest.
+
+        A copy of version 1 names no cluster, and its UUID is the one that the guest had
+        at that start.
+        """
+        if not copy.cluster:
+            return self.uuid in ("", copy.uuid)
+        return (copy.cluster, copy.uuid) == self
 
 
 def name_of(at_s: float) -> str:
@@ -175,8 +223,9 @@ def _copy(line: str) -> Copy | None:
         pairs: Mapping[str, Any] = json.loads(line)
         disks = tuple(CopiedDisk(**disk) for disk in pairs["disks"])
         known = {n: v for n, v in pairs.items() if n in Copy._fields}
-        return Copy(**{**known, "disks": disks})
-    except (ValueError, TypeError, KeyError):
+        origins = {n: Origin(**one) for n, one in pairs.get("origins", {}).items()}
+        return Copy(**{**known, "disks": disks, "origins": origins})
+    except (ValueError, TypeError, KeyError, AttributeError):
         return None
 
 

@@ -19,7 +19,7 @@ from lab.clusters.commanded import Vmha
 from lab.clusters.examples import deadline, empty
 
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.backup.offsite import Repository
+from vmha.heartbeat.backup.offsite.repository import Repository
 from vmha.heartbeat.backup.verification import verified
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.records import copies
@@ -262,7 +262,7 @@ def test_a_transfer_that_could_not_read_a_disk_does_not_count(
     weak.chmod(0o755)
     repository = Repository(str(site.file), "demo")
     with monkeypatch.context() as patch:
-        patch.setattr("vmha.heartbeat.backup.offsite.RESTIC", str(weak))
+        patch.setattr("vmha.heartbeat.backup.offsite.repository.RESTIC", str(weak))
         with pytest.raises(Refused):
             repository.send(copy, [copy], folder, print)
     assert len(repository.snapshots("db1")) == is_killed

@@ -10,9 +10,8 @@ from pathlib import Path
 import pytest
 
 from vmha.agents.domainxml import document
-from vmha.heartbeat.backup.copying import DEFINITION
-from vmha.heartbeat.backup.restoring import Restoring
-from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy
+from vmha.heartbeat.backup.restore.restoring import Restoring
+from vmha.heartbeat.records.copies import DEFINITION, RECORD, CopiedDisk, Copy
 
 MIB = 1 << 20
 SIZE = 64 * MIB

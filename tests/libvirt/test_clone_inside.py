@@ -20,7 +20,7 @@ from lab.images.cache import CACHE, scratch
 from lab.images.guest import Image
 from lab.waiting import until
 
-from vmha.heartbeat.backup import beside, inside
+from vmha.heartbeat.backup.clone import beside, inside
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 if TYPE_CHECKING:

@@ -25,8 +25,8 @@ from lab.images.guest import Guest
 from lab.waiting import until
 
 from vmha.heartbeat.backup.disks import Disk
-from vmha.heartbeat.backup.snapshots import stored
-from vmha.heartbeat.backup.snapshots.reverting import Reverting
+from vmha.heartbeat.backup.snapshot import stored
+from vmha.heartbeat.backup.snapshot.reverting import Reverting
 
 Fresh = Callable[..., Guest]
 TCP = {"migration_transport": "tcp", "migrate_options": "--unsafe"}

@@ -8,8 +8,8 @@ import pytest
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import beside, inside
-from vmha.heartbeat.backup.beside import Wishes, planned, sized
+from vmha.heartbeat.backup.clone import beside, inside
+from vmha.heartbeat.backup.clone.beside import Wishes, planned, sized
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 DEFINITION = """<domain type='kvm'><name>db1</name><memory>1048576</memory>

@@ -7,10 +7,9 @@ from pathlib import Path
 import pytest
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.copying import DEFINITION
+from vmha.heartbeat.backup.create.node import prune
 from vmha.heartbeat.backup.hold import delete, held
-from vmha.heartbeat.backup.node import prune
-from vmha.heartbeat.records.copies import RECORD, Copy
+from vmha.heartbeat.records.copies import DEFINITION, RECORD, Copy
 from vmha.heartbeat.render.model import Backup
 
 

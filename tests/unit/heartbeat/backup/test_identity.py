@@ -7,7 +7,7 @@ from lxml import etree
 
 from vmha.agents.protocol.errors import BadOnThisNode
 from vmha.heartbeat.backup import identity
-from vmha.heartbeat.backup.isolation import isolated
+from vmha.heartbeat.backup.drill.isolation import isolated
 
 OLD = "11111111-2222-3333-4444-555555555555"
 NEW = "99999999-8888-7777-6666-555555555555"

@@ -7,7 +7,7 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.resource import Wanted, added
+from vmha.heartbeat.backup.clone.resource import Wanted, added
 
 NEW = Wanted("web2", {"config": "/srv/web2.xml"}, 2, 1024)
 CIB = """<cib><configuration><crm_config/><nodes/><resources>

@@ -12,12 +12,12 @@ import pytest
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import exchange, images
-from vmha.heartbeat.backup.copying import DEFINITION
-from vmha.heartbeat.backup.exchange import FORMER, NEW, Progress, progress
-from vmha.heartbeat.backup.restoring import Restoring
+from vmha.heartbeat.backup import images
+from vmha.heartbeat.backup.restore import exchange
+from vmha.heartbeat.backup.restore.exchange import FORMER, NEW, Progress, progress
+from vmha.heartbeat.backup.restore.restoring import Restoring
 from vmha.heartbeat.backup.verification import verified
-from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy
+from vmha.heartbeat.records.copies import DEFINITION, RECORD, CopiedDisk, Copy
 
 DISKS = ("vda", "vdb")
 DISK = "<disk><source file='{}'/><target dev='{}'/></disk>"

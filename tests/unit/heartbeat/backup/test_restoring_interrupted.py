@@ -9,7 +9,7 @@ import pytest
 from unit.heartbeat.backup.test_restoring import Cluster, copy, paths, restore_of
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import beside, images
+from vmha.heartbeat.backup import images, progress
 from vmha.heartbeat.records.copies import Copy
 
 __all__ = ["copy", "paths"]  # fixtures
@@ -23,7 +23,7 @@ def test_a_restore_gives_up_before_the_storage_of_other_guests_is_full(
         watch(0.5)
 
     monkeypatch.setattr(images, "copy", growing)
-    monkeypatch.setattr(beside, "SPARE_BYTES", 2**60)
+    monkeypatch.setattr(progress, "SPARE_BYTES", 2**60)
     cluster = Cluster(paths)
     with pytest.raises(Refused, match="has less than"):
         restore_of(cluster, copy, tmp_path).restore(copy)

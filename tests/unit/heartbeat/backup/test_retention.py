@@ -10,7 +10,7 @@ import pytest
 from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy, row
 
 from vmha.heartbeat.backup import verification
-from vmha.heartbeat.backup.retention import kept
+from vmha.heartbeat.backup.create.retention import kept
 from vmha.heartbeat.records.copies import RECORD
 from vmha.heartbeat.render.model import Backup
 

@@ -13,9 +13,9 @@ import pytest
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import disks, images
-from vmha.heartbeat.backup.snapshots import snapshot, stored
-from vmha.heartbeat.backup.snapshots.reverting import Reverting
-from vmha.heartbeat.backup.snapshots.snapshot import GIB, Snapshot
+from vmha.heartbeat.backup.snapshot import snapshot, stored
+from vmha.heartbeat.backup.snapshot.reverting import Reverting
+from vmha.heartbeat.backup.snapshot.snapshot import GIB, Snapshot
 
 UPDATE = Snapshot("update", 100.0, 900.0)
 FILE = (

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from lxml import etree
 
-from vmha.heartbeat.backup import node
+from vmha.heartbeat.backup.create import node
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.command import backup, clone, main

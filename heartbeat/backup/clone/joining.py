@@ -12,7 +12,7 @@ from typing import Callable, NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.heartbeat.backup import beside, inside, resource
+from vmha.heartbeat.backup.clone import beside, inside, resource
 from vmha.heartbeat.cluster import definitions, observed
 from vmha.heartbeat.cluster.live import Moved, raised
 
@@ -20,8 +20,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from vmha.heartbeat.backup.beside import NewGuest
-    from vmha.heartbeat.backup.resource import Wanted
+    from vmha.heartbeat.backup.clone.beside import NewGuest
+    from vmha.heartbeat.backup.clone.resource import Wanted
     from vmha.heartbeat.cluster.definitions import File, Persistent
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.cluster.remote import Nodes

@@ -19,8 +19,8 @@ from typing import Callable
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import images
 from vmha.heartbeat.backup.hold import exclusive
-from vmha.heartbeat.backup.snapshots import snapshot, stored
-from vmha.heartbeat.backup.snapshots.snapshot import Snapshot
+from vmha.heartbeat.backup.snapshot import snapshot, stored
+from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -14,9 +14,11 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import identity, images, inside
-from vmha.heartbeat.backup.copying import DEFINITION, NVRAM, SPARE_BYTES
-from vmha.heartbeat.backup.exchange import NEW
+from vmha.heartbeat.backup import identity, images
+from vmha.heartbeat.backup.clone import inside
+from vmha.heartbeat.backup.images import NEW
+from vmha.heartbeat.backup.progress import SPARE_BYTES, Watch
+from vmha.heartbeat.records.copies import DEFINITION, NVRAM
 from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
@@ -161,7 +163,8 @@ def make(guest: NewGuest, say: Callable[[str], None]) -> None:
         for one in guest.files:
             new = f"{one.path}.{NEW}"
             if one.path.endswith(images.COPIED):
-                images.copy(one.source, images.COPIED, new, RoomWatch(one.path, say))
+                watch = Watch(one.path, say, os.path.dirname(one.path))
+                images.copy(one.source, images.COPIED, new, watch)
             elif one.texts:
                 inside.write_seed(one.texts, new)
             else:
@@ -185,18 +188,3 @@ def remove(guest: NewGuest) -> None:
     for one in guest.files:
         Path(one.path).unlink(missing_ok=True)
         Path(f"{one.path}.{NEW}").unlink(missing_ok=True)
-
-
-class RoomWatch:
-    """Reports progress, and gives up before the storage of other guests is full."""
-
-    def __init__(self, path: str, say: Callable[[str], None]) -> None:
-        self._path = path
-        self._say = say
-
-    def __call__(self, share: float) -> None:
-        """Take the share that is done; raises Refused if too little room is left."""
-        folder = os.path.dirname(self._path)
-        if shutil.disk_usage(folder).free < SPARE_BYTES:
-            raise Refused(f"{folder} has less than {size(SPARE_BYTES)} left")
-        self._say(f"{self._path}: {100 * share:.0f} %")

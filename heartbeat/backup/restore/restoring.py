@@ -22,11 +22,12 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import firmware
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup import disks, exchange, images, verification
-from vmha.heartbeat.backup.beside import RoomWatch
-from vmha.heartbeat.backup.copying import NVRAM, TPM
-from vmha.heartbeat.backup.exchange import FORMER, NEW, Progress, progress
+from vmha.heartbeat.backup import disks, images, verification
 from vmha.heartbeat.backup.hold import exclusive, held
+from vmha.heartbeat.backup.progress import Watch
+from vmha.heartbeat.backup.restore import exchange
+from vmha.heartbeat.backup.restore.exchange import FORMER, NEW, Progress, progress
+from vmha.heartbeat.records.copies import NVRAM, TPM
 from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
@@ -155,7 +156,7 @@ class Restoring:
 
     def _image(self, file: Path, source: str, kind: str) -> Callable[[str], None]:
         def make(new: str) -> None:
-            watch = RoomWatch(os.path.realpath(source), self._say)
+            watch = Watch(source, self._say, os.path.dirname(new))
             Path(new).touch(0o600)  # nobody else reads it while it is written
             images.copy(str(file), images.COPIED, new, watch, kind)
             _owned_like(source, new)

@@ -22,10 +22,10 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import disks
-from vmha.heartbeat.backup.node import NotHere
+from vmha.heartbeat.backup.create.node import NotHere
 from vmha.heartbeat.backup.safeguard import Safeguard
-from vmha.heartbeat.backup.snapshots import snapshot, stored
-from vmha.heartbeat.backup.snapshots.snapshot import Snapshot
+from vmha.heartbeat.backup.snapshot import snapshot, stored
+from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -4,7 +4,6 @@
 - ``running``     makes and deletes snapshots of a guest that runs on this node
 - ``stored``      the snapshots in disk images; reverts images of a stopped guest
 - ``reverting``   gives a guest the disks of a snapshot
-- ``definition``  the disks of a guest that does not run here
 
 A snapshot is inside the disk images (qcow2). So an image has the same path before,
 during and after each step, and always the newest data: the guest can start from its

@@ -22,8 +22,9 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup import retention, schedule, verification
-from vmha.heartbeat.backup.copying import Copier, Site
+from vmha.heartbeat.backup import schedule, verification
+from vmha.heartbeat.backup.create import retention
+from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.hold import delete
 from vmha.heartbeat.backup.safeguard import Safeguard
 from vmha.heartbeat.records import attempts, protection

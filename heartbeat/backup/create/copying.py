@@ -19,10 +19,21 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup import access, chain, disks, images
+from vmha.heartbeat.backup import access, disks, images
+from vmha.heartbeat.backup.create import chain
 from vmha.heartbeat.backup.images import Export
+from vmha.heartbeat.backup.progress import SPARE_BYTES
 from vmha.heartbeat.backup.safeguard import GaveWay
-from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy, name_of
+from vmha.heartbeat.records.copies import (
+    CHECKPOINT,
+    DEFINITION,
+    NVRAM,
+    RECORD,
+    TPM,
+    CopiedDisk,
+    Copy,
+    name_of,
+)
 from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
@@ -35,13 +46,8 @@ if TYPE_CHECKING:
 
 SCRATCH = "/var/lib/vmha/backup"
 SOCKET = "vmha.sock"  # no longer than libvirt's monitor.sock beside it
-GIB = 1024**3
-SPARE_BYTES = 2 * GIB
-"""Free room below which a backup gives way: more than a guest writes between looks."""
 STALLS_S = 300.0
 PREFIX = "vmha-"
-DEFINITION, CHECKPOINT = "domain.xml", "checkpoint.xml"
-NVRAM, TPM = "nvram.fd", "tpm"
 
 Report = Callable[[str], None]
 

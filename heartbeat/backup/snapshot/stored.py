@@ -14,14 +14,14 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.images import QEMU_IMG
-from vmha.heartbeat.backup.snapshots import snapshot
+from vmha.heartbeat.backup.snapshot import snapshot
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from vmha.heartbeat.backup.disks import Disk
-    from vmha.heartbeat.backup.snapshots.snapshot import Snapshot
+    from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
 
 HELD = ".vmha-reverting"
 """What the name of an image ends with while it is changed, so that no guest starts."""

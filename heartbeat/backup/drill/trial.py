@@ -20,15 +20,17 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import domains
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import access, identity, images, isolation, loop
-from vmha.heartbeat.backup.copying import DEFINITION, NVRAM, SPARE_BYTES, TPM
-from vmha.heartbeat.backup.life import Boot, Result, Sign
+from vmha.heartbeat.backup import access, identity, images
+from vmha.heartbeat.backup.drill import isolation, loop
+from vmha.heartbeat.backup.drill.life import Boot, Result, Sign
+from vmha.heartbeat.backup.progress import SPARE_BYTES
+from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.trials import FAILED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.hypervisor.connection import Connection
-    from vmha.heartbeat.backup.enclosure import Enclosure
+    from vmha.heartbeat.backup.drill.enclosure import Enclosure
     from vmha.heartbeat.records.copies import Copy
 
 FOLDER = Path("/var/lib/vmha/trials")

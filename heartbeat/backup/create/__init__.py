@@ -1,0 +1,7 @@
+"""Makes copies of running guests: ``vmha backup create``.
+
+- ``node``       the backup of one guest of this node from end to end
+- ``chain``      whether a copy is a full one or has only the changes; pure
+- ``copying``    one copy of a running guest
+- ``retention``  which copies are kept, and why; pure
+"""

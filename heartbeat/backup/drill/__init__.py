@@ -1,0 +1,8 @@
+"""Restore drills: ``vmha backup drill``.
+
+- ``trial``      a drill from end to end
+- ``isolation``  shuts the guest in; pure
+- ``enclosure``  its network, which leads nowhere
+- ``loop``       shows the copy's images as read-only devices
+- ``life``       waits for a sign of life
+"""

@@ -1,0 +1,4 @@
+"""Off-site copies: ``vmha backup send`` and ``fetch``.
+
+- ``repository``  restic's repository
+"""
