@@ -265,8 +265,8 @@ def _list(
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.backup.create.retention import kept
     from vmha.heartbeat.command.tables import Table, show
-    from vmha.heartbeat.history.times import duration
     from vmha.heartbeat.records import copies
+    from vmha.heartbeat.text.times import duration
 
     now_s, late, answer = time.time(), False, {}
     for guest, backup in chosen.items():

@@ -174,7 +174,7 @@ def _sla_left(guests: set[str], streams: Streams) -> None:
     from vmha.heartbeat.forecast.notes import listed
     from vmha.heartbeat.history import sla
     from vmha.heartbeat.history.ledger import Ledger
-    from vmha.heartbeat.history.times import duration
+    from vmha.heartbeat.text.times import duration
 
     accounts = sla.accounts(Ledger().read(), time.time())
     left = sorted((one.left_s, one.guest) for one in accounts if one.guest in guests)

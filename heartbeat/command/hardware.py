@@ -54,7 +54,7 @@ def refuse_unfinished() -> None:
 
 def lines(change: Change) -> Iterator[str]:
     """Yield what changes, one line each, and how long it takes."""
-    from vmha.heartbeat.history.times import duration
+    from vmha.heartbeat.text.times import duration
 
     before, after = change.running
     if after.cpu != before.cpu:

@@ -224,9 +224,9 @@ def _unconfirmed(now: Situation) -> list[str]:
 def _time(found: Sequence[Situation], arguments: argparse.Namespace) -> str:
     """Say how long it takes, as far as that is known."""
     from vmha.agents.protocol import events
-    from vmha.heartbeat.history.times import duration
     from vmha.heartbeat.operations.maintenance import estimate
     from vmha.heartbeat.records.written import of_agents
+    from vmha.heartbeat.text.times import duration
 
     moving_s = sum(estimate.moving_s(now, not arguments.no_return) for now in found)
     if not arguments.command:
@@ -303,8 +303,8 @@ def _carry_out(
 
 
 def _tell(stage: Stage, streams: Streams) -> None:
-    from vmha.heartbeat.history.times import duration
     from vmha.heartbeat.operations.maintenance import conduct
+    from vmha.heartbeat.text.times import duration
 
     if stage.kind == conduct.MOVED:
         text = f"{stage.done} of {stage.total} guests moved"

@@ -127,7 +127,7 @@ def _sent(
 def _warn(copy: Copy, known: list[Copy], backup: Backup, streams: Streams) -> None:
     """Say beforehand how long it will take, if that is longer than the schedule."""
     from vmha.heartbeat.backup.offsite.repository import expected_s
-    from vmha.heartbeat.history.times import duration
+    from vmha.heartbeat.text.times import duration
 
     lasts_s = expected_s(copy, known)
     if lasts_s > 3600 * backup.every_h:

@@ -125,9 +125,9 @@ def _sleep(
 ) -> int:
     """Switch a host off, if nothing speaks against it."""
     from vmha.heartbeat.cluster.sleepers import check_awake
-    from vmha.heartbeat.history.times import duration
     from vmha.heartbeat.operations.maintenance import estimate, situation
     from vmha.heartbeat.operations.power import proposal, shutdown
+    from vmha.heartbeat.text.times import duration
 
     node = arguments.node
     situation.check_names([node], seen.seen)

@@ -62,7 +62,7 @@ def show(
 
 
 def _row(name: str, known: Known) -> tuple[str, ...]:
-    from vmha.heartbeat.history.times import moment
+    from vmha.heartbeat.text.times import moment
 
     host = known.hosts[name]
     since = moment(host.rest.since_s) if host.rest.since_s else "-"

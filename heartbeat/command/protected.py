@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.history.times import duration, moment
+from vmha.heartbeat.text.times import duration, moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

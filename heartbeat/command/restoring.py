@@ -133,7 +133,7 @@ def _question(guest: str, copy: Copy | None, action: str) -> str:
         return f"Delete the disks that {guest} had before the restore?"
     if copy is None:
         return f"Stop {guest} and undo the restore? What it has written since is lost."
-    from vmha.heartbeat.history.times import duration
+    from vmha.heartbeat.text.times import duration
 
     age = duration(time.time() - copy.at_s)
     return f"Stop {guest} and restore its disks from {copy.name} ({age} old)?"

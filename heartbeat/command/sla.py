@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.history.times import duration, moment
+from vmha.heartbeat.text.times import duration, moment
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

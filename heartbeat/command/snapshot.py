@@ -169,7 +169,7 @@ def _create(
     streams: Streams,
 ) -> int:
     from vmha.heartbeat.backup.snapshot import running
-    from vmha.heartbeat.history.times import duration, moment
+    from vmha.heartbeat.text.times import duration, moment
 
     ends_s = time.time() + _kept_s(arguments.kept)
     with running.opened(guest) as one:
@@ -219,7 +219,7 @@ def _list(
 
 
 def _row(guest: str, one: Snapshot) -> tuple[str, ...]:
-    from vmha.heartbeat.history.times import moment
+    from vmha.heartbeat.text.times import moment
 
     state = f"not {', '.join(one.missing)}" if one.missing else "all"
     return guest, one.name, moment(one.made_s), moment(one.ends_s), state
@@ -273,7 +273,7 @@ def _revert(
     from vmha.heartbeat.backup.snapshot import stored
     from vmha.heartbeat.backup.snapshot.reverting import Reverting
     from vmha.heartbeat.command import downtime
-    from vmha.heartbeat.history.times import duration
+    from vmha.heartbeat.text.times import duration
 
     disks = disks_of(guest, parameters)
     wanted = _named(guest, arguments.name, stored.snapshots(disks))

@@ -177,7 +177,7 @@ def _show(
 ) -> None:
     """Show the verdict, what asks for somebody, the nodes; with --all the rest."""
     from vmha.heartbeat.command.tables import Table, headline, paragraph, show
-    from vmha.heartbeat.history.times import moment
+    from vmha.heartbeat.text.times import moment
 
     faults = problems(found)
     name = f"Cluster {found.cluster}" if found.cluster else "This cluster"

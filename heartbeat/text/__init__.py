@@ -1,1 +1,1 @@
-"""How amounts are printed, the same in every message. It imports nothing of vmha."""
+"""How amounts and times are printed and read. It imports nothing of vmha."""

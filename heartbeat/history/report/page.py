@@ -19,7 +19,7 @@ from vmha.heartbeat.history.report import picture
 from vmha.heartbeat.history.report.answer import answer
 from vmha.heartbeat.history.report.contents import Contents
 from vmha.heartbeat.history.sla import Account
-from vmha.heartbeat.history.times import duration, moment
+from vmha.heartbeat.text.times import duration, moment
 
 TEMPLATE = "page.html"
 NODES = (FAILOVER, DRILL)  # worth a line even if no guest was down

@@ -17,7 +17,7 @@ from vmha.heartbeat.history.incident import (
     Incident,
     milestones,
 )
-from vmha.heartbeat.history.times import day, duration, moment
+from vmha.heartbeat.text.times import day, duration, moment
 
 LANES = {
     FAILOVER: "Servers that failed",

@@ -1,0 +1,116 @@
+"""Times and durations for people: the one printer and the one reader.
+
+A printed time carries its offset from UTC, so it means the same moment in every option,
+on every node. Only a time without an offset depends on the option: ``until`` takes it
+as UTC, ``since`` as local time. Nothing here reads the clock.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import time
+
+UNITS = (("days", 86400.0, 172800.0), ("h", 3600.0, 7200.0), ("min", 60.0, 90.0))
+"""Each with its length, and from how many seconds on it is used."""
+EXAMPLE = "2026-12-17 03:00:00+01:00"
+_ISO_8601 = r"""(?aix)
+    (?P<year>\d{4}) (?P<dash>-)? (?P<month>(?(dash)\d\d?|\d\d))
+    (?(dash)-) (?P<day>(?(dash)\d\d?|\d\d))
+    (?: (?:T|\s+) (?P<hour>\d\d|\d(?=:)) (?P<colon>:)?
+        (?P<minute>(?(colon)\d\d?|\d\d))
+        (?: :? (?P<second>\d\d|(?<=:)\d) (?:[.,](?P<fraction>\d+))? )?
+        \s* (?P<zone>Z|UTC|[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?)?
+    )?"""
+_SECONDS = r"(?a)\d{10}(\.\d+)?"
+"""Since 1970, as ``--json`` prints a time."""
+
+
+def duration(seconds: float) -> str:
+    """Return 0, 50 ms, 6.1 s, 21.6 min, 3.5 h or 12 days."""
+    sign, size = "-" if seconds < 0 else "", abs(seconds)
+    for unit, length_s, least_s in UNITS:
+        if size >= least_s:
+            return f"{sign}{_short(size / length_s)} {unit}"
+    if size >= 0.95:
+        return f"{sign}{_short(size)} s"
+    return f"{sign}{size * 1000:.0f} ms" if size >= 0.001 else "0"
+
+
+def _short(number: float) -> str:
+    return f"{number:.1f}".removesuffix(".0")
+
+
+def moment(at_s: float) -> str:
+    """Return the local date and time, as in 2026-12-17 03:00:00+01:00."""
+    return f"{time.strftime('%Y-%m-%d', time.localtime(at_s))} {time_of_day(at_s)}"
+
+
+def time_of_day(at_s: float) -> str:
+    """Return the local time, as in 03:00:00+01:00, for a text that has the date."""
+    local = time.localtime(at_s)
+    offset = time.strftime("%z", local)
+    return f"{time.strftime('%H:%M:%S', local)}{offset[:3]}:{offset[3:]}"
+
+
+def both(at_s: float) -> str:
+    """Return a time for a question: in UTC, and in local time if that differs."""
+    utc = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(at_s))
+    return f"{utc} = {moment(at_s)}" if time.localtime(at_s).tm_gmtoff else utc
+
+
+def day(at_s: float) -> str:
+    """Return the local date as in 3 Dec."""
+    return time.strftime("%d %b", time.localtime(at_s)).lstrip("0")
+
+
+def until(text: str) -> float:
+    """Return the last instant of a day, minute or second; UTC if it has no offset.
+
+    So what happened at ``at_s`` is not later than ``until(moment(at_s))``. Raises
+    ValueError with a sentence.
+    """
+    start_s, length_s = _read(text, is_local=False)
+    return math.nextafter(start_s + length_s, -math.inf) if length_s else start_s
+
+
+def since(text: str) -> float:
+    """Return the first instant of a day, minute or second; local without an offset.
+
+    Raises ValueError with a sentence.
+    """
+    return _read(text, is_local=True)[0]
+
+
+def _read(text: str, is_local: bool) -> tuple[float, int]:
+    """Return when a time begins, and how many seconds it names: 0 with a fraction."""
+    if re.fullmatch(_SECONDS, text.strip()):
+        return float(text), 0 if "." in text else 1
+    found = re.fullmatch(_ISO_8601, text.strip())
+    if not found:
+        raise ValueError(f"{text!r} is not a time: give one such as '{EXAMPLE}'")
+    try:
+        start_s = _whole_seconds(found, is_local)
+    except (ValueError, OverflowError):
+        raise ValueError(
+            f"{text!r} is not in the calendar: give year, month and day, as in "
+            f"'{EXAMPLE}'"
+        ) from None
+    if found["fraction"]:
+        return start_s + float(f"0.{found['fraction']}"), 0
+    return start_s, 1 if found["second"] else 60 if found["minute"] else 86400
+
+
+def _whole_seconds(found: re.Match[str], is_local: bool) -> float:
+    import calendar
+
+    parts = found.group("year", "month", "day", "hour", "minute", "second")
+    fields = time.strptime(" ".join(p or "0" for p in parts), "%Y %m %d %H %M %S")
+    zone = found["zone"] or ""
+    if is_local and not zone:
+        return time.mktime(fields)
+    ahead_s = 0
+    if zone.startswith(("+", "-")):
+        minutes = int(zone[1:3]) * 60 + int(zone[3:].lstrip(":") or 0)
+        ahead_s = -60 * minutes if zone[0] == "-" else 60 * minutes
+    return float(calendar.timegm(fields) - ahead_s)
