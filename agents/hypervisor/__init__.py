@@ -14,6 +14,7 @@ decides about a guest.
 - ``suitability``   can this guest migrate, and to this target?
 - ``hosting``       does this node have what a guest needs?
 - ``resources``     starts networks and storage pools
+- ``volumes``       the paths of the volumes in storage pools
 - ``health``        guest agent, counters and jobs of a running guest
 - ``sizing``        a guest's processors and memory
 - ``resizing``      changes the size of a running guest

@@ -28,6 +28,7 @@ class Backups:
     def __init__(self, connection: Connection, domain: Any) -> None:
         self._connection = connection
         self._domain = domain
+        self.uri = connection.uri
 
     def begin(self, backup: str, checkpoint: str) -> None:
         """Start a job, which shows the disks as they are at this moment.

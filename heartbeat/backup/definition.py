@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from lxml import etree
+
 from vmha.agents.domainxml import document
-from vmha.agents.hypervisor import definitions
+from vmha.agents.hypervisor import definitions, volumes
 from vmha.agents.hypervisor.connection import connect
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
@@ -18,6 +20,7 @@ if TYPE_CHECKING:
 
 ANSWERS_S = 20.0
 URI = "qemu:///system"
+_VOLUMES = "devices/disk[@type='volume']/source"
 
 
 def disks_of(guest: str, parameters: Mapping[str, str]) -> list[Disk]:
@@ -28,11 +31,42 @@ def disks_of(guest: str, parameters: Mapping[str, str]) -> list[Disk]:
 def definition_of(guest: str, parameters: Mapping[str, str]) -> document.Document:
     """Return the definition with which the guest starts next time; raises AgentError.
 
-    ``parameters`` are those of the guest's resource, which name its definition.
+    ``parameters`` are those of the guest's resource, which name its definition. Its
+    volumes are ``resolved``.
     """
     path = parameters.get("config", "")
     text = read_text(path, Deadline(ANSWERS_S)) if path else _defined(parameters)
-    return document.parse(text, path or guest)
+    uri = parameters.get("hypervisor") or URI
+    return resolved(document.parse(text, path or guest), uri)
+
+
+def resolved(definition: document.Document, uri: str) -> document.Document:
+    """Return the definition with files and devices in the place of pools' volumes.
+
+    A volume without a path on this node stays as it is: its pool is missing, is not
+    mounted, or is reached by QEMU itself. Raises AgentError if libvirt does not answer.
+    """
+    if not definition.parts(_VOLUMES):
+        return definition
+    root, deadline = etree.fromstring(definition.xml()), Deadline(ANSWERS_S)
+    connection = connect(uri, deadline)
+    try:
+        for source in root.findall(_VOLUMES):
+            names = (str(source.get(word, "")) for word in ("pool", "volume"))
+            if source.get("mode") != "direct":  # that is QEMU's own iSCSI client
+                _put(source, volumes.place(connection, deadline, *names))
+    finally:
+        connection.close(Deadline(1.0))
+    return document.parse(etree.tostring(root, encoding="unicode"), definition.source)
+
+
+def _put(source: etree._Element, place: volumes.Place | None) -> None:
+    disk = source.getparent()
+    if place is None or disk is None:
+        return
+    etree.strip_attributes(source, "pool", "volume", "mode")
+    disk.set("type", "block" if place.is_device else "file")
+    source.set("dev" if place.is_device else "file", place.path)
 
 
 def _defined(parameters: Mapping[str, str]) -> str:

@@ -21,6 +21,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import access, disks, images
 from vmha.heartbeat.backup.create import chain
+from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.images import Export
 from vmha.heartbeat.backup.progress import SPARE_BYTES
 from vmha.heartbeat.backup.safeguard import GaveWay
@@ -102,7 +103,7 @@ class Copier:
         definition = self._backups.definition()
         running = document.parse(self._backups.running_definition(), self._guest)
         self._socket = str(access.own_folder(running.child("name")) / SOCKET)
-        chosen, left_out = disks.chosen(running)
+        chosen, left_out = disks.chosen(resolved(running, self._backups.uri))
         if not chosen:
             raise Refused(f"guest {self._guest} has no disk that can be copied")
         chosen = [

@@ -23,6 +23,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import disks
 from vmha.heartbeat.backup.create.node import NotHere
+from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.safeguard import Safeguard
 from vmha.heartbeat.backup.snapshot import snapshot, stored
 from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
@@ -111,7 +112,8 @@ class RunningGuest:
                 self._snapshots.delete(wanted.tag, image.node)
 
     def _definition(self) -> Document:
-        return document.parse(self._backups.definition(), self.guest)
+        parsed = document.parse(self._backups.definition(), self.guest)
+        return resolved(parsed, self._record.uri)
 
     def _images(self, parameters: Mapping[str, str]) -> dict[str, Image]:
         """Return the images that get a snapshot; raises Refused if that cannot be."""

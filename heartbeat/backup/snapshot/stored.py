@@ -32,7 +32,12 @@ LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it i
 def snapshots(disks: Iterable[Disk]) -> list[Snapshot]:
     """Return the snapshots in a guest's disks, the newest first."""
     return snapshot.read(
-        {d.target: tags(d.source) if d.kind == snapshot.QCOW2 else {} for d in disks}
+        {
+            disk.target: tags(disk.source)
+            if disk.source and disk.kind == snapshot.QCOW2
+            else {}
+            for disk in disks
+        }
     )
 
 
