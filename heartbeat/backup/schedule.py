@@ -50,7 +50,7 @@ def due(
     found = []
     for guest, backup in guests.items():
         newest = newest_verified(copies.get(guest, ()), now_s)
-        age_s = now_s - newest.taken_s if newest else now_s
+        age_s = now_s - newest.at_s if newest else now_s
         is_tried = guest in failed and not failed[guest].is_over(now_s)
         if age_s >= 3600 * backup.every_h - SLACK_S and not is_tried:
             found.append(Due(age_s / backup.allowed_age_s, guest))

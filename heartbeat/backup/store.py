@@ -6,52 +6,124 @@ a deleted guest with that name, or of another cluster.
 
 from __future__ import annotations
 
+import math
+from contextlib import ExitStack, suppress
 from functools import cached_property
 from pathlib import Path
 
-from vmha.agents.domainxml.identity import canonical_uuid
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError
+from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
+from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.records.copies import Copy, Owner
+from vmha.heartbeat.render.backup import backed_up, invalid
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
+    from vmha.agents.cib import Configuration
     from vmha.heartbeat.render.model import Backup
 
+NAMELESS = "vmha"
+"""Stands for the name of a cluster that has none."""
 ANSWERS_S = 60.0
 
 
 class Store:
-    """The copies under a guest's name; ``parameters`` are those of its resource."""
+    """The copies under a guest's name; ``parameters`` are those of its resource.
+
+    ``invalid`` are its settings that cannot be read, as NAME=VALUE.
+    """
 
     def __init__(
-        self, guest: str, settings: Backup, cluster: str, parameters: Mapping[str, str]
+        self,
+        guest: str,
+        settings: Backup,
+        cluster: str,
+        parameters: Mapping[str, str],
+        invalid: Sequence[str] = (),
     ) -> None:
         self.guest = guest
         self.settings = settings
-        self.cluster = cluster
+        self.cluster = cluster or NAMELESS
         self.parameters = parameters
+        self.invalid = invalid
         self.folder = Path(settings.folder, name_for(guest))
 
     @cached_property
     def owner(self) -> Owner:
-        """The guest that has the name now."""
+        """The guest that has the name now: as it runs here, else as it is defined."""
+        records = RecordStore()
+        record, noted = records.read(self.guest), records.noted_definition(self.guest)
+        running = record.uuid or None if record else None
+        if running and noted:
+            return Owner(self.cluster, copies.uuid_in(noted) and running)
         try:
-            definition = definition_of(self.guest, self.parameters)
+            defined = declared_uuid(definition_of(self.guest, self.parameters))
         except AgentError:
-            return Owner(self.cluster, None)
-        return Owner(self.cluster, canonical_uuid(definition.text_at("uuid")))
+            return Owner(self.cluster, running)
+        return Owner(self.cluster, defined and (running or defined))
 
-    def read(self) -> list[Copy]:
+    @property
+    def unknown(self) -> str:
+        """Why no copy counts as the guest's own, "" if its UUID is known."""
+        text = (
+            f"this node cannot read the definition of {self.guest}, and so cannot tell "
+            "which copies are its own"
+        )
+        return text if self.owner.uuid is None else ""
+
+    def read(self, limit_s: float = ANSWERS_S) -> list[Copy]:
         """Return own and foreign copies, the newest first; raises AgentError."""
-        found = copies.read(self.settings.folder, Deadline(ANSWERS_S), self.guest)
+        found = copies.read(self.settings.folder, Deadline(limit_s), self.guest)
         return found.get(self.guest, [])
 
     def own(self) -> list[Copy]:
         """Return the guest's own copies, the newest first; raises AgentError."""
         return [copy for copy in self.read() if self.owner.owns(copy)]
+
+    def up_to(
+        self, until_s: float = math.inf, is_foreign: bool = False, name: str = ""
+    ) -> Copy | None:
+        """Return the newest restorable copy taken up to a moment; raises AgentError.
+
+        If a copy has the ``name``, it is that copy or none. With ``is_foreign`` a
+        foreign copy has precedence; without it none is returned.
+        """
+        found = self.read()
+        for copy in found:
+            if copy.name == name:
+                is_allowed = is_foreign or self.owner.owns(copy)
+                return (
+                    copy if is_allowed and copies.is_restorable(copy, found) else None
+                )
+        own = [copy for copy in found if self.owner.owns(copy)]
+        foreign = [copy for copy in found if is_foreign and copy not in own]
+        return copies.up_to(foreign, until_s) or copies.up_to(own, until_s)
+
+    def reread(self, copy: Copy, say: Callable[[str], None]) -> Copy:
+        """Verify a copy again; raises Refused if it was deleted meanwhile."""
+        from vmha.heartbeat.backup import hold, verification
+
+        say(f"{self.guest}: reading {copy.name}")
+        with ExitStack() as holding:
+            with suppress(Refused):  # the verification says what is missing
+                holding.enter_context(hold.held(self.folder, copy.name))
+            return verification.verified(
+                copies.at(self.folder / copy.name), self.folder
+            )
+
+
+def stores(cib: Configuration) -> dict[str, Store]:
+    """Return the store of each guest that is backed up."""
+    name = cib.options.get("cluster-name", "")
+    return {
+        guest: Store(
+            guest, backup, name, cib.parameters(guest) or {}, invalid(cib.meta(guest))
+        )
+        for guest, backup in backed_up(cib).items()
+    }

@@ -33,8 +33,6 @@ def verified(copy: Copy, folder: Path) -> Copy:
             damage = damage or f"{disk.file} cannot be read: {_reason(error)}"
             found.append(disk)
     verified_s = time.time()
-    if copy.verified_s and min(copy.verified_s, verified_s) < copy.at_s:
-        verified_s = copy.verified_s  # its age counts from then: see Copy.taken_s
     changes = {"disks": tuple(found), "verified_s": verified_s, "damage": damage}
     return noted(folder / copy.name, **changes)
 

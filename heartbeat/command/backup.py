@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from vmha.agents.cib import Configuration
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
     from vmha.heartbeat.render.model import Backup
@@ -85,6 +86,9 @@ def add(parser: argparse.ArgumentParser) -> None:
             new = "leave the guest alone, and make a new guest with this name"
             action.add_argument("--as", dest="new", metavar="NAME", help=new)
             clone.add_common(action.add_argument_group("only with --as"))
+        if name in (RESTORE, FETCH):
+            foreign = "use a copy of another guest or cluster with this name"
+            action.add_argument("--foreign", action="store_true", help=foreign)
         if name == DRILL:
             trial.add(action)
 
@@ -111,43 +115,44 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.action in (SEND, FETCH):
         from vmha.heartbeat.command import offsite
 
+        settings = {guest: store.settings for guest, store in chosen.items()}
         name = cib.options.get("cluster-name", "")
-        return offsite.run(chosen, name, arguments, streams)
+        return offsite.run(settings, name, arguments, streams)
     if arguments.action in OF_ONE:
         from vmha.heartbeat.command import restoring
 
-        ((guest, backup),) = chosen.items()
+        (store,) = chosen.values()
         if arguments.action == RESTORE and arguments.new is not None:
-            return clone.restore_beside(guest, backup, arguments, streams)
-        there = other_node(guest, streams)
-        return restoring.run(guest, backup, there, arguments, streams)
+            return clone.restore_beside(store, arguments, streams)
+        there = other_node(store.guest, streams)
+        return restoring.run(store, there, arguments, streams)
     if arguments.action == DRILL:
         do = trial.history if arguments.list else trial.run
-        return do(chosen, arguments, streams)
+        return do(
+            {guest: one.settings for guest, one in chosen.items()}, arguments, streams
+        )
     return _list(chosen, arguments, streams)
 
 
-def chosen_guests(cib: Configuration, names: Sequence[str]) -> dict[str, Backup]:
-    """Return the guests with their settings; raises for one that has none."""
+def chosen_guests(cib: Configuration, names: Sequence[str]) -> dict[str, Store]:
+    """Return the stores of the named guests, or of all; raises for one without."""
+    from vmha.heartbeat.backup.store import stores
     from vmha.heartbeat.clusterfile.guesses import Guesser
-    from vmha.heartbeat.render.backup import configured
 
-    guests = sorted(cib.guests("vmha", "VirtualMachine"))
-    found = {name: configured(cib.meta(name)) for name in guests}
+    guests, found = sorted(cib.guests("vmha", "VirtualMachine")), stores(cib)
     for name in names:
-        if name not in found:
+        if name not in guests:
             guess = Guesser().meant(name, guests)
             raise BadUsage(f"the cluster has no guest {name}{guess}", "GUEST")
-        if found[name] is None:
+        if name not in found:
             raise CannotDo(f"backups of {name} are not set up: {SET_UP.format(name)}")
-    wanted = names or [name for name in guests if found[name]]
-    if not wanted:
+    if not found:
         raise CannotDo(f"no backups are set up: {SET_UP.format('GUEST')}")
-    return {name: one for name in wanted if (one := found[name]) is not None}
+    return {name: found[name] for name in names or found}
 
 
 def _create(
-    chosen: Mapping[str, Backup], arguments: argparse.Namespace, streams: Streams
+    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Copy guests one after the other; those of other nodes there."""
     from vmha.agents.protocol.errors import AgentError
@@ -160,7 +165,7 @@ def _create(
     due = node.due_here(chosen, streams.say) if arguments.due else chosen
     for guest in due:
         try:
-            made.append(copied(guest, chosen[guest], arguments, streams))
+            made.append(copied(chosen[guest], arguments, streams))
         except AgentError as error:
             failed[guest] = str(error)
             if isinstance(error, (GaveWay, node.NotHere)):
@@ -178,17 +183,15 @@ def _create(
     return int(is_failed or any(copy.damage for copy in made))
 
 
-def copied(
-    guest: str, backup: Backup, arguments: argparse.Namespace, streams: Streams
-) -> Copy:
+def copied(store: Store, arguments: argparse.Namespace, streams: Streams) -> Copy:
     """Copy a guest on the node where it runs."""
     from vmha.heartbeat.backup.create import node
 
-    if node.runs_here(guest):
+    if node.runs_here(store.guest):
         reason = "it was asked for" if arguments.full else ""
         with node.alone(streams.progress):
-            return node.back_up(guest, backup, streams.progress, reason)
-    return _copied_there(guest, arguments, streams)
+            return node.back_up(store, streams.progress, reason)
+    return _copied_there(store.guest, arguments, streams)
 
 
 def _copied_there(guest: str, arguments: argparse.Namespace, streams: Streams) -> Copy:
@@ -227,27 +230,18 @@ def other_node(guest: str, streams: Streams) -> str:
 
 
 def _verify(
-    chosen: Mapping[str, Backup], arguments: argparse.Namespace, streams: Streams
+    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Read all copies of the guests back; 1 if one is damaged, or a guest has none."""
-    from pathlib import Path
-
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.agents.protocol.files import name_for
-    from vmha.heartbeat.backup.verification import verified
-    from vmha.heartbeat.records import copies
-
-    found = []
-    for guest, backup in chosen.items():
-        for copy in copies.read(backup.folder, Deadline(ANSWERS_S), guest).get(
-            guest, []
-        ):
-            streams.progress(f"{guest}: reading {copy.name}")
-            found.append(verified(copy, Path(backup.folder, name_for(guest))))
+    found = [
+        store.reread(copy, streams.progress)
+        for store in chosen.values()
+        for copy in store.read()
+    ]
     damaged = [copy for copy in found if copy.damage]
     without = sorted(chosen.keys() - {copy.guest for copy in found})
     for guest in without:
-        streams.say(f"{guest}: there is no copy in {chosen[guest].folder}")
+        streams.say(f"{guest}: there is no copy in {chosen[guest].settings.folder}")
     if arguments.json:
         streams.json({"copies": [copy.as_json() for copy in found]})
         return int(bool(damaged or without))
@@ -259,25 +253,22 @@ def _verify(
 
 
 def _list(
-    chosen: Mapping[str, Backup], arguments: argparse.Namespace, streams: Streams
+    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Show the copies; 1 if a guest's newest verified one is too old."""
-    from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.backup.create.retention import kept
     from vmha.heartbeat.command.tables import Table, show
     from vmha.heartbeat.records import copies
     from vmha.heartbeat.text.times import duration
 
     now_s, late, answer = time.time(), False, {}
-    for guest, backup in chosen.items():
-        known = copies.read(backup.folder, Deadline(FOLDER_ANSWERS_S), guest).get(
-            guest, []
-        )
+    for guest, store in chosen.items():
+        known, backup = store.own(), store.settings
         newest = copies.newest_verified(known, now_s)
-        age_s = now_s - newest.taken_s if newest else None
-        far_s = max((one.taken_s for one in known if one.offsite_s), default=None)
+        age_s = now_s - newest.at_s if newest else None
+        far_s = max((one.at_s for one in known if one.offsite_s), default=None)
         late = late or age_s is None or age_s > backup.allowed_age_s
-        why = kept(known, backup)
+        why = kept(known, backup, now_s)
         answer[guest] = {
             "age_s": age_s,
             "allowed_age_s": backup.allowed_age_s,

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.clone.inside import Network
     from vmha.heartbeat.backup.clone.joining import Newcomer
     from vmha.heartbeat.backup.clone.resource import Wanted
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.cluster.definitions import File, Persistent
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
@@ -129,13 +130,13 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     _check(arguments.name, streams)
     guest = arguments.guest
     cib = Configuration(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
-    settings = backup.chosen_guests(cib, [guest])[guest]
+    store = backup.chosen_guests(cib, [guest])[guest]
     if arguments.name in cib.primitives:
         raise CannotDo(f"there is already a guest {arguments.name}", "NEW")
     if arguments.at:
-        copy = restoring.chosen(guest, settings, arguments.at)
+        copy = restoring.chosen(store, arguments.at)
     else:
-        copy = _fresh(guest, settings, streams)
+        copy = _fresh(store, streams)
     wishes = Wishes(
         arguments.name,
         arguments.disks,
@@ -144,17 +145,17 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         arguments.connected,
         network,
     )
-    return _create(copy, settings, wishes, arguments, streams)
+    return _create(copy, store.settings, wishes, arguments, streams)
 
 
-def _fresh(guest: str, settings: Backup, streams: Streams) -> Copy:
+def _fresh(store: Store, streams: Streams) -> Copy:
     """Copy the running guest; raises Refused."""
     from vmha.heartbeat.command import backup
 
-    streams.progress(f"{guest}: making a fresh copy")
+    streams.progress(f"{store.guest}: making a fresh copy")
     try:
         arguments = argparse.Namespace(full=False)
-        copy = backup.copied(guest, settings, arguments, streams)
+        copy = backup.copied(store, arguments, streams)
     except Refused as error:
         raise Refused(f"{error}; --at takes an older copy") from error
     if copy.damage:
@@ -163,16 +164,16 @@ def _fresh(guest: str, settings: Backup, streams: Streams) -> Copy:
 
 
 def restore_beside(
-    guest: str, settings: Backup, arguments: argparse.Namespace, streams: Streams
+    store: Store, arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Make a guest ``arguments.new`` of the copy that ``arguments.at`` names."""
     from vmha.heartbeat.backup.clone.beside import Wishes
     from vmha.heartbeat.command import restoring
 
     _check(arguments.new, streams)
-    copy = restoring.chosen(guest, settings, arguments.at)
+    copy = restoring.chosen(store, arguments.at)
     wishes = Wishes(arguments.new, arguments.disks, is_connected=arguments.connected)
-    return _create(copy, settings, wishes, arguments, streams, is_clone=False)
+    return _create(copy, store.settings, wishes, arguments, streams, is_clone=False)
 
 
 def _check(name: str, streams: Streams) -> None:

@@ -52,7 +52,7 @@ def run(
     there = {guest: one for guest, one in chosen.items() if one.offsite_file}
     answer: dict[str, list[str]] = {}
     failed: dict[str, str] = {}
-    for guest in _due(there, streams) if is_due else there:
+    for guest in _due(there, cluster, streams) if is_due else there:
         try:
             answer[guest] = work(guest, there, cluster, streams)
         except AgentError as error:
@@ -75,11 +75,13 @@ def _result(names: list[str], sends: bool) -> str:
     return f"{max(names)} is back in the folder, and verified"
 
 
-def _due(backups: Mapping[str, Backup], streams: Streams) -> list[str]:
+def _due(backups: Mapping[str, Backup], cluster: str, streams: Streams) -> list[str]:
     from vmha.heartbeat.backup.create import node
     from vmha.heartbeat.backup.offsite import repository as offsite
+    from vmha.heartbeat.backup.store import Store
 
-    return list(offsite.due(backups, node.copies_here(backups, streams.say)))
+    stores = {guest: Store(guest, one, cluster, {}) for guest, one in backups.items()}
+    return list(offsite.due(backups, node.copies_here(stores, streams.say)))
 
 
 def _is_busy(error: AgentError) -> bool:

@@ -23,6 +23,7 @@ from vmha.heartbeat.command.errors import BadUsage, CannotDo
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.backup.restore.restoring import Restoring
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
     from vmha.heartbeat.render.model import Backup
@@ -32,8 +33,7 @@ _TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[T ](\d\d):?(\d\d)(?::?(\d\d))?Z?)?")
 
 
 def run(
-    guest: str,
-    backup: Backup,
+    store: Store,
     there: str,
     arguments: argparse.Namespace,
     streams: Streams,
@@ -44,14 +44,14 @@ def run(
     """
     if os.geteuid() != 0:
         raise CannotDo("a restore needs root: it writes the guest's disks")
-    copy = None
+    guest, backup, copy = store.guest, store.settings, None
     if arguments.action == "restore":
         if arguments.disks or arguments.connected or arguments.force:
             raise BadUsage(
                 "--disks, --connected and --force are for a new guest: add --as NAME",
                 "--as",
             )
-        copy = chosen(guest, backup, arguments.at)
+        copy = chosen(store, arguments.at)
     if not _is_agreed(guest, copy, there, arguments, streams):
         streams.say("nothing was changed")
         return 1
@@ -80,13 +80,12 @@ def run(
     return 0
 
 
-def chosen(guest: str, backup: Backup, at: str) -> Copy:
+def chosen(store: Store, at: str) -> Copy:
     """Return the newest whole copy up to a time; raises for none."""
-    from vmha.heartbeat.records import copies
+    from vmha.heartbeat.records.copies import named_s
 
-    bound = _bound(at)
-    found = copies.read(backup.folder, Deadline(ANSWERS_S), guest).get(guest, [])
-    whole = copies.newest_verified([one for one in found if one.name <= bound])
+    guest, bound = store.guest, _bound(at)
+    whole = store.up_to(named_s(bound), name=at) if at else store.up_to()
     if whole is None:
         raise CannotDo(
             f"guest {guest} has no verified copy{f' up to {at}' if at else ''}: "

@@ -12,15 +12,18 @@ time limit.
 
 from __future__ import annotations
 
+import calendar
 import json
 import math
+import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from vmha.agents.protocol import process
-from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.agents.protocol.files import write_atomically
+from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
+from vmha.agents.protocol.files import name_for, write_atomically
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,8 +38,8 @@ NAMES = "%Y-%m-%dT%H%M%SZ"
 FORMAT = 1
 DEPTH = 3
 FIND = "/usr/bin/find"
-LINES = ("sed", "")
-"""Prints files, each from a new line on: a torn record spoils no other one."""
+LINES = ("/bin/grep", "--text", "--with-filename", "--null", "")
+"""Prints each line of files after the file's path and a NUL."""
 AHEAD_S = 60.0
 """The clocks of two nodes may differ by so much."""
 
@@ -73,8 +76,9 @@ class Origin(NamedTuple):
 class Copy(NamedTuple):
     """One copy of a guest; times are seconds since 1970, 0.0 where it has not happened.
 
-    ``at_s`` is the moment that its disks show. ``parent`` is the copy to which this one
-    has the changes, "" for a full one; ``reason`` says why it is a full one.
+    Names give the true order of a guest's copies, whatever the clocks did. ``at_s`` is
+    the moment that its disks show, by the node's clock. ``parent`` is the copy to which
+    this one has the changes, "" for a full one; ``reason`` says why it is a full one.
     ``frozen_s`` is for how long the file systems stood still, None if they were not
     frozen. ``damage`` says what the last verification found. ``offsite_s`` is when it
     was off site; for this ``sent_bytes`` left this site in ``sending_s``.
@@ -82,7 +86,7 @@ class Copy(NamedTuple):
 
     ``cluster`` and ``uuid`` say whose it is (``Owner``). ``checksums`` are those of its
     files that are no disks. They and the ``origins`` are listed by the file's path in
-    the copy. Version 1 has none of these four.
+    the copy. Version 1 has none of these four; its UUID is read from its definition.
     """
 
     guest: str
@@ -109,15 +113,6 @@ class Copy(NamedTuple):
     def is_verified(self) -> bool:
         """Return whether it was read back and was whole."""
         return self.verified_s > 0 and not self.damage
-
-    @property
-    def taken_s(self) -> float:
-        """Return the moment from which its age counts.
-
-        A clock that was ahead leaves a name in the future. The names of later copies
-        follow it, but these are verified by the right clock.
-        """
-        return min(self.at_s, self.verified_s or self.at_s)
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs, as ``by_guest`` reads it."""
@@ -151,10 +146,20 @@ class Owner(NamedTuple):
             return self.uuid in ("", copy.uuid)
         return (copy.cluster, copy.uuid) == self
 
+    def __str__(self) -> str:
+        return f"cluster {self.cluster or 'unknown'}, UUID {self.uuid or 'none'}"
+
 
 def name_of(at_s: float) -> str:
     """Return the name of a copy's folder; names sort by time."""
     return time.strftime(NAMES, time.gmtime(at_s))
+
+
+def named_s(name: str) -> float:
+    """Return the time in a copy's name, 0.0 if there is none."""
+    with suppress(ValueError):
+        return calendar.timegm(time.strptime(name, NAMES))
+    return 0.0
 
 
 def read(
@@ -164,30 +169,58 @@ def read(
 
     ``through`` are the words of a program that starts the one that reads. Raises
     Refused if the folder cannot be read, Unreachable if it does not answer in time.
-    What is no record is left out.
+    A record counts only in the folder of its own guest and copy.
     """
-    return by_guest(lines(folder, RECORD, DEPTH, deadline, guest, through))
+    found: dict[str, Copy] = {}
+    for path, text in texts(folder, RECORD, DEPTH, deadline, guest, through).items():
+        copy, place = _copy(text), os.path.dirname(path)
+        if copy and place == os.path.join(folder, name_for(copy.guest), copy.name):
+            found[os.path.join(place, DEFINITION)] = copy
+    old = [path for path, copy in found.items() if not (copy.cluster or copy.uuid)]
+    if old:
+        answer = ask(folder, [*through, *LINES, "--", *old], deadline)
+        for path, text in _by_path(answer.stdout).items():
+            found[path] = found[path]._replace(uuid=uuid_in(text))
+    return _grouped(found.values())
 
 
-def lines(
+def texts(
     folder: str,
     name: str,
     depth: int,
     deadline: Deadline,
     guest: str = "",
     through: Sequence[str] = (),
-) -> list[str]:
-    """Return the lines of all files of a name, so many folders deep; raises as read."""
+) -> dict[str, str]:
+    """Return all files of a name by path, so many folders deep; raises as ``read``."""
     words = [*through, FIND, "-H", folder, "-mindepth", "1", "-maxdepth", str(depth)]
     if guest:  # the folders of others are not opened
-        own = f"*/{_literal(guest)}"
+        own = _literal(os.path.join(folder, name_for(guest)))
         words += ["-not", "-path", own, "-not", "-path", f"{own}/*", "-prune", "-o"]
     words += ["-name", name, "-exec", *LINES, "{}", "+"]
     answer = ask(folder, words, deadline)
-    if answer.exit_code != 0 and not answer.stdout:
+    if answer.exit_code != 0 and answer.stderr and not answer.stdout:
         said = " ".join(answer.stderr.split()).removeprefix(f"{FIND}: ")
         raise Refused(f"the copies in {folder} cannot be read: {said}")
-    return answer.stdout.splitlines()
+    return _by_path(answer.stdout)
+
+
+def _by_path(output: str) -> dict[str, str]:
+    found: dict[str, list[str]] = {}
+    for line in output.split("\n"):
+        path, nul, text = line.partition("\0")
+        if nul:
+            found.setdefault(path, []).append(text)
+    return {path: "\n".join(lines) for path, lines in found.items()}
+
+
+def uuid_in(definition: str) -> str:
+    """Return the UUID in a guest's definition, "" if it has none or is damaged."""
+    from vmha.agents.domainxml import document, identity
+
+    with suppress(AgentError, UnicodeError):
+        return identity.declared_uuid(document.parse(definition, DEFINITION))
+    return ""
 
 
 def ask(folder: str, words: Sequence[str], deadline: Deadline) -> process.Result:
@@ -208,13 +241,13 @@ def _literal(text: str) -> str:
 
 def by_guest(lines: Iterable[str]) -> dict[str, list[Copy]]:
     """Read records; pure."""
+    return _grouped(filter(None, map(_copy, lines)))
+
+
+def _grouped(copies: Iterable[Copy]) -> dict[str, list[Copy]]:
     found: dict[str, list[Copy]] = {}
-    for line in lines:
-        copy = _copy(line)
-        if copy is not None:
-            found.setdefault(copy.guest, []).append(copy)
-    for copies in found.values():
-        copies.sort(key=lambda one: one.name, reverse=True)
+    for copy in sorted(copies, key=lambda one: one.name, reverse=True):
+        found.setdefault(copy.guest, []).append(copy)
     return found
 
 
@@ -224,7 +257,11 @@ def _copy(line: str) -> Copy | None:
         disks = tuple(CopiedDisk(**disk) for disk in pairs["disks"])
         known = {n: v for n, v in pairs.items() if n in Copy._fields}
         origins = {n: Origin(**one) for n, one in pairs.get("origins", {}).items()}
-        return Copy(**{**known, "disks": disks, "origins": origins})
+        copy = Copy(**{**known, "disks": disks, "origins": origins})
+        if "cluster" not in pairs and copy.verified_s:
+            # Version 1 took at_s from the name, which follows one from the future.
+            return copy._replace(at_s=min(copy.at_s, copy.verified_s))
+        return copy
     except (ValueError, TypeError, KeyError, AttributeError):
         return None
 
@@ -238,6 +275,10 @@ def at(place: Path) -> Copy:
         raise Refused(f"{record} cannot be read: {error.strerror}") from error
     if copy is None:
         raise Refused(f"{record} cannot be read: it is no record of a copy")
+    if not (copy.cluster or copy.uuid):
+        with suppress(OSError):
+            text = (place / DEFINITION).read_text("utf-8", "replace")
+            return copy._replace(uuid=uuid_in(text))
     return copy
 
 
@@ -274,15 +315,37 @@ def is_sound(copy: Copy, copies: Iterable[Copy]) -> bool:
     return chain is not None and not any(one.damage for one in chain)
 
 
-def newest_verified(copies: Sequence[Copy], now_s: float = math.inf) -> Copy | None:
-    """Return the copy from which the age of a guest's backup counts.
+def flaw(copy: Copy, copies: Iterable[Copy]) -> str:
+    """Return why a copy cannot be restored, "" if it can."""
+    chain = ancestors(copy, copies)
+    if chain is None:
+        return copy.damage or "a copy that it needs is missing"
+    for one in chain:
+        if one is copy and not one.is_verified:
+            return one.damage or "not verified"
+        if not one.is_verified:
+            state = "damaged" if one.damage else "not verified"
+            return f"needs {one.name}, which is {state}"
+    return ""
 
-    It can be restored: all copies that it needs are verified, too. One from the future
-    has no known age.
-    """
+
+def is_restorable(copy: Copy, copies: Iterable[Copy]) -> bool:
+    """Return whether it and all copies that it needs are there, and verified."""
+    return not flaw(copy, copies)
+
+
+def up_to(copies: Sequence[Copy], until_s: float) -> Copy | None:
+    """Return the newest restorable copy of those that were taken up to a moment."""
     for copy in sorted(copies, key=lambda one: one.name, reverse=True):
-        chain = ancestors(copy, copies)
-        is_restorable = chain is not None and all(one.is_verified for one in chain)
-        if is_restorable and copy.taken_s <= now_s + AHEAD_S:
+        # Times are shown in whole seconds.
+        if int(copy.at_s) <= until_s and is_restorable(copy, copies):
             return copy
     return None
+
+
+def newest_verified(copies: Sequence[Copy], now_s: float = math.inf) -> Copy | None:
+    """Return the restorable copy from which the age of a guest's backup counts.
+
+    One from the future has no known age.
+    """
+    return up_to(copies, now_s + AHEAD_S)

@@ -221,12 +221,12 @@ def newest(found: Sequence[Copy], before: Newest, now_s: float) -> Newest:
     """
     last = copies.newest_verified(found, now_s)
     until_s = now_s + copies.AHEAD_S
-    sent = [one for one in found if one.offsite_s and one.taken_s <= until_s]
+    sent = [one for one in found if one.offsite_s and one.at_s <= until_s]
     times = [one.sending_s for one in sorted(sent, key=lambda c: c.name)[-5:]]
     return Newest(
-        last.taken_s if last else 0.0,
+        last.at_s if last else 0.0,
         last.verified_s if last else 0.0,
-        max([before.offsite_at_s, *(one.taken_s for one in sent)]),
+        max([before.offsite_at_s, *(one.at_s for one in sent)]),
         sum(1 for one in found if one.damage),
         sum(times) / len(times) if times else 0.0,
         before.drill_s,

@@ -47,7 +47,8 @@ def read(
 
     Arguments and errors are those of ``copies.read``.
     """
-    return by_guest(copies.lines(folder, FILE, DEPTH, deadline, guest, through))
+    texts = copies.texts(folder, FILE, DEPTH, deadline, guest, through)
+    return by_guest("\n".join(texts.values()).splitlines())
 
 
 def by_guest(lines: Iterable[str]) -> dict[str, list[Trial]]:

@@ -34,7 +34,8 @@ def _name(field: str) -> str:
 def configured(meta: Mapping[str, str]) -> Backup | None:
     """Return how a guest is backed up according to its meta attributes.
 
-    None without a folder. An invalid number, and 0 hours, count as the default.
+    None without a folder. An invalid number, and 0 hours, count as the default; see
+    ``invalid``.
     """
     if not meta.get(FOLDER):
         return None
@@ -42,12 +43,36 @@ def configured(meta: Mapping[str, str]) -> Backup | None:
     for one in fields(Backup):
         text = meta.get(_name(one.name), "")
         if isinstance(one.default, int):
-            least = 0 if one.name.startswith("keep") and one.name != "keep_last" else 1
-            if text.isdecimal() and number(text) >= least:
+            if _is_number(one.name, text):
                 found[one.name] = number(text)
         elif text:
             found[one.name] = text
     return Backup(**found)  # type: ignore[arg-type]
+
+
+def _is_number(field: str, text: str) -> bool:
+    may_be_0 = field.startswith("keep") and field != "keep_last"
+    return text.isdecimal() and number(text) >= (0 if may_be_0 else 1)
+
+
+def invalid(meta: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the settings that cannot be read, as NAME=VALUE.
+
+    These are invalid numbers, and misspelt rules for keeping copies. While there is
+    one, no copy of the guest is deleted.
+    """
+    numbers = {
+        _name(f.name): f.name for f in fields(Backup) if isinstance(f.default, int)
+    }
+    found = []
+    for name, text in sorted(meta.items()):
+        if name in numbers:
+            is_valid = text in ("", "0") or _is_number(numbers[name], text)
+        else:
+            is_valid = not name.startswith(_name("keep"))
+        if not is_valid:
+            found.append(f"{name}={text}")
+    return tuple(found)
 
 
 def backed_up(cib: Configuration) -> dict[str, Backup]:

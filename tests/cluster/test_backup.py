@@ -52,11 +52,8 @@ def back_up(lab: Lab, which: str = GUEST) -> dict[str, Any]:
 
 
 def taken_s(copy: dict[str, Any]) -> float:
-    """Return the moment from which the age of a copy counts.
-
-    Copies that follow each other at once are named a second apart, the last one ahead.
-    """
-    return float(min(copy["at_s"], copy["verified_s"]))
+    """Return the moment from which the age of a copy counts."""
+    return float(copy["at_s"])
 
 
 def shown(lab: Lab) -> float:

@@ -4,4 +4,5 @@
 - ``chain``      whether a copy is a full one or has only the changes; pure
 - ``copying``    one copy of a running guest
 - ``retention``  which copies are kept, and why; pure
+- ``pruning``    deletes the others, if that is safe
 """

@@ -9,7 +9,7 @@ from __future__ import annotations
 import zlib
 from typing import NamedTuple
 
-from vmha.heartbeat.records.copies import ancestors
+from vmha.heartbeat.records.copies import AHEAD_S, ancestors
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -55,7 +55,9 @@ def base(copies: Sequence[Copy], disks: Collection[Disk], now_s: float) -> Base:
     share = _share(last.guest)
     if len(chain) >= LONGEST * share:
         return Base(None, f"{len(chain)} copies build on each other")
-    age_s = now_s - chain[-1].taken_s
+    age_s = now_s - chain[-1].at_s
+    if age_s < -AHEAD_S:
+        return Base(None, "the last full copy is dated in the future")
     if age_s >= OLDEST_S * share:
         return Base(None, f"the last full copy is {age_s / 86400:.1f} days old")
     return Base(last)

@@ -3,9 +3,6 @@
 Called by ``vmha backup``. The guest never waits for the folder, which may be slow, full
 or gone: QEMU shows the disks of one moment, and keeps what the guest overwrites in
 files of this node (``SCRATCH``). If these take too much room, the backup gives way.
-
-A copy without a record is unfinished, and belongs to nobody once another backup of the
-guest begins: only the node where it runs can make one.
 """
 
 from __future__ import annotations
@@ -19,7 +16,7 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup import access, disks, images
+from vmha.heartbeat.backup import access, disks, hold, images
 from vmha.heartbeat.backup.create import chain
 from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.images import Export
@@ -33,7 +30,7 @@ from vmha.heartbeat.records.copies import (
     TPM,
     CopiedDisk,
     Copy,
-    name_of,
+    Owner,
 )
 from vmha.heartbeat.text.sizes import size
 
@@ -58,6 +55,7 @@ class Site(NamedTuple):
 
     folder: Path
     node: str
+    owner: Owner
     scratch: Path = Path(SCRATCH)
     spare_bytes: int = SPARE_BYTES
 
@@ -99,7 +97,7 @@ class Copier:
         ``wants_full`` is the reason for a full copy that somebody wants. Raises
         AgentError; then nothing is left of it.
         """
-        self._clear(copies)
+        self._clear()
         definition = self._backups.definition()
         running = document.parse(self._backups.running_definition(), self._guest)
         self._socket = str(access.own_folder(running.child("name")) / SOCKET)
@@ -116,15 +114,15 @@ class Copier:
             base = chain.Base(None, wants_full)
         if base.copy is not None:
             base = self._recorded(base.copy)
-        # Names sort by time, also if the last copy was made by a clock ahead of ours.
-        at_s = max([time.time(), *(one.at_s + 1 for one in copies[:1])])
         # A killed backup may have left the checkpoint of a copy that never came.
-        while f"{PREFIX}{name_of(at_s)}" in self._backups.checkpoints():
-            at_s += 1
-        return self._made(definition, chosen, base, at_s)
+        taken = {name.removeprefix(PREFIX) for name in self._backups.checkpoints()}
+        with hold.begun(self._site.folder, self._site.owner, copies, taken) as place:
+            copy = self._made(definition, chosen, base, place)
+        self._backups.delete_checkpoints(PREFIX, f"{PREFIX}{copy.name}")
+        return copy
 
-    def _clear(self, copies: Sequence[Copy]) -> None:
-        """Remove what killed backups of this guest have left; raises Refused."""
+    def _clear(self) -> None:
+        """End the job that a killed backup of this guest has left; raises Refused."""
         self._backups.end(self._site.mark)
         # libvirt would let ours wait, with the guest frozen, and begin it too late.
         if self._backups.job():
@@ -132,11 +130,6 @@ class Copier:
                 f"libvirt has another backup job of guest {self._guest}: wait for its "
                 "end, or end it with virsh domjobabort"
             )
-        whole = {one.name for one in copies}
-        for folder in self._site.folder.glob("????-??-??T??????Z"):
-            is_copy = folder.is_dir() and folder.name not in whole
-            if is_copy and not (folder / RECORD).exists():
-                shutil.rmtree(folder, ignore_errors=True)
 
     def _recorded(self, last: Copy) -> chain.Base:
         """Make sure that libvirt has the changes since the last copy; else say why.
@@ -154,27 +147,19 @@ class Copier:
         return chain.Base(last)
 
     def _made(
-        self, definition: str, chosen: list[Disk], base: chain.Base, at_s: float
+        self, definition: str, chosen: list[Disk], base: chain.Base, place: Path
     ) -> Copy:
-        name = name_of(at_s)
-        place = self._site.folder / name
-        place.mkdir(mode=0o700)
+        name, at_s = place.name, time.time()
         parent = base.copy.name if base.copy else ""
         try:
-            try:
-                self._begin(chosen, name, parent)
-                self._transfer(chosen, place, parent)
-                self._keep_checkpoint(place, name)
-            finally:
-                if self._backups.end(self._site.mark):
-                    self._guard.done()  # else the guard goes on
-            self._keep_state(place, definition)
-            copy = self._record(place, name, at_s, chosen, base)
-        except BaseException:
-            shutil.rmtree(place, ignore_errors=True)
-            raise
-        self._backups.delete_checkpoints(PREFIX, f"{PREFIX}{name}")
-        return copy
+            self._begin(chosen, name, parent)
+            self._transfer(chosen, place, parent)
+            self._keep_checkpoint(place, name)
+        finally:
+            if self._backups.end(self._site.mark):
+                self._guard.done()  # else the guard goes on
+        self._keep_state(place, definition)
+        return self._record(place, name, at_s, chosen, base)
 
     def _begin(self, chosen: list[Disk], name: str, parent: str) -> None:
         """Start the job, if possible while the guest's file systems stand still."""
@@ -248,6 +233,8 @@ class Copier:
             base.reason,
             self._guard.frozen_s,
             left_out=self._left_out,
+            cluster=self._site.owner.cluster,
+            uuid=self._site.owner.uuid or "",
         )
         write_atomically(str(place / RECORD), copy.text())
         return copy

@@ -2,6 +2,9 @@
 
 Called by ``vmha backup create``, by hand or by its timer. One backup at a time on a
 node: two would slow down each other and the guests.
+
+``completed`` is all of a backup that needs no libvirt. It is given the maker of the
+copy, which chooses its base by ``chain.base`` and gets its folder from ``hold.begun``.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ import fcntl
 import math
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Callable
@@ -23,17 +26,16 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import schedule, verification
-from vmha.heartbeat.backup.create import retention
 from vmha.heartbeat.backup.create.copying import Copier, Site
-from vmha.heartbeat.backup.hold import delete
+from vmha.heartbeat.backup.create.pruning import prune
 from vmha.heartbeat.backup.safeguard import Safeguard
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.records.copies import Copy
-    from vmha.heartbeat.render.model import Backup
 
 LOCK = "/run/vmha/backup.lock"
 ANSWERS_S = 20.0
@@ -62,9 +64,7 @@ def runs_here(guest: str) -> bool:
     return RecordStore().read(guest) is not None
 
 
-def due_here(
-    backups: Mapping[str, Backup], say: Callable[[str], None]
-) -> Iterator[str]:
+def due_here(stores: Mapping[str, Store], say: Callable[[str], None]) -> Iterator[str]:
     """Yield the guests of this node whose time has come, the most overdue one first.
 
     It looks again every few minutes: copying takes hours, and guests come and go.
@@ -74,7 +74,7 @@ def due_here(
     looked_s = -math.inf
     while True:
         if time.monotonic() - looked_s > schedule.SLACK_S:
-            waiting, looked_s = _due(backups, say), time.monotonic()
+            waiting, looked_s = _due(stores, say), time.monotonic()
         waiting = [one for one in waiting if one not in done and runs_here(one)]
         if not waiting:
             return
@@ -82,48 +82,48 @@ def due_here(
         yield waiting[0]
 
 
-def _due(backups: Mapping[str, Backup], say: Callable[[str], None]) -> list[str]:
-    known = copies_here(backups, say)
-    here = {guest: backups[guest] for guest in known}
+def _due(stores: Mapping[str, Store], say: Callable[[str], None]) -> list[str]:
+    known = copies_here(stores, say)
+    here = {guest: stores[guest].settings for guest in known}
     return schedule.due(here, known, attempts.read(), time.time())
 
 
 def copies_here(
-    backups: Mapping[str, Backup], say: Callable[[str], None]
+    stores: Mapping[str, Store], say: Callable[[str], None]
 ) -> dict[str, list[Copy]]:
-    """Return the copies of each guest of this node.
+    """Return the own copies of each guest of this node.
 
     Guests whose folder cannot be read are left out, and the others get their backup.
     """
-    here = {guest: one for guest, one in backups.items() if runs_here(guest)}
+    here = {guest: one for guest, one in stores.items() if runs_here(guest)}
     known: dict[str, list[Copy]] = {}
-    for folder in sorted({one.folder for one in here.values()}):
+    for folder in sorted({one.settings.folder for one in here.values()}):
         try:
             found = records.read(folder, Deadline(FOLDER_ANSWERS_S))
         except AgentError as error:
             say(str(error))
             continue
-        own = [guest for guest, one in here.items() if one.folder == folder]
-        known |= {guest: found.get(guest, []) for guest in own}
+        for guest, store in here.items():
+            if store.settings.folder == folder:
+                known[guest] = list(filter(store.owner.owns, found.get(guest, [])))
     return known
 
 
-def back_up(
-    guest: str, backup: Backup, say: Callable[[str], None], wants_full: str = ""
-) -> Copy:
+def back_up(store: Store, say: Callable[[str], None], wants_full: str = "") -> Copy:
     """Copy a guest that runs here, verify the copy, and delete what is not kept.
 
     Raises NotHere, GaveWay if the cluster or the guest had precedence, or AgentError.
     """
+    guest = store.guest
     try:
-        copy = _backed_up(guest, backup, say, wants_full)
+        copy = _backed_up(store, say, wants_full)
     except NotHere:
         raise
     except AgentError as error:
         _note(guest, str(error))
         raise
     except OSError as error:
-        reason = f"{error.filename or backup.folder}: {error.strerror}"
+        reason = f"{error.filename or store.folder}: {error.strerror}"
         failure = Refused(f"the copy cannot be written: {reason}")
         _note(guest, str(failure))
         raise failure from error
@@ -137,9 +137,8 @@ def _note(guest: str, reason: str) -> None:
         attempts.note(guest, reason)
 
 
-def _backed_up(
-    guest: str, backup: Backup, say: Callable[[str], None], wants_full: str
-) -> Copy:
+def _backed_up(store: Store, say: Callable[[str], None], wants_full: str) -> Copy:
+    guest = store.guest
     record = RecordStore().read(guest)
     if record is None:
         raise NotHere(f"guest {guest} does not run on {os.uname().nodename}")
@@ -148,23 +147,41 @@ def _backed_up(
     seen = domains.look(connection, deadline, record.name, record.uuid)
     if seen.domain is None or not seen.state.is_active:
         raise NotHere(f"guest {guest} is {seen.state.value} on {os.uname().nodename}")
-    read = records.read(backup.folder, Deadline(FOLDER_ANSWERS_S), guest)
-    folder = guest_folder(backup.folder, guest)
-    known = _verified(read.get(guest, []), folder, say)
-    site = Site(folder, os.uname().nodename)
+    folder = guest_folder(store.settings.folder, guest)
+    site = Site(folder, os.uname().nodename, store.owner)
     _clear(site.scratch)
     guard = Safeguard(guest, record, site.mark)
-    try:
-        copier = Copier(guest, site, Backups(connection, seen.domain), guard, say)
-        copy = copier.copy(known, wants_full)
-    finally:
-        connection.close(Deadline(ANSWERS_S))
-    say(f"{guest}: verifying")
-    known.insert(0, verification.verified(copy, folder))
-    left = prune(folder, known, backup)
-    with suppress(OSError):
-        protection.note(backup.folder, guest, left)
-    return known[0]
+    copier = Copier(guest, site, Backups(connection, seen.domain), guard, say)
+
+    def make(known: Sequence[Copy]) -> Copy:
+        try:
+            return copier.copy(known, wants_full)
+        finally:
+            connection.close(Deadline(ANSWERS_S))
+
+    copy = completed(store, make, say)
+    with suppress(OSError, AgentError):
+        protection.note(store.settings.folder, guest, store.own())
+    return copy
+
+
+def completed(
+    store: Store, make: Callable[[Sequence[Copy]], Copy], say: Callable[[str], None]
+) -> Copy:
+    """Have a copy made, verify it, and delete the copies that are not kept.
+
+    ``make`` gets the guest's own copies, the newest first, and returns the new one,
+    recorded. The result has ``damage`` also if a copy that it needs is damaged. Raises
+    AgentError or OSError.
+    """
+    if store.owner.uuid is None:
+        raise Refused(store.unknown)
+    copy = make(_verified(store.own(), store.folder, say))
+    if not copy.verified_s:
+        say(f"{store.guest}: verifying")
+        copy = verification.verified(copy, store.folder)
+    left = prune(store, say, proven=copy.name)
+    return copy._replace(damage=records.flaw(copy, left))
 
 
 def _clear(scratch: Path) -> None:
@@ -208,13 +225,3 @@ def guest_folder(root: str, guest: str) -> Path:
     except OSError as error:
         raise Refused(f"{folder} cannot be made: {error.strerror}") from error
     return folder
-
-
-def prune(folder: Path, copies: list[Copy], backup: Backup) -> list[Copy]:
-    """Delete the copies that are not kept, those first that others do not need.
-
-    Returns those that are left. One that somebody reads stays until the next time.
-    """
-    kept = retention.kept(copies, backup)
-    ordered = sorted(copies, key=lambda one: one.name, reverse=True)
-    return [one for one in ordered if one.name in kept or not delete(folder / one.name)]

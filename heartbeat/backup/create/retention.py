@@ -8,9 +8,10 @@ a backup that fails for months, costs no copy.
 
 from __future__ import annotations
 
+import math
 import time
 
-from vmha.heartbeat.records.copies import ancestors, is_sound, newest_verified
+from vmha.heartbeat.records.copies import AHEAD_S, ancestors, is_sound, newest_verified
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,14 +21,20 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import Backup
 
 
-def kept(copies: Sequence[Copy], rules: Backup) -> dict[str, str]:
+def kept(
+    copies: Sequence[Copy], rules: Backup, now_s: float = math.inf
+) -> dict[str, str]:
     """Return the names of the copies to keep, each with the reason.
 
     ``copies`` has the newest first. A damaged copy takes the place of no sound one. It
     is still kept as long as a sound one would be: perhaps only the storage failed when
-    it was read.
+    it was read. Nor does a copy with a wrong time take a place: the rules are applied
+    to the order of the times and to that of the names, and either keeps a copy.
     """
-    found = _chosen([one for one in copies if is_sound(one, copies)], rules)
+    sound = [one for one in copies if is_sound(one, copies)]
+    dated = [one for one in sound if one.at_s <= now_s + AHEAD_S]
+    dated.sort(key=lambda one: one.at_s, reverse=True)
+    found = {**_chosen(dated, rules), **_chosen(sound, rules)}
     newest = newest_verified(copies)
     if newest is not None:
         found.setdefault(newest.name, "newest verified")
@@ -47,7 +54,7 @@ def _chosen(copies: Sequence[Copy], rules: Backup) -> dict[str, str]:
     for pattern, reason, count in periods:
         last_of: dict[str, str] = {}
         for copy in copies:
-            period = time.strftime(pattern, time.gmtime(copy.taken_s))
+            period = time.strftime(pattern, time.gmtime(copy.at_s))
             last_of.setdefault(period, copy.name)
         for name in [*last_of.values()][:count]:
             found.setdefault(name, f"last {reason}")

@@ -180,9 +180,7 @@ class Repository:
         # Nobody has noted these, so they may lack files. The new one sorts after them.
         earlier = [one.id for one in before if one.copy == copy.name]
         places = [str(folder / c.name) for c in ancestors(copy, copies) or [copy]]
-        at = time.strftime(
-            "%Y-%m-%d %H:%M:%S", time.gmtime(copy.taken_s + len(earlier))
-        )
+        at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(copy.at_s + len(earlier)))
         words = ["backup", "--json", *self._of(copy.guest), "--time", at]
         words += ["--parent", before[-1].id] if before else []
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import calendar
+import json
 import time
 
-from vmha.heartbeat.records.copies import CopiedDisk, Copy, name_of
+from vmha.heartbeat.records.copies import CopiedDisk, Copy, by_guest, name_of
 
 HOUR_S, DAY_S = 3600.0, 86400.0
 DISK = CopiedDisk("vda", "vda.qcow2", "/srv/db1.qcow2", "qcow2", 1 << 30)
@@ -21,6 +22,19 @@ def copy(at_s: float, parent: Copy | None = None, **changes: object) -> Copy:
     name = parent.name if parent else ""
     one = Copy("db1", name_of(at_s), at_s, "n1", (DISK,), 1, name, verified_s=at_s + 60)
     return one._replace(**changes)  # type: ignore[arg-type]
+
+
+def version_1(one: Copy) -> str:
+    """Return the record of a copy as the first version wrote it."""
+    pairs = json.loads(one.text())
+    for key in ("cluster", "uuid", "checksums", "origins"):
+        del pairs[key]
+    return f"{json.dumps(pairs)}\n"
+
+
+def pushed(named_s: float, taken_s: float) -> Copy:
+    """Return a copy of version 1 whose name follows one from the future."""
+    return by_guest([version_1(copy(named_s, verified_s=taken_s))])["db1"][0]
 
 
 def row(times: list[float], **changes: object) -> list[Copy]:

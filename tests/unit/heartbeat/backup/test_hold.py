@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.create.node import prune
+from vmha.heartbeat.backup.create.pruning import prune
 from vmha.heartbeat.backup.hold import delete, held
-from vmha.heartbeat.records.copies import DEFINITION, RECORD, Copy
+from vmha.heartbeat.backup.store import Store
+from vmha.heartbeat.records.copies import DEFINITION, RECORD, Copy, Owner
 from vmha.heartbeat.render.model import Backup
 
 
@@ -21,8 +22,8 @@ def chain(tmp_path: Path) -> list[Copy]:
         for name, at_s, parent in (("c3", 3.0, ""), ("c2", 2.0, "c1"), ("c1", 1.0, ""))
     ]
     for copy in made:
-        place = tmp_path / copy.name
-        place.mkdir()
+        place = tmp_path / "db1" / copy.name
+        place.mkdir(parents=True)
         (place / DEFINITION).write_text("<domain/>")
         (place / RECORD).write_text(copy.text())
     return made
@@ -31,16 +32,18 @@ def chain(tmp_path: Path) -> list[Copy]:
 def test_old_copies_are_deleted_when_nobody_reads_them_any_more(
     tmp_path: Path, chain: list[Copy]
 ) -> None:
-    rules = Backup("/srv/backup", keep_last=1, keep_daily=0, keep_weekly=0)
-    with held(tmp_path, "c2"), held(tmp_path, "c2"):
-        assert prune(tmp_path, chain, rules) == chain
-    assert [one.name for one in prune(tmp_path, chain, rules)] == ["c3"]
-    assert [one.name for one in tmp_path.iterdir()] == ["c3"]
+    rules = Backup(str(tmp_path), keep_last=1, keep_daily=0, keep_weekly=0)
+    store = Store("db1", rules, "demo", {})
+    store.owner = Owner("demo", "")
+    with held(store.folder, "c2"), held(store.folder, "c2"):
+        assert prune(store, print, "c3") == chain
+    assert [one.name for one in prune(store, print, "c3")] == ["c3"]
+    assert [one.name for one in store.folder.iterdir()] == ["c3"]
 
 
 def test_a_copy_that_lacks_another_one_cannot_be_read(
     tmp_path: Path, chain: list[Copy]
 ) -> None:
-    assert delete(tmp_path / chain[-1].name)
-    with pytest.raises(Refused, match="c1"), held(tmp_path, "c2"):
+    assert delete(tmp_path / "db1" / chain[-1].name)
+    with pytest.raises(Refused, match="c1"), held(tmp_path / "db1", "c2"):
         pass

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy, row
+from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy, pushed, row, version_1
 
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.create.retention import kept
@@ -75,7 +75,7 @@ def test_a_clock_that_was_ahead_does_not_make_one_day_of_many() -> None:
     """Names follow the one from the future; they were verified by the right clock."""
     future = copy(at("2031-01-01 00:00"))
     later = [
-        copy(future.at_s + 1 + day, verified_s=NOON + day * DAY_S) for day in range(3)
+        pushed(future.at_s + 1 + day, NOON + day * DAY_S) for day in range(3)
     ]
     found = kept([*reversed(later), future], DAILY)
     assert set(found) == {one.name for one in later}
@@ -97,5 +97,6 @@ def test_a_second_verification_makes_no_copy_younger(tmp_path: Path) -> None:
     taken_s = time.time() - 9 * DAY_S
     old = copy(at("2099-01-01 00:00"), verified_s=taken_s, disks=())
     (tmp_path / old.name).mkdir()
-    (tmp_path / old.name / RECORD).write_text(old.text())
-    assert verification.verified(old, tmp_path).taken_s == taken_s
+    (tmp_path / old.name / RECORD).write_text(version_1(old))
+    assert verification.verified(old, tmp_path).at_s == taken_s
+    assert verification.verified(old, tmp_path).at_s == taken_s

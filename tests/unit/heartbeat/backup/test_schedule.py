@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy, row
+from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy, pushed, row
 
 from vmha.heartbeat.backup.schedule import due
 from vmha.heartbeat.records.attempts import Attempt
@@ -30,7 +30,7 @@ FUTURE = copy(NOW + 5 * 365 * DAY_S)
         ([copy(NOW - HOUR_S, FULL)], True),  # and what it needs is gone
         # The clock was ahead when a copy was made. One more is made, and not each time.
         ([FUTURE], True),
-        ([copy(FUTURE.at_s + 1, FUTURE, verified_s=NOW - HOUR_S), FUTURE], False),
+        ([pushed(FUTURE.at_s + 1, NOW - HOUR_S), FUTURE], False),
     ],
 )
 def test_the_age_of_the_newest_restorable_copy_decides(
