@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 
+from vmha.heartbeat.backup import clock
 from vmha.heartbeat.backup.create import retention
 from vmha.heartbeat.backup.hold import delete
 from vmha.heartbeat.records.copies import ancestors, newest_verified
@@ -24,7 +25,7 @@ def objection(store: Store) -> str:
     """Return why no copy of a guest may be deleted, here or off site, else ""."""
     if store.invalid:
         return f"{', '.join(store.invalid)} is not a valid setting"
-    return store.unknown
+    return store.unknown or clock.doubt(str(store.folder))
 
 
 def prune(store: Store, say: Callable[[str], None], proven: str = "") -> list[Copy]:
@@ -34,6 +35,8 @@ def prune(store: Store, say: Callable[[str], None], proven: str = "") -> list[Co
     stays until the next time. Raises AgentError.
     """
     own, read = store.own(), {proven}
+    if len(retention.kept(own, store.settings, time.time())) == len(own):
+        return own
     if reason := objection(store):
         say(f"{store.guest}: no copy is deleted: {reason}")
         return own

@@ -74,10 +74,8 @@ def test_the_newest_verified_copy_stays_while_later_ones_are_not_verified() -> N
 def test_a_clock_that_was_ahead_does_not_make_one_day_of_many() -> None:
     """Names follow the one from the future; they were verified by the right clock."""
     future = copy(at("2031-01-01 00:00"))
-    later = [
-        pushed(future.at_s + 1 + day, NOON + day * DAY_S) for day in range(3)
-    ]
-    found = kept([*reversed(later), future], DAILY)
+    later = [pushed(future.at_s + 1 + day, NOON + day * DAY_S) for day in range(3)]
+    found = kept([*reversed(later), future], DAILY, NOON + 3 * DAY_S)
     assert set(found) == {one.name for one in later}
 
 
