@@ -103,7 +103,7 @@ class DebugFile:
         """Append a line with its time; return "" or, once, the reason for a failure."""
         if not self._path:
             return ""
-        now = time.strftime("%Y-%m-%d %H:%M:%S")
+        now = time.strftime("%Y-%m-%d %H:%M:%S%z")
         line = f"{now} {self._tag}[{os.getpid()}]: {one_line(sentence)}\n"
         done = _thread.allocate_lock()
         done.acquire()

@@ -20,6 +20,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster import answers
 from vmha.heartbeat.cluster.live import ENVIRONMENT
+from vmha.heartbeat.text.times import recorded
 
 CRM_MON = "/usr/sbin/crm_mon"
 UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
@@ -160,13 +161,8 @@ def _starts(root: etree._Element) -> Iterator[Start]:
                 )
 
 
-def _newest(event: Fencing) -> tuple[bool, str]:
-    return event.status in ("success", "failed"), "".join(_inverted(event.when))
-
-
-def _inverted(text: str) -> list[str]:
-    """Return characters that sort the other way round: the newest time comes first."""
-    return [chr(0x10FFFF - ord(letter)) for letter in text]
+def _newest(event: Fencing) -> tuple[bool, float]:
+    return event.status in ("success", "failed"), -recorded(event.when)
 
 
 def _merged(found: list[ResourceState]) -> dict[str, ResourceState]:

@@ -139,11 +139,11 @@ def keep(proposal: Proposal, streams: Streams, words: dict[str, str]) -> str:
 
     from vmha.heartbeat.apply.undo import steps
     from vmha.heartbeat.command.undo import journal
+    from vmha.heartbeat.text.times import moment
 
-    stamp = time.strftime("%Y-%m-%d %H:%M:%S %z")
     made = steps(proposal.before, proposal.after)
     try:
-        return journal(streams).write(made, {**words, "time": stamp})
+        return journal(streams).write(made, {**words, "time": moment(time.time())})
     except OSError as error:
         raise CannotDo(
             f"nothing was changed, because the data for undo cannot be saved: {error}"

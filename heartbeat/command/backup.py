@@ -9,6 +9,7 @@ import time
 from vmha.heartbeat.command import clone, consent, trial
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
 from vmha.heartbeat.text.sizes import size
+from vmha.heartbeat.text.times import duration, moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ EXAMPLES = """\
   vmha backup create db1
   vmha backup list db1
   vmha backup verify
-  vmha backup restore db1 --at '2026-12-16 20:00'
+  vmha backup restore db1 --at '2026-12-16 20:00+01:00'
   vmha backup restore db1 --as db1-check
   vmha backup send db1
   vmha backup drill db1"""
@@ -81,7 +82,7 @@ def add(parser: argparse.ArgumentParser) -> None:
             full = "copy everything, not only the changes"
             action.add_argument("--full", action="store_true", help=full)
         if name == RESTORE:
-            at = "the newest copy up to this time (UTC), such as '2026-12-16 20:00'"
+            at = f"the newest copy up to {clone.AT}"
             action.add_argument("--at", metavar="TIME", help=at, default="")
             new = "leave the guest alone, and make a new guest with this name"
             action.add_argument("--as", dest="new", metavar="NAME", help=new)
@@ -259,7 +260,6 @@ def _list(
     from vmha.heartbeat.backup.create.retention import kept
     from vmha.heartbeat.command.tables import Table, show
     from vmha.heartbeat.records import copies
-    from vmha.heartbeat.text.times import duration
 
     now_s, late, answer = time.time(), False, {}
     for guest, store in chosen.items():
@@ -293,7 +293,7 @@ def _list(
     return int(late)
 
 
-COLUMNS = ("time (UTC)", "copy", "size", "file systems", "state", "kept")
+COLUMNS = ("time", "copy", "size", "file systems", "state", "kept")
 
 
 def settings(backup: Backup) -> str:
@@ -319,8 +319,8 @@ def _row(copy: Copy, why: str) -> tuple[str, ...]:
     state = "verified" if copy.is_verified else copy.damage or "not verified"
     state += ", off site" if copy.offsite_s else ""
     return (
-        time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(copy.at_s)),
-        content(copy),
+        moment(copy.at_s),
+        content(copy).replace(f" since {copy.parent}", ""),  # the name is too wide
         size(copy.size_bytes),
         "not frozen" if copy.frozen_s is None else f"frozen {copy.frozen_s:.1f} s",
         state,

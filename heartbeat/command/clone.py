@@ -49,7 +49,8 @@ still have the original's, so its cards are unplugged, unless you add --connecte
 Exit codes: 0 the new guest runs; 1 refused, or it does not start; 2 bad input."""
 EXAMPLES = """\
   vmha clone web1 web2 --address 192.0.2.7/24 --gateway 192.0.2.1 --dns 192.0.2.53
-  vmha clone db1 db1-test --cpu 2 --memory 4096 --at '2026-12-16 20:00'"""
+  vmha clone db1 db1-test --cpu 2 --memory 4096 --at '2026-12-16 20:00+01:00'"""
+AT = "this time, such as '2026-12-16 20:00+01:00'; UTC without an offset"
 
 NO = 1
 ANSWERS_S = 60.0
@@ -70,7 +71,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     parser.add_argument("guest", metavar="GUEST", help="the original")
     parser.add_argument("name", metavar="NEW", help="the name of the new guest")
-    at = "use the newest copy up to this time (UTC), such as '2026-12-16 20:00'"
+    at = f"use the newest copy up to {AT}"
     parser.add_argument("--at", metavar="TIME", default="", help=at)
     parser.add_argument("--cpu", type=count, metavar="N", help="number of processors")
     parser.add_argument("--memory", type=mib, metavar="SIZE", help="in MiB, or as 8G")

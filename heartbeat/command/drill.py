@@ -253,6 +253,7 @@ def _list(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the drills that were done from this node."""
     from vmha.heartbeat.command.tables import Table, show
     from vmha.heartbeat.drill.record import kept
+    from vmha.heartbeat.text.times import moment
 
     found = kept()
     if arguments.json:
@@ -262,16 +263,12 @@ def _list(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.line("No drill was done from this node yet.")
         return 0
     rows = [
-        [_time(one.began_s), one.fault, one.subject, _result(one), _longest(one)]
+        [moment(one.began_s), one.fault, one.subject, _result(one), _longest(one)]
         for one in found
     ]
     columns = ("time", "fault", "subject", "result", "longest outage s")
     show(streams, Table("", columns, rows, frozenset({columns[-1]})))
     return 0
-
-
-def _time(at_s: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
 
 
 def _result(one: Record) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text.times import reprinted
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -116,7 +117,7 @@ def show(
     for failure in failures if isinstance(failures, list) else ():
         streams.line(
             f"  failed: {failure['operation']} on {failure['node']} "
-            f"{failure['when']}: {failure['reason']}"
+            f"{reprinted(failure['when'])}: {failure['reason']}"
         )
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text import times
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -30,12 +31,12 @@ EXAMPLES = """\
   vmha history
   vmha history --last failover
   vmha history db1 --since 30d          # where it ran, and why it moved
-  vmha history node2 --since "2026-12-17 03:00" --stages"""
+  vmha history node2 --since "2026-12-17 03:00+01:00" --stages"""
 ANSWERS_S = 30.0
 WEEK, YEAR = "7d", "365d"
 LASTS = ("failover", "guest", "move", "drill")
 UNITS = {"m": 60.0, "h": 3600.0, "d": 86400.0, "w": 604800.0}
-MOMENTS = ("%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d")
+AGES = "30m, 12h, 7d, 4w"
 SHOWN_ERROR_S = 0.05
 
 
@@ -46,8 +47,8 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--since",
         type=since,
         metavar="TIME",
-        help='30m, 12h, 7d, 4w, or "2026-12-17 03:00" (default: 7d; for --last, all '
-        "that is recorded)",
+        help=f"an age ({AGES}), or a time such as '{times.EXAMPLE}'; local time "
+        "without an offset (default: 7d; for --last, all that is recorded)",
     )
     last = "show the last incident of a kind: " + ", ".join(LASTS)
     parser.add_argument("--last", choices=LASTS, metavar="KIND", help=last)
@@ -61,14 +62,10 @@ def since(text: str) -> float:
     ago = re.fullmatch(r"(\d{1,6})([mhdw])", text)
     if ago:
         return time.time() - int(ago[1]) * UNITS[ago[2]]
-    for form in MOMENTS:
-        try:
-            return time.mktime(time.strptime(text.replace("T", " "), form))
-        except (ValueError, OverflowError):
-            continue
-    raise argparse.ArgumentTypeError(
-        f'{text!r} is not accepted: give 30m, 12h, 7d, 4w, or "2026-12-17 03:00"'
-    )
+    try:
+        return times.since(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(f"{error}, or an age: {AGES}") from None
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
@@ -80,7 +77,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     name, last = arguments.name or "", arguments.last or ""
     # The last incident is mostly a recent one, and a year of logs takes long.
     ages = (WEEK, YEAR) if last else (WEEK,)
-    for since_s in [arguments.since] if arguments.since else map(since, ages):
+    for since_s in map(since, ages) if arguments.since is None else [arguments.since]:
         found = gather(since_s, streams.environ, Deadline(ANSWERS_S))
         incidents = select(found, name, last, time.time())
         if incidents:
@@ -148,7 +145,7 @@ def _show(
 
     is_whole = bool(arguments.last or arguments.stages)
     for one in incidents:
-        streams.line(f"{_moment(one.at_s)}  {one.sentence}")
+        streams.line(f"{times.moment(one.at_s)}  {one.sentence}")
         if is_whole:
             for line in stages(one):
                 streams.line(line)
@@ -157,7 +154,7 @@ def _show(
             streams.line()
     if not incidents:
         what = f"No {arguments.last} is" if arguments.last else "Nothing is"
-        streams.line(f"{what} recorded since {_moment(since_s)}.")
+        streams.line(f"{what} recorded since {times.moment(since_s)}.")
         if arguments.last not in (None, "drill"):
             streams.line("Failures that a drill has caused: vmha history --last drill")
     for node, reason in found.unasked.items():
@@ -171,18 +168,14 @@ def stages(incident: Incident) -> list[str]:
     if not incident.stages:
         return []
     first_s = incident.stages[0].at_s
-    times = [_since_first(stage, first_s) for stage in incident.stages]
-    widths = [max(map(len, times)), max(len(stage.text) for stage in incident.stages)]
+    offsets = [_since_first(stage, first_s) for stage in incident.stages]
+    widths = [max(map(len, offsets)), max(len(stage.text) for stage in incident.stages)]
     return [
         f"  {at:>{widths[0]}}  {stage.text:<{widths[1]}}  {stage.source}".rstrip()
-        for at, stage in zip(times, incident.stages)
+        for at, stage in zip(offsets, incident.stages)
     ]
 
 
 def _since_first(stage: Stage, first_s: float) -> str:
     error = f" ±{stage.error_s:.1f}" if stage.error_s >= SHOWN_ERROR_S else ""
     return f"+{stage.at_s - first_s:.1f}{error} s"
-
-
-def _moment(at_s: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))

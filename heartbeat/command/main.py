@@ -24,6 +24,7 @@ from vmha.heartbeat.command import table
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
+from vmha.heartbeat.text import times
 
 BAD_INPUT = 2
 DEFECT = 3
@@ -131,7 +132,7 @@ def _dispatch(words: Sequence[str], streams: Streams) -> int:
     module.add(parser)
     own, command = _separated(words[1:], getattr(module, "TAKES_COMMAND", False))
     try:
-        arguments = parser.parse_args(own)
+        arguments = parser.parse_args(times.joined(own))
     except SystemExit as done:  # --help has been printed
         return int(done.code or 0)
     arguments.command = command

@@ -9,6 +9,7 @@ import argparse
 import time
 
 from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.command import history
 from vmha.heartbeat.command.difference import seconds
 from vmha.heartbeat.command.streams import Streams
 
@@ -24,14 +25,21 @@ DAY_S = 86400.0
 
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
-    moment = "seconds since 1970 (default: a day ago)"
-    parser.add_argument("--since", type=float, metavar="EPOCH", help=moment)
+    moment = "seconds since 1970, or a time as for vmha history (default: a day ago)"
+    parser.add_argument("--since", type=_since, metavar="TIME", help=moment)
     limit = f"answer within this time (default: {LIMIT_S:.0f})"
     parser.add_argument(
         "--limit", type=seconds, default=LIMIT_S, metavar="SECONDS", help=limit
     )
     shape = "print JSON, which is the only format"
     parser.add_argument("--json", action="store_true", help=shape)
+
+
+def _since(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        return history.since(text)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:

@@ -11,6 +11,7 @@ from functools import partial
 
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.text.times import duration, moment, stamp
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -110,7 +111,7 @@ def _check_words(arguments: argparse.Namespace) -> None:
     from vmha.heartbeat.backup.snapshot.snapshot import NAME
 
     if arguments.name is None:
-        arguments.name = time.strftime("%Y%m%dT%H%M%S", time.gmtime())
+        arguments.name = stamp(time.time())
     _kept_s(getattr(arguments, "kept", None))
     if not NAME.fullmatch(arguments.name):
         raise BadUsage(
@@ -169,9 +170,8 @@ def _create(
     streams: Streams,
 ) -> int:
     from vmha.heartbeat.backup.snapshot import running
-    from vmha.heartbeat.text.times import duration, moment
 
-    ends_s = time.time() + _kept_s(arguments.kept)
+    ends_s = int(time.time()) + _kept_s(arguments.kept)  # stored in whole seconds
     with running.opened(guest) as one:
         made = one.create(
             arguments.name, ends_s, parameters, arguments.yes, streams.say
@@ -219,8 +219,6 @@ def _list(
 
 
 def _row(guest: str, one: Snapshot) -> tuple[str, ...]:
-    from vmha.heartbeat.text.times import moment
-
     state = f"not {', '.join(one.missing)}" if one.missing else "all"
     return guest, one.name, moment(one.made_s), moment(one.ends_s), state
 
@@ -273,7 +271,6 @@ def _revert(
     from vmha.heartbeat.backup.snapshot import stored
     from vmha.heartbeat.backup.snapshot.reverting import Reverting
     from vmha.heartbeat.command import downtime
-    from vmha.heartbeat.text.times import duration
 
     disks = disks_of(guest, parameters)
     wanted = _named(guest, arguments.name, stored.snapshots(disks))

@@ -15,6 +15,7 @@ from vmha.heartbeat.command.difference import seconds
 from vmha.heartbeat.command.errors import Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
+from vmha.heartbeat.text.times import moment, reprinted
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -177,7 +178,6 @@ def _show(
 ) -> None:
     """Show the verdict, what asks for somebody, the nodes; with --all the rest."""
     from vmha.heartbeat.command.tables import Table, headline, paragraph, show
-    from vmha.heartbeat.text.times import moment
 
     faults = problems(found)
     name = f"Cluster {found.cluster}" if found.cluster else "This cluster"
@@ -226,7 +226,7 @@ def _show_rest(found: Overview, failover: Incident | None, streams: Streams) -> 
             paragraph(streams, f"{title}: {listed(names)}.")
     for event in found.fencings[:1]:
         if (event.target, event.status) != shown:
-            when = f", {event.when}" if event.when else ""
+            when = f", {reprinted(event.when)}" if event.when else ""
             done = f"{event.action}, {event.status}"
             streams.line(f"Last fencing: {event.target} ({done}{when})")
 
@@ -381,7 +381,7 @@ def _show_all(found: Overview, streams: Streams) -> None:
     heads = ("device", "state", "fences", "answer")
     show(streams, Table("Fence devices", heads, fencing))
     events = [
-        (e.when, e.target, e.action, e.status, e.by or "-")
+        (reprinted(e.when), e.target, e.action, e.status, e.by or "-")
         for e in found.fencings[:FENCINGS]
     ]
     titles = ("when", "node", "action", "result", "by")

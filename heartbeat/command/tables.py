@@ -6,12 +6,17 @@ that grep and awk see the same on every machine.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from vmha.heartbeat.command.streams import Streams, harmless
+from vmha.heartbeat.text.times import PRINTED
 
 GAP = "  "
+UNBROKEN = "\N{NO-BREAK SPACE}"
+ROOMY = 72
+"""From so many columns on, a terminal has room for a time on one line."""
 
 
 class Table(NamedTuple):
@@ -61,10 +66,13 @@ def _rich(streams: Streams, table: Table) -> bool:
         from rich import table as tables
     except ImportError:
         return False
+    whole = _first_time(table) if streams.width >= ROOMY else None
     drawn = tables.Table(box=box.SIMPLE_HEAD, show_edge=False)
     for column in table.columns:
         justify = "right" if column in table.numbers else "left"
-        drawn.add_column(text.Text(column), justify=justify, overflow="fold")
+        drawn.add_column(
+            text.Text(column), justify=justify, overflow="fold", no_wrap=column == whole
+        )
     for row in table.rows:
         drawn.add_row(*(text.Text(cell) for cell in row))
     screen = console.Console(
@@ -73,10 +81,20 @@ def _rich(streams: Streams, table: Table) -> bool:
         no_color=not streams.has_colour,
         highlight=False,
     )
+    if whole and screen.measure(drawn).maximum >= screen.width:
+        drawn.padding = (0, 0)  # the other columns need the room
     if table.title:
         screen.print(text.Text(table.title, style="bold"))
     screen.print(drawn)
     return True
+
+
+def _first_time(table: Table) -> str | None:
+    """Return the first column with a time: people paste it, so it stays on one line."""
+    for column, cells in zip(table.columns, zip(*table.rows)):
+        if any(re.fullmatch(PRINTED, cell) for cell in cells):
+            return column
+    return None
 
 
 def headline(streams: Streams, verdict: str, style: str, rest: str = "") -> None:
@@ -95,7 +113,7 @@ def headline(streams: Streams, verdict: str, style: str, rest: str = "") -> None
 
 
 def paragraph(streams: Streams, words: str, indent: str = "") -> None:
-    """Write a sentence; a terminal gets it in lines that break no word."""
+    """Write a sentence; a terminal gets it in lines that break no word and no time."""
     import textwrap
 
     if not streams.out.isatty():
@@ -103,11 +121,11 @@ def paragraph(streams: Streams, words: str, indent: str = "") -> None:
         return
     hanging = f"{indent}  "
     for line in textwrap.wrap(
-        words,
+        re.sub(PRINTED, lambda found: found[0].replace(" ", UNBROKEN), words),
         streams.width,
         initial_indent=indent,
         subsequent_indent=hanging,
         break_long_words=False,
         break_on_hyphens=False,
     ):
-        streams.line(line)
+        streams.line(line.replace(UNBROKEN, " "))

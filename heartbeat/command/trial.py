@@ -15,6 +15,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.records.trials import FAILED, POSTPONED, Trial
+from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -103,7 +104,7 @@ def history(
         streams.json({"trials": [one._asdict() for one in found]})
         return 0
     for one in found:
-        at = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(one.at_s))
+        at = moment(one.at_s)
         streams.line(f"{at}  {one.guest} on {one.node}: {one.outcome}: {one.text}")
     if not found:
         streams.line("There was no restore drill yet. To run one: vmha backup drill")

@@ -8,6 +8,7 @@ import os
 from vmha.heartbeat.command import apply, consent, difference
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text.times import reprinted
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -67,7 +68,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if changed:
         said = f"refused: changed since the apply: {', '.join(changed)}"
         return _refused(said, arguments, streams, changed)
-    streams.say(f"reverting: {words.get('file')}, applied {words.get('time')}")
+    applied = reprinted(words.get("time", ""))
+    streams.say(f"reverting: {words.get('file')}, applied {applied}")
     proposal = proposed(live, after, deadline, streams.progress)
     answer = apply.decide(proposal, arguments, streams)
     if answer is None:

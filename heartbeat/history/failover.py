@@ -5,7 +5,6 @@ Pure. Called by ``finding``.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 
 from vmha.heartbeat.history import wording
@@ -24,6 +23,7 @@ from vmha.heartbeat.history.losses import Loss
 from vmha.heartbeat.history.outages import Down
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import AGENT, Event
+from vmha.heartbeat.text.times import moment
 
 HEALTH_S = 3600.0
 STOP_S = 600.0
@@ -123,7 +123,7 @@ def _cause(loss: Loss, events: Sequence[Event]) -> tuple[str, str]:
 def _logged(event: Event) -> str:
     """Return the sentence for what a node's controller has logged."""
     title = "Power" if event.result == "Power Supply" else "Hardware"
-    at = time.strftime("%H:%M:%S", time.localtime(event.at_s))
+    at = moment(event.at_s)
     return f'{title}. The controller of {event.subject} logged "{event.text}" at {at}.'
 
 

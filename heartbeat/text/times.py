@@ -10,10 +10,13 @@ from __future__ import annotations
 import math
 import re
 import time
+from collections.abc import Sequence
 
 UNITS = (("days", 86400.0, 172800.0), ("h", 3600.0, 7200.0), ("min", 60.0, 90.0))
 """Each with its length, and from how many seconds on it is used."""
 EXAMPLE = "2026-12-17 03:00:00+01:00"
+PRINTED = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d[+-]\d\d:\d\d"
+"""Finds a ``moment`` in a text."""
 _ISO_8601 = r"""(?aix)
     (?P<year>\d{4}) (?P<dash>-)? (?P<month>(?(dash)\d\d?|\d\d))
     (?(dash)-) (?P<day>(?(dash)\d\d?|\d\d))
@@ -43,14 +46,19 @@ def _short(number: float) -> str:
 
 def moment(at_s: float) -> str:
     """Return the local date and time, as in 2026-12-17 03:00:00+01:00."""
-    return f"{time.strftime('%Y-%m-%d', time.localtime(at_s))} {time_of_day(at_s)}"
+    text = time.strftime("%Y-%m-%d %H:%M:%S%z", time.localtime(at_s))
+    return f"{text[:-2]}:{text[-2:]}"
 
 
-def time_of_day(at_s: float) -> str:
-    """Return the local time, as in 03:00:00+01:00, for a text that has the date."""
-    local = time.localtime(at_s)
-    offset = time.strftime("%z", local)
-    return f"{time.strftime('%H:%M:%S', local)}{offset[:3]}:{offset[3:]}"
+def stamp(at_s: float) -> str:
+    """Return a time as a part of a name, as in 20261217T020000Z."""
+    return time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(at_s))
+
+
+def reprinted(text: str) -> str:
+    """Return a time that another program has printed as a ``moment``, else the text."""
+    at_s = recorded(text)
+    return moment(at_s) if at_s else text
 
 
 def both(at_s: float) -> str:
@@ -80,6 +88,31 @@ def since(text: str) -> float:
     Raises ValueError with a sentence.
     """
     return _read(text, is_local=True)[0]
+
+
+def recorded(text: str) -> float:
+    """Return a time that another program has printed, 0.0 if the text is none."""
+    try:
+        return since(text)
+    except ValueError:
+        return 0.0
+
+
+def joined(words: Sequence[str]) -> list[str]:
+    """Return a command line in which a time that was pasted without quotes is one word.
+
+    No name of a guest or node looks like a date and a time of day.
+    """
+    found: list[str] = []
+    is_open = False
+    for word in words:
+        if is_open and re.fullmatch(r"Z|UTC|[+-][\d:]+", word):
+            found[-1], is_open = f"{found[-1]} {word}", False
+            continue
+        follows_day = found and re.fullmatch(r"(--\w+=)?\d{4}-\d\d-\d\d", found[-1])
+        is_open = bool(follows_day and re.match(r"\d\d?:\d\d", word))
+        found.append(f"{found.pop()} {word}" if is_open else word)
+    return found
 
 
 def _read(text: str, is_local: bool) -> tuple[float, int]:

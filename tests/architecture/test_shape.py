@@ -35,6 +35,35 @@ BUILDING_METHODS = {
     "values",
 }
 
+# What turns a time into text, or text into a time.
+TIME_FORMATS = {
+    "asctime",
+    "ctime",
+    "formatdate",
+    "fromisoformat",
+    "fromtimestamp",
+    "isoformat",
+    "strftime",
+    "strptime",
+    "utcfromtimestamp",
+}
+# All others print and read times with text/times.py.
+OWN_TIME_FORMAT = {
+    "heartbeat/text/times.py": "the one printer and reader",
+    "agents/health/node/sources/rasdaemon.py": "rasdaemon's database",
+    "agents/vm/presence/partner.py": "the fencer's history",
+    "fence/protocol/reporter.py": "the debug file; fence may not import heartbeat",
+    "heartbeat/backup/create/retention.py": "days, weeks and months as keys",
+    "heartbeat/backup/offsite/": "restic's options and answers",
+    "heartbeat/command/restoring.py": "the name of a copy in --at",
+    "heartbeat/drill/record.py": "the name of a file",
+    "heartbeat/history/alerts/targets.py": "the Date header of a mail",
+    "heartbeat/operations/moves.py": "a rule in the CIB",
+    "heartbeat/records/controller.py": "FreeIPMI's output",
+    "heartbeat/records/copies.py": "the name of a copy",
+    "heartbeat/records/lines.py": "log files",
+}
+
 # The run() of the agents, of the fence agents and of the command.
 BROAD_CATCH = {
     "agents/protocol/agent.py",
@@ -137,3 +166,15 @@ def _broad_catches(tree: ast.AST) -> Iterator[ast.ExceptHandler]:
             passes_on = isinstance(last, ast.Raise) and last.exc is None
             if caught in {"Exception", "BaseException"} and not passes_on:
                 yield node
+
+
+def test_times_for_people_are_printed_and_read_in_one_place() -> None:
+    """A second printer would forget the offset, a second reader refuse it."""
+    offenders = {
+        module.path
+        for module in production()
+        if not module.path.startswith(tuple(OWN_TIME_FORMAT))
+        for node in ast.walk(module.tree)
+        if getattr(node, "attr", getattr(node, "id", "")) in TIME_FORMATS
+    }
+    assert offenders == set()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from typing import TYPE_CHECKING
 
@@ -179,6 +180,7 @@ def test_the_debug_file_gets_the_progress_and_only_root_may_read_it(
     kept = debug.read_text()
     assert "looking for no-such-bmc.invalid" in kept
     assert "cannot be resolved" in kept
+    assert re.match(r"[\d-]{10} [\d:]{8}[+-]\d{4} ", kept), "a time has its offset"
     assert "Qz7" not in kept
     assert debug.stat().st_mode & 0o777 == 0o600
     for bad in (tmp_path, tmp_path / "no/such/folder"):

@@ -7,10 +7,10 @@ other record that could be lost or differ.
 from __future__ import annotations
 
 import re
-import time
 from typing import NamedTuple
 
 from vmha.heartbeat.text.sizes import size
+from vmha.heartbeat.text.times import stamp
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -66,8 +66,7 @@ def read(images: Mapping[str, Mapping[str, int]]) -> list[Snapshot]:
 
 def before_revert(now_s: float, ends_s: float) -> Snapshot:
     """Return the snapshot that keeps what a revert takes away."""
-    at = time.strftime("%Y%m%dT%H%M%S", time.gmtime(now_s))
-    return Snapshot(f"{BEFORE_REVERT}-{at}", now_s, ends_s)
+    return Snapshot(f"{BEFORE_REVERT}-{stamp(now_s)}", now_s, ends_s)
 
 
 def standstill_s(size_bytes: int) -> float:

@@ -20,6 +20,7 @@ from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.doctor import devices
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.records import fencings
+from vmha.heartbeat.text.times import recorded
 
 ADMIN = "/usr/sbin/stonith_admin"
 AT_ONCE = 4
@@ -77,7 +78,7 @@ def history(text: str) -> list[dict[str, str]]:
         }
         for event in _elements(text, "fence_event")
     ]
-    return sorted(found, key=lambda event: event["completed"], reverse=True)
+    return sorted(found, key=lambda event: recorded(event["completed"]), reverse=True)
 
 
 def _in_turn(cib: Cib, node: str) -> list[Resource]:

@@ -6,13 +6,13 @@ by it.
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from typing import NamedTuple
 
 from vmha.agents.protocol.text import one_line
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import OK
+from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -135,9 +135,8 @@ def _headline(events: Sequence[Event]) -> str:
 
 def _happened(reports: Sequence[Report]) -> Iterator[str]:
     for one in reports[:MOST_LINES]:
-        at = time.strftime("%H:%M:%S", time.localtime(one.event.at_s))
         times = f" ({one.times} times)" if one.times > 1 else ""
-        yield f"  {at}  {_sentence(one.event)}{times}"
+        yield f"  {moment(one.event.at_s)}  {_sentence(one.event)}{times}"
     if len(reports) > MOST_LINES:
         yield f"  and {len(reports) - MOST_LINES} more"
 

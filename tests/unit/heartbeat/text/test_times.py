@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from lab.zones import BERLIN, ZONES, zone
 
 from vmha.heartbeat.records.copies import name_of
-from vmha.heartbeat.text.times import both, moment, since, until
+from vmha.heartbeat.text.times import both, joined, moment, since, stamp, until
 
 TWO_UTC_S = 1797472800  # date -d '2026-12-17 02:00 UTC' +%s
 SUMMER_ENDS_S = 1792890000  # date -d '2026-10-25 01:00 UTC' +%s
@@ -21,7 +21,7 @@ zones = st.sampled_from(ZONES)
 @example(math.nextafter(TWO_UTC_S, 0), BERLIN, "UTC")
 def test_a_printed_time_is_read_as_its_own_second_in_any_zone(at_s, there, here):
     with zone(there):
-        printed = [moment(at_s), name_of(at_s), *both(at_s).split(" = ")]
+        printed = [moment(at_s), name_of(at_s), stamp(at_s), *both(at_s).split(" = ")]
     with zone(here):
         for text in printed:
             assert since(text) == math.floor(at_s)
@@ -111,3 +111,17 @@ def test_without_an_offset_until_is_utc_and_since_is_local():
 def test_what_is_no_time_is_refused_with_an_example(read, text):
     with pytest.raises(ValueError, match="2026-12-17 03:00:00"):
         read(text)
+
+
+@pytest.mark.parametrize(
+    ("typed", "words"),
+    [
+        ("--at 2026-12-17 03:00+01:00 db", ["--at", "2026-12-17 03:00+01:00", "db"]),
+        ("--at=2026-12-17 03:00 -03:30 -h", ["--at=2026-12-17 03:00 -03:30", "-h"]),
+        ("--at 2026-12-17 03:00:00 UTC Z", ["--at", "2026-12-17 03:00:00 UTC", "Z"]),
+        ("--at 2026-12-17 Z", ["--at", "2026-12-17", "Z"]),
+        ("db 03:00 UTC", ["db", "03:00", "UTC"]),
+    ],
+)
+def test_only_the_words_of_a_time_are_joined(typed, words):
+    assert joined(typed.split()) == words
