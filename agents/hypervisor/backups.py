@@ -74,16 +74,15 @@ class Backups:
         checkpoint = self.checkpoints()[name]
         return str(self._ask(f"read checkpoint {name}", checkpoint.getXMLDesc))
 
-    def restore_checkpoint(self, xml: str) -> None:
+    def restore_checkpoint(self, xml: str, is_checked: bool = True) -> None:
         """Tell this host's libvirt of a checkpoint whose bitmaps are in the disks.
 
-        Raises Refused if they are not, or not whole: QEMU writes them when it ends, and
-        a killed one has not.
+        If ``is_checked``, raises Refused if they are not, or not whole: QEMU writes
+        them when it ends, and a killed one has not.
         """
-        flags = (
-            libvirt.VIR_DOMAIN_CHECKPOINT_CREATE_REDEFINE
-            | libvirt.VIR_DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE
-        )
+        flags = libvirt.VIR_DOMAIN_CHECKPOINT_CREATE_REDEFINE
+        if is_checked:
+            flags |= libvirt.VIR_DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE
         create = self._domain.checkpointCreateXML
         self._ask("restore a checkpoint", create, xml, flags)
 
@@ -94,14 +93,11 @@ class Backups:
             flag = libvirt.VIR_DOMAIN_CHECKPOINT_DELETE_METADATA_ONLY
             self._ask(f"forget checkpoint {name}", checkpoint.delete, flag)
 
-    def delete_checkpoints(self, prefix: str, kept: str) -> None:
-        """Delete the checkpoints with this prefix, but one; what fails stays."""
-        for name, checkpoint in self.checkpoints().items():
-            if name != kept and name.startswith(prefix):
-                try:
-                    self._ask(f"delete checkpoint {name}", checkpoint.delete)
-                except AgentError:
-                    continue
+    def delete_checkpoint(self, name: str) -> None:
+        """Delete a checkpoint with its bitmaps, if libvirt has it."""
+        checkpoint = self.checkpoints().get(name)
+        if checkpoint is not None:
+            self._ask(f"delete checkpoint {name}", checkpoint.delete)
 
     def freeze(self) -> None:
         """Write out and freeze the file systems, through the agent in the guest."""

@@ -5,8 +5,8 @@ runs where; ``options`` asks which cluster options the installed Pacemaker has;
 ``saved`` reads answers that were saved in files. ``fence_agent`` runs a fence agent.
 ``sleepers`` says which nodes are switched off on purpose. ``remote`` runs a command on
 another node, ``parallel`` asks many at once, ``site`` asks what a node itself knows,
-``definitions`` gives every node the definition of a new guest. Called by every
-capability. Decides nothing.
+``definitions`` gives every node the definition of a new guest, ``checkpoints`` removes
+the bitmaps of old backups. Called by every capability. Decides nothing.
 
 For operations that change where guests run: ``refusal`` says why none may begin now,
 ``claim`` lets one run at a time, ``unchanged`` notices other administrators, ``arming``

@@ -22,6 +22,7 @@ from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.images import Export
 from vmha.heartbeat.backup.progress import SPARE_BYTES
 from vmha.heartbeat.backup.safeguard import GaveWay
+from vmha.heartbeat.cluster.checkpoints import PREFIX, keep_only
 from vmha.heartbeat.records.copies import (
     CHECKPOINT,
     DEFINITION,
@@ -45,7 +46,6 @@ if TYPE_CHECKING:
 SCRATCH = "/var/lib/vmha/backup"
 SOCKET = "vmha.sock"  # no longer than libvirt's monitor.sock beside it
 STALLS_S = 300.0
-PREFIX = "vmha-"
 
 Report = Callable[[str], None]
 
@@ -115,11 +115,18 @@ class Copier:
         if base.copy is not None:
             base = self._recorded(base.copy)
         # A killed backup may have left the checkpoint of a copy that never came.
+        last = f"{PREFIX}{copies[0].name}" if copies else ""
+        self._keep_only(chosen, last)
         taken = {name.removeprefix(PREFIX) for name in self._backups.checkpoints()}
         with hold.begun(self._site.folder, self._site.owner, copies, taken) as place:
             copy = self._made(definition, chosen, base, place)
-        self._backups.delete_checkpoints(PREFIX, f"{PREFIX}{copy.name}")
+        self._keep_only(chosen, f"{PREFIX}{copy.name}", last)
         return copy
+
+    def _keep_only(self, chosen: list[Disk], kept: str, last: str = "") -> None:
+        paths = {one.target: one.source for one in chosen if one.records_changes}
+        for problem in keep_only(self._backups, paths, kept, last):
+            self._say(f"{self._guest}: an old bitmap may be left: {problem}")
 
     def _clear(self) -> None:
         """End the job that a killed backup of this guest has left; raises Refused."""
@@ -138,7 +145,6 @@ class Copier:
         is defined on this node it keeps those whose changes were lost, too.
         """
         try:
-            self._backups.forget_checkpoint(f"{PREFIX}{last.name}")
             text = (self._site.folder / last.name / CHECKPOINT).read_text("utf-8")
             self._backups.restore_checkpoint(text)
         except (OSError, AgentError):

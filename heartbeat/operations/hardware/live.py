@@ -6,8 +6,10 @@ change is read back until the guest has it.
 
 from __future__ import annotations
 
-from vmha.agents.hypervisor import domains, resizing, suitability
+from vmha.agents.hypervisor import domains, resizing, suitability, volumes
+from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import checkpoints
 from vmha.heartbeat.operations.hardware import cards, definition, limits, slots
 from vmha.heartbeat.operations.hardware.change import Disk, Running
 from vmha.heartbeat.operations.hardware.definition import KIB, Hardware, module
@@ -181,10 +183,29 @@ class Live:
             return
         if now_bytes != before_bytes or after_bytes < now_bytes:
             raise Refused(f"somebody else has changed the size of {disk}")
-        resizing.set_disk(*self._guest, disk, after_bytes)
+        try:
+            resizing.set_disk(*self._guest, disk, after_bytes)
+        except Refused:  # perhaps for a bitmap that a killed QEMU has left
+            connection, _, domain = self._guest
+            path, backups = self._qcow2(disk), Backups(connection, domain)
+            if not (path and checkpoints.remove_broken(backups, disk, path)):
+                raise
+            resizing.set_disk(*self._guest, disk, after_bytes)
         found_bytes, _ = resizing.disk_sizes(*self._guest, disk)
         if found_bytes != after_bytes:
             raise Refused(f"{disk} has {found_bytes} bytes after the change")
+
+    def _qcow2(self, disk: str) -> str:
+        """Return the path of a disk's qcow2 image, "" if it has none on this node."""
+        element = disks(self._root())[disk]
+        source = element.find("source")
+        if source is None or element.find("driver[@type='qcow2']") is None:
+            return ""
+        if source.get("pool"):
+            names = str(source.get("pool")), str(source.get("volume"))
+            place = volumes.place(*self._host, *names)
+            return place.path if place else ""
+        return str(source.get("file") or source.get("dev") or "")
 
 
 def disks(root: etree._Element) -> Mapping[str, etree._Element]:

@@ -1,0 +1,111 @@
+"""Removes the bitmaps that vmha's backups have left in a running guest's images.
+
+Called by backups and by ``vmha resize``. A bitmap is in the image; its checkpoint is in
+the libvirt of one node, and ends there with the guest. QEMU resizes no image with a
+bitmap that a killed QEMU has left. libvirt removes any bitmap, also a broken one, if it
+is first given a checkpoint of that name (qemu_checkpoint.c). So QEMU's monitor, which
+would taint the guest, is not needed. Bitmaps of other programs are never touched.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import suppress
+
+from lxml import etree
+
+from vmha.agents.protocol import process
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import AgentError, Refused
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from vmha.agents.hypervisor.backups import Backups
+
+PREFIX = "vmha-"
+"""With the name of a copy it makes that of its checkpoint and bitmaps."""
+QEMU_IMG = "/usr/bin/qemu-img"
+ANSWERS_S = 20.0
+_OWN = re.compile(rf"{PREFIX}\d{{4}}-\d\d-\d\dT\d{{6}}Z")
+
+
+def keep_only(
+    backups: Backups, images: Mapping[str, str], kept: str, last: str = ""
+) -> list[str]:
+    """Remove all of vmha's bitmaps but ``kept``; return why some may have stayed.
+
+    ``images`` has the paths of the qcow2 images by disk, "" for one on the network.
+    That cannot be listed, so ``last`` names the bitmap that it is likely to have.
+    """
+    problems = []
+    try:
+        for name in _own(backups.checkpoints()) - {kept}:
+            _delete(backups, name)
+        for disk, path in images.items():
+            stored = _stored(path) - {kept} if path else set()
+            problems += [_remove(backups, disk, name) for name in sorted(stored)]
+            if last not in ("", kept, *stored):
+                _remove(backups, disk, last)  # mostly it is gone already
+    except AgentError as error:
+        problems.append(str(error))
+    return [problem for problem in problems if problem]
+
+
+def remove_broken(backups: Backups, disk: str, path: str) -> bool:
+    """Remove vmha's broken bitmaps from a qcow2 image; return whether there was one.
+
+    The image marks whole ones as "in-use" too, so libvirt is asked. Raises AgentError.
+    """
+    is_removed, known = False, backups.checkpoints()
+    for name in sorted(_stored(path)):
+        try:
+            backups.restore_checkpoint(_checkpoint(disk, name))
+        except Refused:
+            is_removed |= not _remove(backups, disk, name)
+        if name not in known:
+            backups.forget_checkpoint(name)
+    return is_removed
+
+
+def _delete(backups: Backups, name: str) -> None:
+    """Delete a checkpoint that libvirt has; it refuses if one disk lacks the bitmap."""
+    with suppress(Refused):
+        backups.delete_checkpoint(name)
+    backups.forget_checkpoint(name)
+
+
+def _remove(backups: Backups, disk: str, name: str) -> str:
+    """Remove one bitmap of one disk; return libvirt's reason if it refuses."""
+    try:
+        backups.restore_checkpoint(_checkpoint(disk, name), is_checked=False)
+        backups.delete_checkpoint(name)
+    except Refused as error:
+        backups.forget_checkpoint(name)
+        return str(error)
+    return ""
+
+
+def _checkpoint(disk: str, name: str) -> str:
+    root = etree.Element("domaincheckpoint")
+    etree.SubElement(root, "name").text = name
+    etree.SubElement(root, "creationTime").text = "0"
+    listed = etree.SubElement(root, "disks")
+    etree.SubElement(listed, "disk", name=disk, checkpoint="bitmap", bitmap=name)
+    return etree.tostring(root, encoding="unicode")
+
+
+def _stored(path: str) -> set[str]:
+    """Return vmha's bitmaps in an image; QEMU stores a new one only when it ends."""
+    words = [QEMU_IMG, "info", "-U", "--output=json", "-f", "qcow2", path]
+    answer = process.run(words, Deadline(ANSWERS_S))
+    if answer.exit_code != 0:
+        raise Refused(" ".join(answer.stderr.split()))
+    facts = json.loads(answer.stdout).get("format-specific", {}).get("data", {})
+    return _own(bitmap["name"] for bitmap in facts.get("bitmaps", ()))
+
+
+def _own(names: Iterable[str]) -> set[str]:
+    return {name for name in names if _OWN.fullmatch(name)}
