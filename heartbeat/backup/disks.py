@@ -10,8 +10,6 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.domainxml import firmware
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -59,8 +57,6 @@ def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
         paths += element.attributes("source", "dev")
         kinds = element.attributes("driver", "type")
         found.append(Disk(target, paths[0] if paths else "", (kinds or ["raw"])[0]))
-    if firmware.tpm_source(definition):
-        left_out.append("the TPM state (in its own <source>)")
     return found, left_out
 
 

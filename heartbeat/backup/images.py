@@ -1,141 +1,213 @@
-"""Disk images through QEMU's own tools: copy, chain, check, read back.
+"""Disk images through QEMU's own tools: copy, compare, check.
 
-Called by ``copying``, ``verification`` and ``restoring``. All data go from one program
-of QEMU to a file, none through Python. While a program works, ``watch`` is called
-several times a second; what it raises ends the program.
+Called by every room. A function that writes an image returns only after the storage has
+it, and it was read back and compared: QEMU's tools end with 0 if their last flush
+fails. Meanwhile ``watch`` is called several times a second; what it raises ends the
+work.
 """
 
 from __future__ import annotations
 
 import json
 import os
-import re
-import subprocess
-from tempfile import TemporaryFile
-from typing import IO, Callable, NamedTuple
+import stat
+import struct
+from contextlib import contextmanager, suppress
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import NotInstalled, Refused
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.backup.work import Failed, Work, flush
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
+    from pathlib import Path
+
+    from vmha.heartbeat.backup.progress import Watch
 
 QEMU_IMG, QEMU_IO = "/usr/bin/qemu-img", "/usr/bin/qemu-io"
 COPIED = "qcow2"
 NEW = "vmha-new"
 """What the name of an image ends with while it is written."""
-LOOKS_S = 0.25
-MOST_READ = 1024 * 1024
-"""Of one command of qemu-io, which keeps what it reads in memory."""
-AT_ONCE = 64
-"""Parts that qemu-io reads at the same time: a guest's changes are many small ones."""
+CONVERT = (QEMU_IMG, "convert", "-p", "-W")
+COMPARE = (QEMU_IMG, "compare", "-p")
 SIZE_AT = 24  # bytes into a qcow2 image
+HEADER = ">4s4xQI"  # magic; offset and length of the backing file's name
+MAGIC = b"QFI\xfb"
+LONGEST_NAME = 1023
 VERSION_2 = "QFI\udcfb\0\0\0\2"  # the first bytes, 0xfb as Python reads it from UTF-8
 ANSWERS_S = 60.0
-KILLED_S = 1.0
-TAIL = 64  # bytes, in which qemu-img's last share stands
-ANSWER = 110  # bytes that qemu-io prints for each command
-_SHARE = re.compile(rb"\(([\d.]+)/100%\)")
-_READ = re.compile(rb"^(?:qemu-io> )*read (\d+)/\d+ bytes", re.M)
-
-Watch = Callable[[float], None]
-"""Gets the share that is done, from 0.0 to 1.0."""
-
-
-class Export(NamedTuple):
-    """A disk that QEMU shows at a socket; ``bitmap`` names its changes, "" for none."""
-
-    socket: str
-    name: str
-    bitmap: str = ""
-
-    @property
-    def options(self) -> dict[str, object]:
-        """Return how QEMU's tools open it (qapi/block-core.json)."""
-        server = {"type": "unix", "path": self.socket}
-        return {"driver": "nbd", "export": self.name, "server": server}
-
-    @property
-    def image(self) -> str:
-        """Return its name as a raw image. No URI: the path has the guest's name."""
-        return f"json:{json.dumps({'file': self.options})}"
+CARRIED = (
+    "compat",
+    "compression-type",
+    "extended-l2",
+    "lazy-refcounts",
+    "refcount-bits",
+)
+"""Of what ``qemu-img info`` says of a qcow2 image, these are options of a new one."""
+CHECK_CODES = {2: "its tables are corrupt", 3: "it has clusters that no table names"}
+"""Exit codes of ``qemu-img check``. Nobody kills the writer of a copy that is kept, so
+leaked clusters mean that the storage has lost a write to a table."""
 
 
-def copy(source: str, kind: str, target: str, watch: Watch, into: str = COPIED) -> None:
-    """Copy a whole image to a new file; zeros take no room. Raises Refused.
+def copy(
+    source: str,
+    kind: str,
+    target: str,
+    watch: Watch,
+    into: str = COPIED,
+    options: str = "",
+) -> None:
+    """Copy a whole image to a new file of mode 0600; zeros take no room.
 
-    ``kind`` and ``into`` are the formats of the source and of the new file.
+    ``kind`` and ``into`` are the formats of the source and of the new file. Raises
+    Refused or OSError; the caller then removes the file.
     """
-    words = [QEMU_IMG, "convert", "-p", "-t", "writeback", "-f", kind]
-    _run([*words, "-O", into, source, target], _last_share, watch)
+
+    def task(work: Work) -> None:
+        if stat.S_ISBLK(os.stat(source).st_mode):  # another node may have written it
+            with open(source, "rb") as device:
+                flush(device.fileno())
+        work.begin("copying", files=2)
+        with written(target) as cache:
+            words = [*CONVERT, "-t", cache, "-f", kind, "-O", into]
+            work.run([*words, *(["-o", options] if options else []), source, target])
+        with comparing(work, target, files=2):
+            work.run([*COMPARE, "-f", kind, "-F", into, source, target])
+        if into == COPIED:
+            check_new(work, target)
+
+    Work(task).wait(watch)
 
 
 def fill(source: str, device: str, watch: Watch) -> None:
-    """Write a copy's whole content to a block device. Raises Refused.
+    """Write a copy's whole content to a block device; raises Refused or OSError.
 
-    Past the node's page cache: a write that fails there would not be noticed.
+    The rest of a larger device stays as it is.
     """
-    words = [QEMU_IMG, "convert", "-n", "-p", "-t", "none", "-f", COPIED]
-    _run([*words, "-O", "raw", source, device], _last_share, watch)
+
+    def task(work: Work) -> None:
+        work.begin("copying", files=2)
+        with _flushed(device, os.open(device, os.O_WRONLY)) as cache:
+            words = [*CONVERT, "-n", "-t", cache, "-f", COPIED, "-O", "raw"]
+            work.run([*words, source, device])
+        part = {"size": size_bytes(source), "file": {"filename": device}}
+        with comparing(work, device, files=2):
+            work.run([*COMPARE, "-f", COPIED, "-F", "raw", source, named(part)])
+
+    Work(task).wait(watch)
 
 
-def copy_changes(export: Export, target: str, previous: str, watch: Watch) -> None:
-    """Copy what has changed since ``previous``, a copy beside the new file.
+@contextmanager
+def written(path: str) -> Iterator[str]:
+    """Create a file that only its owner can read, and flush it after it is written.
 
-    The new file first stands on the export. Reading a part copies it into the file
-    (copy-on-read). Then the file stands on the previous copy instead.
+    Yields the cache mode for QEMU. A file of that name is not used again: somebody may
+    have it open.
     """
-    parts = changes(export)
-    extents = list(_pieces(parts.changed))
-    backing = ["-u", "-F", "raw", "-b", export.image]
-    _ask(["create", "-q", "-f", COPIED, *backing, target, str(parts.size_bytes)])
-    words = [QEMU_IO, "-C", "-t", "writeback", "-f", COPIED, target]
-
-    def done(output: IO[bytes]) -> float:
-        return output.seek(0, os.SEEK_END) / (ANSWER * max(1, len(extents)))
-
-    text = _run(words, done, watch, _reading(extents).encode())
-    wanted, read = sum(n for _, n in extents), sum(map(int, _READ.findall(text)))
-    if read != wanted:
-        raise Refused(f"{wanted - read} bytes of the changes could not be read")
-    _ask(["rebase", "-u", "-F", COPIED, "-b", previous, target])
+    with suppress(FileNotFoundError):
+        os.unlink(path)
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with _flushed(path, descriptor) as cache:
+        yield cache
 
 
-class Changes(NamedTuple):
-    """The size of a disk, and its changed parts as offsets and lengths; in bytes."""
+@contextmanager
+def _flushed(path: str, descriptor: int) -> Iterator[str]:
+    try:
+        yield _cache_mode(path)
+        try:
+            flush(descriptor)
+        except OSError as error:
+            reason = f"the storage has not taken all of {path}: {error.strerror}"
+            raise Refused(reason) from error
+    finally:
+        with suppress(OSError):  # NFS repeats the error of the flush
+            os.close(descriptor)
 
-    size_bytes: int
-    changed: list[tuple[int, int]]
 
+def _cache_mode(path: str) -> str:
+    """Write past the page cache where the file system allows it.
 
-def changes(export: Export) -> Changes:
-    """Return which parts of a disk have changed.
-
-    QEMU's client shows the bitmap in the place of the allocation: what has changed is
-    "no data" (qapi/block-core.json, x-dirty-bitmap).
+    Else the last flush of a node with much memory could take hours, with no progress.
     """
-    options = {**export.options, "x-dirty-bitmap": f"qemu:dirty-bitmap:{export.bitmap}"}
-    parts = json.loads(_ask(["map", "--output=json", f"json:{json.dumps(options)}"]))
-    changed = [(part["start"], part["length"]) for part in parts if not part["data"]]
-    return Changes(sum(part["length"] for part in parts), changed)
+    try:
+        os.close(os.open(path, os.O_RDONLY | os.O_DIRECT))
+    except OSError:
+        return "writeback"
+    return "none"
 
 
-def _pieces(extents: Iterable[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    for start, length in extents:
-        for at in range(start, start + length, MOST_READ):
-            yield at, min(MOST_READ, start + length - at)
+@contextmanager
+def comparing(work: Work, target: str, files: int = 1) -> Iterator[None]:
+    """Be the step after the copying; raises Refused if its program fails."""
+    work.begin("comparing", work.done_bytes, files)
+    try:
+        yield
+    except Failed as error:
+        raise Refused(f"{target} does not read back as written: {error}") from error
 
 
-def _reading(pieces: Sequence[tuple[int, int]]) -> str:
-    """Return qemu-io's commands that read all pieces, so many at a time."""
-    lines = []
-    for number, (start, length) in enumerate(pieces, 1):
-        lines.append(f"aio_read {start} {length}\n")
-        if number % AT_ONCE == 0:
-            lines.append("aio_flush\n")
-    return "".join([*lines, "aio_flush\n"])
+def check_new(work: Work, path: str) -> None:
+    """Raise Refused unless the tables of a new qcow2 image are in order."""
+    work.begin("checking")
+    if damage := check(work, path):
+        raise Refused(f"{path} does not read back as written: {damage}")
+
+
+def check(work: Work, path: str) -> str:
+    """Return what is wrong with the tables of a qcow2 image, "" for nothing."""
+    alone = {"file": {"driver": "file", "filename": path}, "backing": None}
+    try:
+        work.run([QEMU_IMG, "check", "-q", "-U", "-f", COPIED, named(alone)])
+    except Failed as error:
+        if error.exit_code < 0:  # it was killed, which says nothing of the image
+            raise
+        return CHECK_CODES.get(error.exit_code, str(error))
+    return ""
+
+
+def named(options: object) -> str:
+    """Return the name by which QEMU opens these options (qapi/block-core.json)."""
+    return f"json:{json.dumps(options)}"
+
+
+def options(path: str, kind: str) -> str:
+    """Return the options for a new image like this one, which may be in use.
+
+    Raises Refused if it cannot be read, or a new image cannot be like it. A new image
+    has no backing file, snapshots or preallocation.
+    """
+    image = json.loads(_ask(["info", "-U", "--output=json", "-f", kind, path]))
+    own = image.get("format-specific", {}).get("data", {})
+    unlike = f"{path} cannot be made again as it is"
+    if image.get("encrypted"):
+        raise Refused(f"{unlike}: it is encrypted")
+    if "data-file" in own:
+        raise Refused(f"{unlike}: its data are in another file, {own['data-file']}")
+    if own.get("create-type", "monolithicSparse") != "monolithicSparse":
+        raise Refused(f"{unlike}: it is a {kind} image of type {own['create-type']}")
+    if kind != COPIED:
+        return ""
+    pairs = [f"cluster_size={image['cluster-size']}"]
+    for name in filter(own.__contains__, CARRIED):
+        value = own[name]
+        if isinstance(value, bool):
+            value = "on" if value else "off"
+        pairs.append(f"{name.replace('-', '_')}={value}")
+    return ",".join(pairs)
+
+
+def backing_file(path: Path) -> str:
+    """Return the name of the image on which a copy builds, "" for none."""
+    with path.open("rb") as file:
+        size = struct.calcsize(HEADER)
+        magic, at, length = struct.unpack(HEADER, file.read(size).ljust(size))
+        if magic != MAGIC or not at:
+            return ""
+        file.seek(min(at, os.fstat(file.fileno()).st_size))
+        return file.read(min(length, LONGEST_NAME)).decode(errors="replace")
 
 
 def is_old(path: str) -> bool:
@@ -182,77 +254,8 @@ def lock(path: str) -> str:
     return " ".join(answer.stderr.split()).removeprefix("qemu-io: ") or "no answer"
 
 
-def check(path: str) -> str:
-    """Return what is wrong with an image or one that it needs, "" for nothing."""
-    words = [QEMU_IMG, "check", "-q", "-U", "-f", COPIED, path]
-    answer = process.run(words, Deadline(24 * 3600.0))
-    if answer.exit_code in (0, 3):  # 3: parts are allocated that nobody uses
-        return ""
-    return " ".join((answer.stderr or answer.stdout).split()) or "it is damaged"
-
-
 def _ask(words: Sequence[str]) -> str:
     answer = process.run([QEMU_IMG, *words], Deadline(ANSWERS_S))
     if answer.exit_code != 0:
         raise Refused(" ".join(answer.stderr.split()).removeprefix("qemu-img: "))
     return answer.stdout
-
-
-def _run(
-    words: Sequence[str],
-    done: Callable[[IO[bytes]], float],
-    watch: Watch,
-    stdin: bytes = b"",
-) -> bytes:
-    """Run a long program and return its output; raises Refused, or what watch does.
-
-    ``done`` reads from the output what share of the work is done.
-    """
-    with TemporaryFile() as commands, TemporaryFile() as output:
-        commands.write(stdin)
-        commands.seek(0)
-        try:
-            child = subprocess.Popen(
-                words,
-                stdin=commands,
-                stdout=output,
-                stderr=subprocess.STDOUT,
-                start_new_session=True,
-            )
-        except OSError as error:
-            reason = f"{words[0]} cannot be started: {error.strerror}"
-            raise NotInstalled(reason) from error
-        try:
-            while not _has_ended(child, LOOKS_S):
-                watch(done(output))
-        finally:
-            if child.returncode is None:
-                child.kill()
-                _has_ended(child, KILLED_S)  # not if it hangs in the kernel
-        output.seek(0)
-        text = output.read()
-    if child.returncode != 0:
-        raise Refused(_reason(text) or f"{words[0]} ended with {child.returncode}")
-    return text
-
-
-def _has_ended(child: subprocess.Popen[bytes], within_s: float) -> bool:
-    try:
-        child.wait(within_s)
-    except subprocess.TimeoutExpired:
-        return False
-    return True
-
-
-def _last_share(output: IO[bytes]) -> float:
-    """Return the last share that qemu-img has printed."""
-    output.seek(max(0, output.seek(0, os.SEEK_END) - TAIL))
-    shares = _SHARE.findall(output.read())
-    return float(shares[-1]) / 100 if shares else 0.0
-
-
-def _reason(output: bytes) -> str:
-    """Return the last line that is no progress."""
-    lines = _SHARE.sub(b"", output).decode(errors="replace").split("\n")
-    said = [line.strip().removeprefix("qemu-img: ") for line in lines]
-    return next((line for line in reversed(said) if line), "")

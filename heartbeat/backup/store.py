@@ -114,7 +114,7 @@ class Store:
             with suppress(Refused):  # the verification says what is missing
                 holding.enter_context(hold.held(self.folder, copy.name))
             return verification.verified(
-                copies.at(self.folder / copy.name), self.folder
+                copies.at(self.folder / copy.name), self.folder, say
             )
 
 

@@ -1,76 +1,156 @@
-"""Reads copies back: whether their images are whole, and as they were written.
+"""Reads copies back: whether all their files are there, and as they were written.
 
-Called after each backup and by ``vmha backup verify``. The first time, the files'
-checksums are recorded; from then on they must be the same. What is inside the guest's
-file systems only a restore drill can tell (``trial``).
+Called by ``vmha backup verify``, and before a copy is used. The checksums were taken
+when the copy was compared with the guest's disks (``create.export``); none is added
+later. What is inside the guest's file systems only a restore drill can tell.
 """
 
 from __future__ import annotations
 
-import hashlib
-import os
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import images
-from vmha.heartbeat.records.copies import CopiedDisk, Copy, at, noted
+from vmha.heartbeat.backup.progress import Say, Watch
+from vmha.heartbeat.backup.work import Failed, Work
+from vmha.heartbeat.records.copies import DEFINITION, NVRAM, Copy, at, noted
 
-BLOCK = 4 * 1024 * 1024
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+NEVER_COMPARED = "its backup ended before it was verified"
 
 
-def verified(copy: Copy, folder: Path) -> Copy:
-    """Verify a copy in the guest's folder and return it with the result, recorded."""
-    found, damage = [], ""
-    for disk in copy.disks:
-        path = folder / copy.name / disk.file
+def _quiet(_: str) -> None:
+    """Show no progress."""
+
+
+def verified(copy: Copy, folder: Path, say: Say = _quiet) -> Copy:
+    """Verify a copy in the guest's folder and return it with the result, recorded.
+
+    One without checksums never becomes verified. Raises Refused if the storage stalls,
+    which is no damage.
+    """
+    found = []
+
+    def task(work: Work) -> None:
+        place = folder / copy.name
+        work.begin("verifying", copy.size_bytes)
+        damage = _missing(copy, place) or _changed(work, copy, place)
+        found.append(damage or _corrupt(work, copy, place))
+
+    Work(task).wait(Watch(f"{copy.guest}: {copy.name}", say))
+    (damage,) = found
+    if not _has_checksums(copy):
+        unproven = NEVER_COMPARED if copy.verified_s else ""
+        return noted(folder / copy.name, damage=damage or unproven)
+    return noted(folder / copy.name, verified_s=time.time(), damage=damage)
+
+
+@contextmanager
+def checked(folder: Path, name: str, say: Say) -> Iterator[None]:
+    """Verify a copy and those that it needs while the body reads them.
+
+    Raises Refused if one is damaged: before the body if a file is missing, else after
+    it. So nothing that the body has made may be used inside it.
+    """
+    chain = _chain(folder, name)
+    for copy in reversed(chain):
+        _refuse(folder, copy, _missing(copy, folder / copy.name))
+        if not _has_checksums(copy):
+            say(f"the copy {copy.name} has no checksums: {NEVER_COMPARED}")
+
+    def task(work: Work) -> None:
+        work.begin("verifying", sum(copy.size_bytes for copy in chain))
+        for copy in reversed(chain):
+            _refuse(folder, copy, _changed(work, copy, folder / copy.name))
+
+    work, watch = Work(task), Watch(f"{chain[0].guest}: {name}", say)
+    try:
         try:
-            digest = sha256(path)
-            damage = damage or _damage(disk, digest) or images.check(str(path))
-            found.append(disk._replace(sha256=disk.sha256 or digest))
-        except (OSError, AgentError) as error:
-            damage = damage or f"{disk.file} cannot be read: {_reason(error)}"
-            found.append(disk)
-    verified_s = time.time()
-    changes = {"disks": tuple(found), "verified_s": verified_s, "damage": damage}
-    return noted(folder / copy.name, **changes)
+            yield
+        except Failed:
+            work.wait(watch)  # damage may be why QEMU could not read it
+            raise
+        work.wait(watch)
+    finally:
+        work.end()
 
 
-def check_chain(folder: Path, name: str) -> None:
+def check_chain(folder: Path, name: str, say: Say = _quiet) -> None:
     """Verify a copy and those that it needs, before it is used; raises Refused."""
+    with checked(folder, name, say):
+        pass
+
+
+def _chain(folder: Path, name: str) -> list[Copy]:
+    chain: dict[str, Copy] = {}
     while name:
-        copy = at(folder / name)
-        for disk in copy.disks:
-            try:
-                damage = _damage(disk, sha256(folder / name / disk.file))
-            except OSError as error:
-                damage = f"{disk.file} cannot be read: {error.strerror}"
-            if damage:
-                with suppress(Refused):  # the folder may be read-only
-                    noted(folder / name, damage=damage)
-                raise Refused(
-                    f"the copy {name} is damaged: {damage}; choose another one: "
-                    f"vmha backup list {copy.guest}"
-                )
-        name = copy.parent
+        if name in chain:
+            raise Refused(f"the record of the copy {name} says that it needs itself")
+        chain[name] = at(folder / name)._replace(name=name)
+        name = chain[name].parent
+    return list(chain.values())
 
 
-def _damage(disk: CopiedDisk, digest: str) -> str:
-    is_same = disk.sha256 in ("", digest)
-    return "" if is_same else f"{disk.file} has changed since it was written"
+def _refuse(folder: Path, copy: Copy, damage: str) -> None:
+    """Record damage, if there is any, and raise Refused."""
+    if damage:
+        with suppress(Refused):  # the folder may be read-only
+            noted(folder / copy.name, damage=damage)
+        raise Refused(
+            f"the copy {copy.name} is damaged: {damage}; choose another one: "
+            f"vmha backup list {copy.guest}"
+        )
 
 
-def _reason(error: Exception) -> str:
-    return error.strerror or "" if isinstance(error, OSError) else str(error)
+def _has_checksums(copy: Copy) -> bool:
+    return all(disk.sha256 for disk in copy.disks)
 
 
-def sha256(path: Path) -> str:
-    """Return a file's checksum, read from the storage and not from the page cache."""
-    digest = hashlib.sha256()
-    with path.open("rb") as file:
-        os.fsync(file.fileno())
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        while block := file.read(BLOCK):
-            digest.update(block)
-    return digest.hexdigest()
+def _missing(copy: Copy, place: Path) -> str:
+    """Return the damage that shows without reading much."""
+    file = ""
+    try:
+        for file in copy.checksums:
+            (place / file).stat()
+        for file in (disk.file for disk in copy.disks):
+            backing = images.backing_file(place / file)
+            if backing and backing != f"../{copy.parent}/{file}":
+                return f"{file} builds on {backing}, which its record does not name"
+            if backing and not (place / backing).exists():
+                return f"{file} builds on {backing}, which is missing"
+        if not copy.checksums:  # version 1 has them only for disks
+            file = DEFINITION
+            document.parse((place / file).read_text("utf-8"), file)
+            if (place / NVRAM).exists() and not (place / NVRAM).stat().st_size:
+                return f"{NVRAM} is empty"
+    except OSError as error:
+        return f"{file} cannot be read: {error.strerror}"
+    except (AgentError, UnicodeDecodeError):
+        return f"{file} is no definition of a guest"
+    return ""
+
+
+def _changed(work: Work, copy: Copy, place: Path) -> str:
+    """Return the first file that has another checksum, as damage."""
+    disks = {disk.file: disk.sha256 for disk in copy.disks if disk.sha256}
+    for file, checksum in {**copy.checksums, **disks}.items():
+        try:
+            if work.sha256(place / file) != checksum:
+                return f"{file} has changed since it was written"
+        except OSError as error:
+            return f"{file} cannot be read: {error.strerror}"
+    return ""
+
+
+def _corrupt(work: Work, copy: Copy, place: Path) -> str:
+    """Return what QEMU finds: version 1 took its checksums without a comparison."""
+    for disk in copy.disks:
+        if damage := images.check(work, str(place / disk.file)):
+            return f"{disk.file}: {damage}"
+    return ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import re
@@ -93,7 +94,10 @@ class Site:
         ]
         subprocess.run(write, check=True, capture_output=True)
         data.unlink()
-        disk = CopiedDisk("vda", image.name, "/srv/db1.qcow2", "qcow2", 64 << 20)
+        checksum = hashlib.sha256(image.read_bytes()).hexdigest()
+        disk = CopiedDisk(
+            "vda", image.name, "/srv/db1.qcow2", "qcow2", 64 << 20, checksum
+        )
         size = image.stat().st_size
         one = Copy(
             "db1", name, at_s, "n1", (disk,), size, parent.name if parent else ""

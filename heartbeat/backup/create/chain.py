@@ -52,6 +52,8 @@ def base(copies: Sequence[Copy], disks: Collection[Disk], now_s: float) -> Base:
     for copy in chain:
         if copy.damage:
             return Base(None, f"{copy.name} is damaged")
+        if not copy.is_verified:
+            return Base(None, f"{copy.name} was never verified")
     share = _share(last.guest)
     if len(chain) >= LONGEST * share:
         return Base(None, f"{len(chain)} copies build on each other")

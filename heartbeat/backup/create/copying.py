@@ -7,30 +7,28 @@ files of this node (``SCRATCH``). If these take too much room, the backup gives 
 
 from __future__ import annotations
 
-import os
 import shutil
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Callable, NamedTuple
 
-from vmha.agents.domainxml import document, firmware
+from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import access, disks, hold, images
-from vmha.heartbeat.backup.create import chain
+from vmha.heartbeat.backup.create import chain, export, state
+from vmha.heartbeat.backup.create.export import Export
 from vmha.heartbeat.backup.definition import resolved
-from vmha.heartbeat.backup.images import Export
-from vmha.heartbeat.backup.progress import SPARE_BYTES
+from vmha.heartbeat.backup.progress import SPARE_BYTES, Watch
 from vmha.heartbeat.backup.safeguard import GaveWay
+from vmha.heartbeat.backup.work import Stalled, Work
 from vmha.heartbeat.cluster.checkpoints import PREFIX, keep_only
 from vmha.heartbeat.records.copies import (
     CHECKPOINT,
     DEFINITION,
-    NVRAM,
-    RECORD,
-    TPM,
     CopiedDisk,
     Copy,
+    Origin,
     Owner,
 )
 from vmha.heartbeat.text.sizes import size
@@ -45,7 +43,7 @@ if TYPE_CHECKING:
 
 SCRATCH = "/var/lib/vmha/backup"
 SOCKET = "vmha.sock"  # no longer than libvirt's monitor.sock beside it
-STALLS_S = 300.0
+ANSWERS_S = 20.0
 
 Report = Callable[[str], None]
 
@@ -58,6 +56,7 @@ class Site(NamedTuple):
     owner: Owner
     scratch: Path = Path(SCRATCH)
     spare_bytes: int = SPARE_BYTES
+    compression: str = ""
 
     @property
     def mark(self) -> str:
@@ -88,11 +87,12 @@ class Copier:
         self._backups = backups
         self._guard = guard
         self._say = say
-        self._left_out = ""
+        self._left_out: list[str] = []
+        self._origins: dict[str, Origin] = {}
         self._socket = ""
 
     def copy(self, copies: Sequence[Copy], wants_full: str = "") -> Copy:
-        """Return the new copy, not verified yet; ``copies`` has the newest first.
+        """Return the new copy, verified; ``copies`` has the newest first.
 
         ``wants_full`` is the reason for a full copy that somebody wants. Raises
         AgentError; then nothing is left of it.
@@ -108,7 +108,8 @@ class Copier:
             one._replace(is_old=one.records_changes and images.is_old(one.source))
             for one in chosen
         ]
-        self._left_out = ", ".join(left_out)
+        self._left_out, self._state = left_out, state.State(running)
+        self._origins = self._origins_of(chosen)
         base = chain.base(copies, chosen, time.time())
         if wants_full:
             base = chain.Base(None, wants_full)
@@ -138,6 +139,21 @@ class Copier:
                 "end, or end it with virsh domjobabort"
             )
 
+    def _origins_of(self, chosen: list[Disk]) -> dict[str, Origin]:
+        """Return what a restore needs to know of the images if they are lost."""
+        found = {}
+
+        def task(_: Work) -> None:
+            for disk in chosen:
+                with suppress(OSError):  # an image on the network has no path
+                    found[_file(disk)] = own = state.origin(disk.source)
+                    with suppress(Refused):  # its content is copied all the same
+                        options = images.options(disk.source, disk.kind)
+                        found[_file(disk)] = own._replace(options=options)
+
+        Work(task).wait(Watch(f"{self._guest}: reading its images", self._say))
+        return found
+
     def _recorded(self, last: Copy) -> chain.Base:
         """Make sure that libvirt has the changes since the last copy; else say why.
 
@@ -159,13 +175,13 @@ class Copier:
         parent = base.copy.name if base.copy else ""
         try:
             self._begin(chosen, name, parent)
-            self._transfer(chosen, place, parent)
-            self._keep_checkpoint(place, name)
+            copied = self._transfer(chosen, place, parent)
+            checkpoint = self._checkpoint(name)
         finally:
             if self._backups.end(self._site.mark):
                 self._guard.done()  # else the guard goes on
-        self._keep_state(place, definition)
-        return self._record(place, name, at_s, chosen, base)
+        files = {DEFINITION: definition.encode(), **checkpoint, **self._state.contents}
+        return self._record(place, at_s, copied, files, base)
 
     def _begin(self, chosen: list[Disk], name: str, parent: str) -> None:
         """Start the job, if possible while the guest's file systems stand still."""
@@ -175,62 +191,56 @@ class Copier:
         base = f"{PREFIX}{parent}" if parent else ""
         job = disks.backup_xml(chosen, self._socket, scratch, base, name)
         checkpoint = disks.checkpoint_xml(chosen, f"{PREFIX}{name}")
+        watch = Watch(f"{self._guest}: reading its firmware's files", self._say)
+        watch.stalls_s = ANSWERS_S
         with self._guard.frozen(self._backups, self._say):
+            Work(lambda _: self._state.read()).wait(watch)
             self._backups.begin(job, checkpoint)
 
-    def _transfer(self, chosen: list[Disk], place: Path, parent: str) -> None:
-        """Copy all disks; raises GaveWay if the cluster has ended the job meanwhile."""
+    def _transfer(
+        self, chosen: list[Disk], place: Path, parent: str
+    ) -> list[CopiedDisk]:
+        """Copy and compare all disks; raises GaveWay if the cluster ends the job."""
+        copied = []
         try:
-            for disk in chosen:
-                self._copy_disk(disk, place, parent)
+            copied = [self._copy_disk(disk, place, parent) for disk in chosen]
+        except Stalled as error:
+            raise GaveWay(str(error)) from error
         except Refused as error:
             if isinstance(error, GaveWay) or self._site.mark in self._backups.job():
                 raise
-        if self._site.mark not in self._backups.job():
+        if not copied or self._site.mark not in self._backups.job():
             raise GaveWay("the cluster needed the guest")
+        return copied
 
-    def _copy_disk(self, disk: Disk, place: Path, parent: str) -> None:
-        file = f"{disk.target}.{images.COPIED}"
-        target = str(place / file)
-        watch = _Watch(self._site, self._say, f"{self._guest}: copying {disk.target}")
+    def _copy_disk(self, disk: Disk, place: Path, parent: str) -> CopiedDisk:
+        file, shown = _file(disk), Export(self._socket, disk.target)
         if parent and disk.records_changes:
-            export = Export(self._socket, disk.target, place.name)
-            images.copy_changes(export, target, f"../{parent}/{file}", watch)
-        else:
-            export = Export(self._socket, disk.target)
-            images.copy(export.image, "raw", target, watch)
+            shown = shown._replace(bitmap=place.name, previous=f"../{parent}/{file}")
+        watch = _Watch(f"{self._guest}: {disk.target}", self._say, self._site)
+        made = export.copy(shown, str(place / file), watch, self._site.compression)
+        return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
 
-    def _keep_checkpoint(self, place: Path, name: str) -> None:
-        """Keep the checkpoint for the node where the guest runs next time."""
+    def _checkpoint(self, name: str) -> dict[str, bytes]:
+        """Return the checkpoint's file, for the node where the guest runs next time."""
         checkpoint = f"{PREFIX}{name}"
-        if checkpoint in self._backups.checkpoints():
-            text = disks.alone(self._backups.description(checkpoint))
-            (place / CHECKPOINT).write_text(text, "utf-8")
-
-    def _keep_state(self, place: Path, definition: str) -> None:
-        """Keep what a guest has besides its disks: definition, UEFI variables, TPM."""
-        write_atomically(str(place / DEFINITION), definition)
-        parsed = document.parse(definition, self._guest)
-        nvram = firmware.nvram_path(parsed)
-        if nvram and os.path.isfile(nvram):
-            shutil.copyfile(nvram, place / NVRAM)
-        tpm = Path(firmware.TPM_FOLDER, parsed.text_at("uuid"))
-        is_moved = firmware.tpm_source(parsed)  # then libvirt's folder has an old state
-        if firmware.has_emulated_tpm(parsed) and not is_moved and tpm.is_dir():
-            shutil.copytree(tpm, place / TPM)
+        if checkpoint not in self._backups.checkpoints():
+            return {}
+        return {CHECKPOINT: disks.alone(self._backups.description(checkpoint)).encode()}
 
     def _record(
-        self, place: Path, name: str, at_s: float, chosen: list[Disk], base: chain.Base
+        self,
+        place: Path,
+        at_s: float,
+        copied: list[CopiedDisk],
+        files: dict[str, bytes],
+        base: chain.Base,
     ) -> Copy:
-        """Write the record, which makes the copy whole."""
-        copied = []
-        for disk in chosen:
-            file = f"{disk.target}.{images.COPIED}"
-            size = images.size_bytes(str(place / file))
-            copied.append(CopiedDisk(disk.target, file, disk.source, disk.kind, size))
+        """Write the small files, and then the record: all is flushed and compared."""
+        checksums = state.keep(place, files)
         copy = Copy(
             self._guest,
-            name,
+            place.name,
             at_s,
             self._site.node,
             tuple(copied),
@@ -238,29 +248,28 @@ class Copier:
             base.copy.name if base.copy else "",
             base.reason,
             self._guard.frozen_s,
-            left_out=self._left_out,
             cluster=self._site.owner.cluster,
             uuid=self._site.owner.uuid or "",
+            verified_s=time.time(),
+            checksums=checksums,
+            origins={**self._origins, **self._state.origins},
+            left_out=", ".join([*self._left_out, *self._state.left_out]),
         )
-        write_atomically(str(place / RECORD), copy.text())
+        state.record(place, copy)
         return copy
 
 
-class _Watch:
-    """Looks after a backup while a disk is copied."""
+def _file(disk: Disk) -> str:
+    return f"{disk.target}.{images.COPIED}"
 
-    def __init__(self, site: Site, say: Report, what: str) -> None:
+
+class _Watch(Watch):
+    """Also raises GaveWay if what the guest overwrites has no room left."""
+
+    def __init__(self, what: str, say: Report, site: Site) -> None:
+        super().__init__(what, say)
         self._site = site
-        self._say = say
-        self._what = what
-        self._share = -1.0
-        self._moved_s = time.monotonic()
 
-    def __call__(self, share: float) -> None:
-        """Report the share that is done; raises GaveWay if nothing goes on."""
+    def __call__(self, share: float, done_bytes: int = 0, step: str = "") -> None:
         self._site.check_room()
-        if share != self._share:
-            self._share, self._moved_s = share, time.monotonic()
-            self._say(f"{self._what}: {100 * share:.0f} %")
-        if time.monotonic() - self._moved_s > STALLS_S:
-            raise GaveWay(f"{self._site.folder} has taken no data for {STALLS_S:.0f} s")
+        super().__call__(share, done_bytes, step)

@@ -25,7 +25,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup import schedule, verification
+from vmha.heartbeat.backup import schedule
 from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.create.pruning import prune
 from vmha.heartbeat.backup.safeguard import Safeguard
@@ -168,18 +168,15 @@ def _backed_up(store: Store, say: Callable[[str], None], wants_full: str) -> Cop
 def completed(
     store: Store, make: Callable[[Sequence[Copy]], Copy], say: Callable[[str], None]
 ) -> Copy:
-    """Have a copy made, verify it, and delete the copies that are not kept.
+    """Have a copy made, and delete the copies that are not kept.
 
     ``make`` gets the guest's own copies, the newest first, and returns the new one,
-    recorded. The result has ``damage`` also if a copy that it needs is damaged. Raises
+    verified. The result has ``damage`` also if a copy that it needs is damaged. Raises
     AgentError or OSError.
     """
     if store.owner.uuid is None:
         raise Refused(store.unknown)
-    copy = make(_verified(store.own(), store.folder, say))
-    if not copy.verified_s:
-        say(f"{store.guest}: verifying")
-        copy = verification.verified(copy, store.folder)
+    copy = make(store.own())
     left = prune(store, say, proven=copy.name)
     return copy._replace(damage=records.flaw(copy, left))
 
@@ -192,20 +189,6 @@ def _clear(scratch: Path) -> None:
     """
     for file in scratch.glob("*-*"):
         file.unlink(missing_ok=True)
-
-
-def _verified(
-    copies: list[Copy], folder: Path, say: Callable[[str], None]
-) -> list[Copy]:
-    """Verify what a killed backup has copied and not verified: others build on it."""
-    found = []
-    for copy in copies:
-        if copy.verified_s:
-            found.append(copy)
-        else:
-            say(f"{copy.guest}: verifying {copy.name}")
-            found.append(verification.verified(copy, folder))
-    return found
 
 
 def guest_folder(root: str, guest: str) -> Path:

@@ -21,6 +21,7 @@ from typing import Callable
 
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import images
+from vmha.heartbeat.backup.progress import Watch
 
 NEW, FORMER = "vmha-new", "vmha-former"
 PART = "vmha-part"
@@ -110,7 +111,7 @@ def _write(path: str, say: Say) -> None:
     if not os.path.exists(f"{path}.{FORMER}"):
         part = f"{path}.{PART}"
         images.copy(
-            path, RAW, part, _Shown(f"keeping what {os.readlink(path)} has", say)
+            path, RAW, part, Watch(f"keeping what {os.readlink(path)} has", say)
         )
         os.rename(part, f"{path}.{FORMER}")
     _fill(path, f"{path}.{NEW}", say)
@@ -119,7 +120,7 @@ def _write(path: str, say: Say) -> None:
 
 def _fill(path: str, image: str, say: Say) -> None:
     # An image finds the one that it builds on from its own folder, not from a link's.
-    watch = _Shown(f"writing {os.readlink(path)}", say)
+    watch = Watch(f"writing {os.readlink(path)}", say)
     images.fill(os.path.realpath(image), path, watch)
 
 
@@ -151,17 +152,6 @@ def remove(paths: Iterable[str], suffix: str) -> None:
         Path(f"{path}.{PART}").unlink(missing_ok=True)
         if path.endswith(DEVICE):
             Path(path).unlink(missing_ok=True)
-
-
-class _Shown:
-    """Shows the progress of a copy."""
-
-    def __init__(self, what: str, say: Say) -> None:
-        self._what = what
-        self._say = say
-
-    def __call__(self, share: float) -> None:
-        self._say(f"{self._what}: {100 * share:.0f} %")
 
 
 def _reason(error: Exception) -> str:

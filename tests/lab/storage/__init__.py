@@ -6,6 +6,9 @@
     own.work()
     own.end()
 
+Two faults lose what is written of a guest's data, and keep an image's tables. With
+"flush" the next fsync fails, as on a full NFS server; "forgets" reports nothing.
+
 Each node has a server of its own over the same folder, so that one node can lose the
 storage while the others keep it. A process that waits for hanging storage cannot be
 killed. It ends when the server ends, because the kernel then aborts this connection,
@@ -20,7 +23,7 @@ from lab.errors import LabError
 from lab.processes import Process, end, spawn
 from lab.waiting import until
 
-FAULTS = ("hang", "error", "read-only", "full", "slow")
+FAULTS = ("hang", "error", "read-only", "full", "slow", "flush", "forgets")
 PROGRAM = Path(__file__).with_name("filesystem.py")
 MOUNTED_S = 30.0
 

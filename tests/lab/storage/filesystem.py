@@ -55,6 +55,8 @@ class Server:
         self._paths = {ROOT: os.fsencode(backing)}
         self._nodes = {os.fsencode(backing): ROOT}
         self._held: list[Request] = []
+        self._handles: set[int] = set()
+        self._to_tell: set[int] = set()
         self._do: dict[int, Callable[[Request], bytes | None]] = {
             fuse.INIT: lambda _: fuse.init(),
             fuse.LOOKUP: lambda one: self._entry(self._below(one)),
@@ -72,8 +74,8 @@ class Server:
             fuse.READ: self._read,
             fuse.WRITE: self._write,
             fuse.STATFS: self._space,
-            fuse.RELEASE: lambda one: os.close(one.unpack("Q")[0]),
-            fuse.FSYNC: lambda one: os.fsync(one.unpack("Q")[0]),
+            fuse.RELEASE: self._release,
+            fuse.FSYNC: self._flush,
             fuse.FLUSH: lambda _: b"",
             fuse.OPENDIR: lambda _: fuse.opened(0),
             fuse.READDIR: self._list,
@@ -198,14 +200,32 @@ class Server:
 
     def _open(self, request: Request) -> bytes:
         flags = request.unpack("I")[0] & (os.O_ACCMODE | os.O_TRUNC)
-        return fuse.opened(os.open(self._paths[request.node], flags | os.O_CLOEXEC))
+        return self._opened(os.open(self._paths[request.node], flags | os.O_CLOEXEC))
+
+    def _opened(self, handle: int) -> bytes:
+        self._handles.add(handle)
+        return fuse.opened(handle)
+
+    def _release(self, request: Request) -> None:
+        (handle,) = request.unpack("Q")
+        self._handles.discard(handle)
+        self._to_tell.discard(handle)
+        os.close(handle)
+
+    def _flush(self, request: Request) -> None:
+        """Report a lost write once to all who had the file open, as the kernel does."""
+        (handle,) = request.unpack("Q")
+        if handle in self._to_tell:
+            self._to_tell.remove(handle)
+            raise OSError(errno.ENOSPC, "flush")
+        os.fsync(handle)
 
     def _create(self, request: Request) -> bytes:
         flags, mode = request.unpack("II")
         path = self._below(request, 16)
         kept = flags & (os.O_ACCMODE | os.O_TRUNC | os.O_EXCL)
         handle = os.open(path, kept | os.O_CREAT | os.O_CLOEXEC, mode)
-        return self._entry(path) + fuse.opened(handle)
+        return self._entry(path) + self._opened(handle)
 
     def _read(self, request: Request) -> bytes:
         handle, offset, size = request.unpack("QQI")
@@ -213,7 +233,15 @@ class Server:
 
     def _write(self, request: Request) -> bytes:
         handle, offset, size = request.unpack("QQI")
-        written = os.pwrite(handle, request.body[40 : 40 + size], offset)
+        data = request.body[40 : 40 + size]
+        fault = self._fault.read_text()
+        if fault in ("flush", "forgets") and _is_content(data):
+            data = os.pread(handle, size, offset).ljust(size, b"\0")
+            if fault == "flush":
+                self._to_tell |= {
+                    h for h in self._handles if os.path.sameopenfile(h, handle)
+                }
+        written = os.pwrite(handle, data, offset)
         return written.to_bytes(8, sys.byteorder)
 
     def _space(self, _: Request) -> bytes:
@@ -228,6 +256,11 @@ class Server:
             *sorted(map(os.fsdecode, os.listdir(self._paths[request.node]))),
         ]
         return fuse.listed(names, offset, size)
+
+
+def _is_content(data: bytes) -> bool:
+    """Return whether it is guest data: a small image's tables are mostly zeros."""
+    return len(data) >= 4096 and data.count(0) < len(data) // 2
 
 
 def mount(device: int, point: str, pid: int) -> None:

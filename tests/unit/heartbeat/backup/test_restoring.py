@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -16,7 +17,6 @@ from vmha.heartbeat.backup import images
 from vmha.heartbeat.backup.restore import exchange
 from vmha.heartbeat.backup.restore.exchange import FORMER, NEW, Progress, progress
 from vmha.heartbeat.backup.restore.restoring import Restoring
-from vmha.heartbeat.backup.verification import verified
 from vmha.heartbeat.records.copies import DEFINITION, RECORD, CopiedDisk, Copy
 
 DISKS = ("vda", "vdb")
@@ -72,17 +72,20 @@ def copy(tmp_path: Path, paths: list[Path], monkeypatch: pytest.MonkeyPatch) -> 
     disks = []
     for name, path in zip(DISKS, paths):
         (place / name).write_text("then")
-        disks.append(CopiedDisk(name, name, str(path), "raw", 4))
+        disks.append(
+            CopiedDisk(
+                name, name, str(path), "raw", 4, hashlib.sha256(b"then").hexdigest()
+            )
+        )
 
     def plain(source: str, _: str, target: str, *rest: object) -> None:
         Path(target).write_text(Path(source).read_text())
 
     monkeypatch.setattr(images, "copy", plain)
     monkeypatch.setattr(images, "lock", lambda _: "")
-    monkeypatch.setattr(images, "check", lambda _: "")
     copy = Copy("db1", "c1", 1.0, "node1", tuple(disks), 8, verified_s=2.0)
     (place / RECORD).write_text(copy.text())
-    return verified(copy, place.parent)
+    return copy
 
 
 def restore_of(

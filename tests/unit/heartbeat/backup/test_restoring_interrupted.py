@@ -18,7 +18,7 @@ __all__ = ["copy", "paths"]  # fixtures
 def test_a_restore_gives_up_before_the_storage_of_other_guests_is_full(
     tmp_path: Path, paths: list[Path], copy: Copy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def growing(_: str, __: str, target: str, watch: images.Watch, ___: str) -> None:
+    def growing(_: str, __: str, target: str, watch: progress.Watch, ___: str) -> None:
         Path(target).write_text("half")
         watch(0.5)
 

@@ -1,22 +1,11 @@
-"""The state of a TPM is restored with the disks, or named as left out."""
+"""The state of a TPM is restored with the disks."""
 
 import pytest
 from unit.heartbeat.backup.test_restoring import Cluster, copy, paths, restore_of
 
-from vmha.agents.domainxml import document, firmware
-from vmha.heartbeat.backup import disks
+from vmha.agents.domainxml import firmware
 
 __all__ = ["copy", "paths"]
-TPM = """<domain><devices>
-    <tpm><backend type='emulator'>{}</backend></tpm></devices></domain>"""
-
-
-@pytest.mark.parametrize(
-    ("source", "count"), [("", 0), ("<source type='dir' path='/srv/tpm'/>", 1)]
-)
-def test_a_tpm_with_its_own_source_is_named_as_left_out(source, count):
-    _, left_out = disks.chosen(document.parse(TPM.format(source), "db1"))
-    assert ["TPM" in one for one in left_out] == [True] * count
 
 
 @pytest.mark.parametrize(

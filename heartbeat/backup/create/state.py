@@ -1,0 +1,126 @@
+"""The small files of a copy: UEFI variables, TPM state, definition and record.
+
+Called by ``copying``. The firmware's files are read into memory while the guest is
+frozen, so they belong to the disks' moment, and the freeze does not wait for the folder
+of copies.
+"""
+
+from __future__ import annotations
+
+import errno
+import grp
+import hashlib
+import os
+import pwd
+import stat
+from contextlib import suppress
+from pathlib import Path
+
+from vmha.agents.domainxml import firmware
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.backup import images
+from vmha.heartbeat.records.copies import NVRAM, RECORD, TPM, Copy, Origin
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from vmha.agents.domainxml.document import Document
+
+UEFI_VARIABLES, TPM_STATE = "the UEFI variables", "the TPM state"
+LOCK = ".lock"  # of swtpm
+
+
+class State:
+    """The firmware's files of a running guest, by their path in the copy."""
+
+    def __init__(self, running: Document) -> None:
+        self.contents: dict[str, bytes] = {}
+        self.origins: dict[str, Origin] = {}
+        self.left_out: list[str] = []
+        self._running = running
+
+    def read(self) -> None:
+        """Read the files, and name those that cannot be had; raises OSError."""
+        for kind in {"block", "network"} & {
+            *self._running.attributes("os/nvram", "type")
+        }:
+            self.left_out.append(f"{UEFI_VARIABLES} (on {kind} storage)")
+        if nvram := firmware.nvram_path(self._running):
+            self._read(UEFI_VARIABLES, nvram, {NVRAM: Path(nvram)})
+        if tpm := firmware.tpm_path(self._running):
+            self._read(TPM_STATE, tpm, self._tpm_files(Path(tpm)))
+
+    def _tpm_files(self, own: Path) -> dict[str, Path]:
+        """Lay out a folder as libvirt's default one, which has a folder per version."""
+        if not own.is_dir():
+            return {f"{TPM}/{own.name}": own}
+        inside = Path(TPM)
+        if firmware.tpm_source(self._running):
+            is_old = "1.2" in self._running.attributes("devices/tpm/backend", "version")
+            inside /= "tpm1.2" if is_old else "tpm2"
+        files = (file for file in sorted(own.rglob("*")) if file.name != LOCK)
+        return {str(inside / file.relative_to(own)): file for file in files}
+
+    def _read(self, what: str, place: str, files: Mapping[str, Path]) -> None:
+        count = len(self.contents)
+        for name, file in files.items():
+            with suppress(FileNotFoundError):  # swtpm writes a new file and renames it
+                if file.is_file() and (content := file.read_bytes()):
+                    self.origins[name] = origin(str(file))
+                    self.contents[name] = content
+        if len(self.contents) == count:
+            why = (
+                "is no file" if Path(place).is_block_device() else "is missing or empty"
+            )
+            self.left_out.append(f"{what} ({place} {why})")
+
+
+def origin(path: str) -> Origin:
+    """Return the owner and mode of a guest's file; raises OSError."""
+    status = os.stat(path)
+    user, group = str(status.st_uid), str(status.st_gid)
+    with suppress(KeyError):
+        user = pwd.getpwuid(status.st_uid).pw_name
+    with suppress(KeyError):
+        group = grp.getgrgid(status.st_gid).gr_name
+    return Origin(path, user, group, stat.S_IMODE(status.st_mode))
+
+
+def keep(place: Path, contents: Mapping[str, bytes]) -> dict[str, str]:
+    """Write files into a copy and return their checksums; raises Refused or OSError."""
+    folders = sorted({place / up for name in contents for up in Path(name).parents})
+    for folder in folders:
+        folder.mkdir(mode=0o700, exist_ok=True)
+    for name, content in contents.items():
+        _write(place / name, content)
+    for folder in folders:
+        _flush_folder(folder)
+    return {name: hashlib.sha256(one).hexdigest() for name, one in contents.items()}
+
+
+def record(place: Path, copy: Copy) -> None:
+    """Write the record, which makes the copy whole; raises Refused or OSError."""
+    new = place / f"{RECORD}.{images.NEW}"
+    _write(new, copy.text().encode())
+    new.rename(place / RECORD)
+    for folder in (place, place.parent, place.parent.parent):
+        _flush_folder(folder)
+
+
+def _write(path: Path, content: bytes) -> None:
+    with images.written(str(path)):
+        path.write_bytes(content)
+    if path.read_bytes() != content:
+        raise Refused(f"{path} does not read back as written")
+
+
+def _flush_folder(folder: Path) -> None:
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # this file system has no such call: fsync(2)
+            raise
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,241 @@
+"""Long work on images: it may take any time, and is ended only if nothing moves.
+
+Called by ``images``, ``verification`` and ``create.export``. The work runs in its own
+thread, so storage that hangs never blocks the caller, which may have a job to end.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import subprocess
+import threading
+import time
+from contextlib import contextmanager, suppress
+from tempfile import TemporaryFile
+from typing import IO, Callable
+
+from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
+from vmha.agents.protocol.process import PATH
+from vmha.heartbeat.backup.progress import io_bytes, processor_s
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from pathlib import Path
+
+    from vmha.heartbeat.backup.progress import Watch
+
+MOVED_BYTES, MOVED_S = 32 * 1024, 0.03
+"""Less I/O and processor time are no progress: QEMU counts 8 bytes for a wake-up."""
+LOOKS_S = 0.25
+KILLED_S = 1.0
+BLOCK = 256 * 1024  # stays in the processor's cache between reading and hashing
+AHEAD_BYTES = 64 * 1024 * 1024
+FOLLOWS_S = 0.01
+TAIL = 4096  # bytes of a program's output that have its last share, or its reason
+_SHARE = re.compile(rb"\(([\d.]+)/100%\)")
+
+
+class Stalled(Refused):
+    """Nothing was read or written for as long as the watch allows."""
+
+
+class Failed(Refused):
+    """A program has ended with an error."""
+
+    def __init__(self, reason: str, exit_code: int) -> None:
+        super().__init__(reason)
+        self.exit_code = exit_code
+
+
+class Work:
+    """Starts ``task`` at once. ``wait`` and ``end`` are for the caller."""
+
+    def __init__(self, task: Callable[[Work], None]) -> None:
+        self.done_bytes = 0
+        self._step, self._total_bytes, self._files, self._share = "", 0, 1, 0.0
+        self._hashed_bytes = 0
+        self._program: tuple[subprocess.Popen[bytes], IO[bytes]] | None = None
+        self._lock = threading.Lock()
+        self._is_ended = False
+        self._error: Exception | None = Refused("the work has ended without a result")
+        self._thread = threading.Thread(target=self._do, args=(task,), daemon=True)
+        self._thread.start()
+
+    def _do(self, task: Callable[[Work], None]) -> None:
+        try:
+            task(self)
+            self._error = None
+        except (OSError, AgentError) as error:
+            self._error = error
+
+    def wait(self, watch: Watch) -> None:
+        """Wait for the task; raises Stalled, or what the task or ``watch`` raises."""
+        last, moved_s = None, watch.clock()
+        try:
+            while self._goes_on():
+                counters = self._look()
+                if counters != last:
+                    last, moved_s = counters, watch.clock()
+                if watch.clock() - moved_s > watch.stalls_s:
+                    raise Stalled(
+                        f"{watch.what}: no data were read or written for "
+                        f"{watch.stalls_s:.0f} s; check the storage"
+                    )
+                watch(self._share, self.done_bytes, self._step)
+        finally:
+            self.end()
+        if self._error is not None:
+            raise self._error
+
+    def end(self) -> None:
+        """End the task and its program; do not wait for what hangs in the kernel."""
+        with self._lock:
+            self._is_ended = True
+            if self._program is not None:
+                self._program[0].kill()
+        self._thread.join(KILLED_S)
+
+    def _goes_on(self) -> bool:
+        self._thread.join(LOOKS_S)
+        return self._thread.is_alive()
+
+    def _look(self) -> tuple[object, ...]:
+        """Update the progress, and return what changes as long as the work moves.
+
+        The kernel counts no I/O for what QEMU receives from a socket, and zeros are not
+        written. Then only its processor time shows that it works.
+        """
+        with self._lock:
+            moved: tuple[int, ...] = ()
+            if self._program is not None:
+                child, output = self._program
+                counted = io_bytes(child.pid)
+                used = int(processor_s(child.pid) / MOVED_S)
+                moved = (child.pid, counted // MOVED_BYTES, used)
+                self.done_bytes = max(self.done_bytes, counted // self._files)
+                for share in _SHARE.findall(_tail(output))[-1:]:
+                    self._share = float(share) / 100
+            if self._total_bytes:
+                self._share = min(1.0, self.done_bytes / self._total_bytes)
+            return self._step, self._hashed_bytes, moved
+
+    def begin(self, step: str, total_bytes: int = 0, files: int = 1) -> None:
+        """Begin a step; without a total, its program must print its share.
+
+        ``files`` says how often the kernel counts each byte: twice from file to file.
+        """
+        with self._lock:
+            self._step, self._total_bytes, self._files = step, total_bytes, files
+            self.done_bytes, self._share = 0, 0.0
+
+    def run(self, words: Sequence[str], stdin: str = "") -> bytes:
+        """Run a program and return its output; raises Failed."""
+        with self._running(words, stdin) as (child, output):
+            _check(child, output)
+            output.seek(0)
+            return output.read()
+
+    def run_and_hash(self, words: Sequence[str], path: str) -> str:
+        """Run a program that reads a file, and return the file's checksum.
+
+        The checksum keeps in step with the program, so the storage is read only once.
+        """
+        digest = hashlib.sha256()
+        with self._running(words, "") as (child, output):
+            allowed = 0
+            for number, block in enumerate(self._blocks(path)):
+                digest.update(block)
+                while number * BLOCK >= allowed and child.poll() is None:
+                    allowed = io_bytes(child.pid) + AHEAD_BYTES
+                    if number * BLOCK >= allowed:
+                        time.sleep(FOLLOWS_S)
+                if child.returncode:
+                    break
+            _check(child, output)
+        return digest.hexdigest()
+
+    def sha256(self, path: Path) -> str:
+        """Return a file's checksum, read from the storage and not from the cache."""
+        with path.open("rb") as file:
+            flush(file.fileno())
+        digest = hashlib.sha256()
+        for block in self._blocks(str(path)):
+            digest.update(block)
+            self.done_bytes += len(block)
+        return digest.hexdigest()
+
+    def _blocks(self, path: str) -> Iterator[memoryview]:
+        buffer = memoryview(bytearray(BLOCK))
+        with open(path, "rb", buffering=0) as file:
+            while count := file.readinto(buffer):
+                self._check_wanted()
+                self._hashed_bytes += count
+                yield buffer[:count]
+
+    def _check_wanted(self) -> None:
+        if self._is_ended:
+            raise Stalled("the work was ended")
+
+    @contextmanager
+    def _running(
+        self, words: Sequence[str], stdin: str
+    ) -> Iterator[tuple[subprocess.Popen[bytes], IO[bytes]]]:
+        with TemporaryFile() as commands, TemporaryFile() as output:
+            commands.write(stdin.encode())
+            commands.seek(0)
+            self._check_wanted()
+            child = _started(words, commands, output)
+            try:
+                with self._lock:
+                    self._check_wanted()
+                    self._program = child, output
+                yield child, output
+            finally:
+                with self._lock:
+                    self._program = None
+                child.kill()
+                with suppress(subprocess.TimeoutExpired):
+                    child.wait(KILLED_S)
+
+
+def flush(descriptor: int) -> None:
+    """Write a file out and drop it from the page cache; raises OSError.
+
+    The kernel reports a failed write to each descriptor that was open at that time.
+    """
+    os.fsync(descriptor)
+    os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def _started(
+    words: Sequence[str], stdin: IO[bytes], output: IO[bytes]
+) -> subprocess.Popen[bytes]:
+    try:
+        return subprocess.Popen(
+            words,
+            stdin=stdin,
+            stdout=output,
+            stderr=subprocess.STDOUT,
+            env={"PATH": PATH, "LC_ALL": "C"},
+            start_new_session=True,
+        )
+    except OSError as error:
+        raise NotInstalled(f"{words[0]} cannot be started: {error.strerror}") from error
+
+
+def _check(child: subprocess.Popen[bytes], output: IO[bytes]) -> None:
+    """Wait for a program; raises Failed with its last line that is no progress."""
+    if child.wait() != 0:
+        lines = _SHARE.sub(b"", _tail(output)).decode(errors="replace").split("\n")
+        said = [line.strip().removeprefix("qemu-img: ") for line in lines]
+        silent = f"a program of QEMU has ended with {child.returncode}"
+        raise Failed(next(filter(None, reversed(said)), silent), child.returncode)
+
+
+def _tail(output: IO[bytes]) -> bytes:
+    """Return the end of the output; the position in it belongs to the program."""
+    size = os.fstat(output.fileno()).st_size
+    return os.pread(output.fileno(), TAIL, max(0, size - TAIL))
