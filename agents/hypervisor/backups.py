@@ -7,6 +7,7 @@ NBD ("pull mode"). Source: libvirt's "Backup XML" and "Checkpoint XML".
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 import libvirt
@@ -17,7 +18,10 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 
 ANSWERS_S = 20.0
-AGENT_ANSWERS_S = 8  # Windows ends a freeze by itself after 10 s
+AGENT_ANSWERS_S = 8
+AGENT_FREEZES_S = 70
+"""Windows' agent waits up to 60 s for the VSS writers (qga/vss-win32/requester.cpp)."""
+RESETS_S = 2.0
 ENDS_S = 10.0
 POLL_S = 0.02
 
@@ -100,19 +104,41 @@ class Backups:
             self._ask(f"delete checkpoint {name}", checkpoint.delete)
 
     def freeze(self) -> None:
-        """Write out and freeze the file systems, through the agent in the guest."""
-        limit = Deadline(AGENT_ANSWERS_S + 5.0)
-        waits = self._domain.agentSetResponseTimeout
-        self._connection.call("limit the agent's time", limit, waits, AGENT_ANSWERS_S)
-        what = "freeze its file systems"
-        self._connection.call(what, limit, self._domain.fsFreeze)
+        """Write out and freeze the file systems, through the agent in the guest.
+
+        ``thaw`` must follow, also after an error.
+        """
+        limit = Deadline(AGENT_FREEZES_S + 5.0)
+        _limit_agent(self._connection, self._domain, AGENT_FREEZES_S, limit)
+        self._connection.call("freeze its file systems", limit, self._domain.fsFreeze)
 
     def thaw(self) -> None:
         """Let the guest write again."""
-        self._ask("thaw its file systems", self._domain.fsThaw)
+        thaw(self._connection, self._domain, Deadline(ANSWERS_S))
 
     def _ask(self, what: str, function: Any, *args: Any) -> Any:
         return self._connection.call(what, Deadline(ANSWERS_S), function, *args)
+
+
+def thaw(connection: Connection, domain: Any, deadline: Deadline) -> None:
+    """Let a guest write again, and restore libvirt's time limit for its agent.
+
+    That limit holds for all clients, such as virsh domfstrim. Raises AgentError.
+    """
+    try:
+        _limit_agent(connection, domain, AGENT_ANSWERS_S, deadline)
+        connection.call("thaw its file systems", deadline, domain.fsThaw)
+    finally:
+        with suppress(AgentError):
+            default = libvirt.VIR_DOMAIN_AGENT_RESPONSE_TIMEOUT_BLOCK
+            _limit_agent(connection, domain, default, Deadline(RESETS_S))
+
+
+def _limit_agent(
+    connection: Connection, domain: Any, timeout_s: int, deadline: Deadline
+) -> None:
+    waits = domain.agentSetResponseTimeout
+    connection.call("limit the agent's time", deadline, waits, timeout_s)
 
 
 def end(connection: Connection, domain: Any, deadline: Deadline) -> bool:

@@ -23,6 +23,7 @@ from vmha.agents.protocol.errors import (
 )
 from vmha.agents.vm import configuration, leftovers, storage
 from vmha.agents.vm.escalation import DESTROYS_S, Plan
+from vmha.agents.vm.frozen import Frozen
 from vmha.agents.vm.migration import announcement
 from vmha.agents.vm.monitor import unclaimed
 from vmha.agents.vm.policies import number
@@ -32,6 +33,7 @@ from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.vm.presence.identity import Identity, Known
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
 from vmha.agents.vm.presence.record import (
+    FROZEN,
     HEALTH,
     LEFT,
     STARTS,
@@ -86,6 +88,8 @@ def stop(
         leftovers.after_stop(operation, observer, guest)
     if store.is_marked(instance, LEFT):
         announcement.withdraw(operation)
+    if store.is_marked(instance, FROZEN):
+        Frozen(instance, store, operation.environ).forget(operation.deadline)
     forget(operation, store)
     return Outcome(exitcodes.OK, "; ".join(sentences))
 

@@ -1,10 +1,15 @@
 """Watches over a backup from outside: thaws the guest and ends the job if it dies.
 
 A program of its own, started by ``safeguard``. It reads what the backup does from
-standard input: "frozen", "thawed", "done"; until the first word nothing has begun. If
-the input ends before "done", or the guest stays frozen for too long, it asks libvirt
-itself, until that has worked or a minute is over. A frozen guest looks alive and serves
-nobody. "late" in the place of "thawed" asks for the thaw alone, and the backup goes on.
+standard input: "freezing", "frozen", "thawed", "done"; until the first word nothing has
+begun. If the input ends before "done", or the guest stays frozen for too long, it asks
+libvirt itself, until that has worked or its time is over. A frozen guest looks alive
+and serves nobody. "late" in the place of "thawed" asks for the thaw alone, and the
+backup goes on.
+
+A migration that waits too long fails, and the guest is restarted. So the backup gives
+way: migrations wait only for the first seconds of a slow freeze. The answer to "frozen"
+is "held" if they wait again, and "lost" if one has begun.
 """
 
 import fcntl
@@ -15,70 +20,135 @@ import subprocess
 import syslog
 import threading
 import time
+from contextlib import suppress
 
+FREEZES_S = 80.0  # longer than the backup waits for the guest's agent
 FROZEN_S = 20.0
-LOCKED_S = 30.0  # a migration that waits too long fails, and the guest is restarted
-TRIES_S = 60.0
+FREEZING_LOCKED_S, FROZEN_LOCKED_S = 5.0, 25.0
+LOCK_TRIES, POLL_S = 5, 0.1  # a monitor has the lock for a moment
+THAWS_S = 90.0  # the agent answers no thaw while it freezes
+ENDS_S = 30.0
 ANSWERS_S = 15
-VIRSH = "/usr/bin/virsh"
+AGENT_ANSWERS_S, LIBVIRTS_DEFAULT = 8, -2
+VIRSH, ATTRIBUTES = "/usr/bin/virsh", "/usr/sbin/attrd_updater"
 
 
-def main(uri: str, uuid: str, mark: str, lock: str) -> None:
+class _Lock:
+    """The lock for which a migration waits; it ends by itself."""
+
+    def __init__(self, descriptor: int) -> None:
+        self._descriptor = descriptor
+        self._timer = self._ending(FREEZING_LOCKED_S)
+
+    def renew(self) -> bool:
+        """Hold it for the time frozen; return False if a migration has taken it."""
+        self._timer.cancel()
+        self._timer.join()
+        for _ in range(LOCK_TRIES):
+            with suppress(BlockingIOError):
+                fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                self._timer = self._ending(FROZEN_LOCKED_S)
+                return True
+            time.sleep(POLL_S)
+        return False
+
+    def release(self) -> None:
+        fcntl.flock(self._descriptor, fcntl.LOCK_UN)
+
+    def _ending(self, after_s: float) -> threading.Timer:
+        timer = threading.Timer(after_s, self.release)
+        timer.daemon = True
+        timer.start()
+        return timer
+
+
+class _Guest:
+    """The guest, and what says that it may be frozen (``agents.vm.frozen``)."""
+
+    def __init__(self, uri: str, uuid: str, file: str, attribute: str) -> None:
+        self._uri = uri
+        self._uuid = uuid
+        self._file = file
+        self._attribute = (ATTRIBUTES, "--name", attribute)
+
+    def thaw(self) -> None:
+        """Thaw it, or tell the cluster that it may be frozen."""
+        self.virsh("guest-agent-timeout", f"--timeout={AGENT_ANSWERS_S}")
+        is_thawed = self.insist("domfsthaw", THAWS_S)
+        self.virsh("guest-agent-timeout", f"--timeout={LIBVIRTS_DEFAULT}")
+        if is_thawed:
+            with suppress(OSError):
+                os.unlink(self._file)
+        else:
+            _run(*self._attribute, "--update", self._uuid)
+        if not os.path.exists(self._file):  # also if it has left this node meanwhile
+            _run(*self._attribute, "--delete")
+
+    def insist(self, command: str, within_s: float) -> bool:
+        """Repeat a command of virsh; return whether it has worked."""
+        until = time.monotonic() + within_s
+        while True:
+            code, text = self.virsh(command)
+            if code == 0:
+                return True
+            if time.monotonic() > until:
+                syslog.syslog(syslog.LOG_ERR, f"{command} {self._uuid} fails: {text}")
+                return False
+            time.sleep(1)
+
+    def virsh(self, command: str, *more: str) -> "tuple[int, str]":
+        return _run(VIRSH, "-q", "-c", self._uri, command, self._uuid, *more)
+
+
+def main(
+    uri: str, uuid: str, mark: str, file: str, attribute: str, *locks: str
+) -> None:
     """Follow one backup of a guest; its job is the one with this mark in its XML.
 
-    ``lock`` is the descriptor of a lock that keeps the frozen guest on this node.
+    ``file`` and ``attribute`` say that the guest may be frozen. ``locks`` are the
+    descriptors of those for which a migration and another freeze wait.
     """
     for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT):
         signal.signal(number, signal.SIG_IGN)  # systemd ends a service's processes
     syslog.openlog("vmha-backup", 0, syslog.LOG_DAEMON)
-    timer = threading.Timer(LOCKED_S, fcntl.flock, (int(lock), fcntl.LOCK_UN))
-    timer.daemon = True
-    timer.start()
+    guest, moves = _Guest(uri, uuid, file, attribute), _Lock(int(locks[0]))
+
+    def release() -> None:
+        moves.release()
+        fcntl.flock(int(locks[1]), fcntl.LOCK_UN)
+
     os.write(1, b"ready\n")
-    said = _follow(uri, uuid, int(lock))
-    is_frozen = "frozen" in said and "thawed" not in said
-    if "frozen" not in said or ("done" in said and not is_frozen):
+    said: list[str] = []
+    while words := _next(said):
+        said += words
+        if "frozen" in words:
+            with suppress(BrokenPipeError):
+                os.write(1, b"held\n" if moves.renew() else b"lost\n")
+        if "late" in words:
+            guest.thaw()
+            said.append("thawed")
+        if "thawed" in said:
+            release()
+    if not said or {"thawed", "done"} <= {*said}:
         return  # it had not begun, or has ended
     syslog.syslog(f"the backup of {uuid} has died or hangs: it is ended")
-    if is_frozen:
-        _insist(uri, "domfsthaw", uuid)
-    if mark in _virsh(uri, "backup-dumpxml", uuid)[1]:
-        _insist(uri, "domjobabort", uuid)
+    if "thawed" not in said:
+        guest.thaw()
+        release()
+    if mark in guest.virsh("backup-dumpxml")[1]:
+        guest.insist("domjobabort", ENDS_S)
 
 
-def _follow(uri: str, uuid: str, lock: int) -> str:
-    """Return what the backup has said, when it is over or too long frozen."""
-    said, frozen_at = "", 0.0
-    while True:
-        is_frozen = "frozen" in said and "thawed" not in said
-        left_s = frozen_at + FROZEN_S - time.monotonic() if is_frozen else None
-        wait_s = None if left_s is None else max(0.0, left_s)
-        if not select.select([0], [], [], wait_s)[0]:
-            return said
-        word = os.read(0, 100).decode()
-        if not word:
-            return said
-        if "frozen" in word:
-            frozen_at = time.monotonic()
-        if "late" in word:
-            _insist(uri, "domfsthaw", uuid)
-            word += "thawed"
-        if "thawed" in word:
-            fcntl.flock(lock, fcntl.LOCK_UN)
-        said += word
+def _next(said: "list[str]") -> "list[str]":
+    """Return the backup's next words; none if it is over, or silent for too long."""
+    wait_s = None
+    if said and "thawed" not in said:
+        wait_s = FROZEN_S if "frozen" in said else FREEZES_S
+    is_there = select.select([0], [], [], wait_s)[0]
+    return os.read(0, 100).decode().split() if is_there else []
 
 
-def _insist(uri: str, command: str, uuid: str) -> None:
-    until = time.monotonic() + TRIES_S
-    while time.monotonic() < until:
-        code, text = _virsh(uri, command, uuid)
-        if code == 0:
-            return
-        time.sleep(1)
-    syslog.syslog(syslog.LOG_ERR, f"virsh {command} {uuid} fails: {text}")
-
-
-def _virsh(uri: str, command: str, uuid: str) -> "tuple[int, str]":
-    words = ["timeout", str(ANSWERS_S), VIRSH, "-q", "-c", uri, command, uuid]
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
+def _run(*words: str) -> "tuple[int, str]":
+    limited = ["timeout", str(ANSWERS_S), *words]
+    done = subprocess.run(limited, capture_output=True, text=True, check=False)
     return done.returncode, " ".join((done.stdout or done.stderr).split())

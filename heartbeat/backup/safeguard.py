@@ -3,8 +3,9 @@
 Called by ``copying`` and for snapshots. Three things protect the guest:
 
 - The ``guard`` thaws it if this process dies, or if the guest's agent answers late.
-- The guard has the lock of migrate_to meanwhile: no other node would thaw the guest.
-- A mark stays until a thaw has worked. The timer tries again (``thaw_marked``).
+- The guard has the lock of migrate_to meanwhile, but not for all of a slow freeze.
+- A mark stays until a thaw has worked (``agents.vm.frozen``). The timer tries again
+  (``thaw_marked``), and so does the target of a migration.
 """
 
 from __future__ import annotations
@@ -15,15 +16,25 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Callable
 
+from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import AGENT_ANSWERS_S, Backups
-from vmha.agents.protocol import process
+from vmha.agents.hypervisor.connection import connect
+from vmha.agents.hypervisor.errors import Unsupported
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.vm.presence.record import FROZEN, MOVES, STOPS, Record, RecordStore
-from vmha.heartbeat.backup.guard import ANSWERS_S, FROZEN_S, VIRSH
+from vmha.agents.vm.frozen import Frozen
+from vmha.agents.vm.presence.record import (
+    FREEZES,
+    FROZEN,
+    MOVES,
+    STOPS,
+    Record,
+    RecordStore,
+)
+from vmha.heartbeat.backup.guard import ANSWERS_S, FROZEN_S
 
 START = """
 import sys
@@ -32,7 +43,9 @@ import guard
 guard.main(*sys.argv[2:])
 """
 STARTS_S = 20.0
-LOCKS_S, POLL_S = 2.0, 0.1  # a monitor has the lock for a moment
+LOCKS_S = {FREEZES: 10.0, MOVES: 2.0}  # the last guard, or a monitor, may have them
+POLL_S = 0.1
+BUSY = "the guest is being moved, stopped or frozen: try again after that"
 
 
 class GaveWay(Refused):
@@ -48,8 +61,10 @@ class Safeguard:
 
     def __init__(self, guest: str, record: Record, mark: str) -> None:
         self._guest = guest
-        self._words = (record.uri, record.uuid, mark)
         self._store = RecordStore()
+        self._frozen = Frozen(guest, self._store, os.environ)
+        file = self._store.beside(guest, FROZEN)
+        self._words = (record.uri, record.uuid, mark, file, self._frozen.attribute)
         self._guard: subprocess.Popen[bytes] | None = None
         self.frozen_s: float | None = None
 
@@ -57,26 +72,32 @@ class Safeguard:
     def frozen(self, backups: Backups, say: Callable[[str], None]) -> Iterator[None]:
         """Let the file systems stand still, if the guest's agent can do that.
 
-        Raises GaveWay while the cluster moves or stops the guest.
+        Raises GaveWay if the cluster moves or stops the guest before they do.
         """
         self._start()
         was_marked = self._store.is_marked(self._guest, FROZEN)
         self._store.mark(self._guest, FROZEN)
-        self._say("frozen")
-        began_s, is_frozen, may_be_frozen = time.monotonic(), False, True
+        self._say("freezing")
+        asked_s, is_frozen, may_be_frozen = time.monotonic(), False, True
         try:
             backups.freeze()
             is_frozen = True
         except AgentError as error:
             say(f"{self._guest}: its file systems are not frozen: {error}")
             # libvirt has one error code for an agent that is absent, or still at work.
-            is_late = time.monotonic() - began_s > AGENT_ANSWERS_S - 1
+            is_late = time.monotonic() - asked_s > AGENT_ANSWERS_S - 1
             may_be_frozen = was_marked or is_late or isinstance(error, Unreachable)
+            may_be_frozen &= not isinstance(error, Unsupported)  # it has no agent
+        began_s, is_held = time.monotonic(), False
         try:
+            self._say("frozen")
+            is_held = self._answer() == b"held\n"
+            if not is_held or self._store.is_held(self._guest, STOPS):
+                raise GaveWay(BUSY)
             yield
         finally:
             is_in_time = time.monotonic() - began_s < FROZEN_S
-            self._thaw(backups, is_frozen, may_be_frozen)
+            self._thaw(backups, is_frozen and is_held, may_be_frozen, was_marked)
         if is_frozen and is_in_time:
             self.frozen_s = time.monotonic() - began_s
 
@@ -84,7 +105,9 @@ class Safeguard:
         """Tell the guard that no job is left."""
         self._say("done")
 
-    def _thaw(self, backups: Backups, is_frozen: bool, may_be_frozen: bool) -> None:
+    def _thaw(
+        self, backups: Backups, is_frozen: bool, may_be_frozen: bool, was_marked: bool
+    ) -> None:
         try:
             backups.thaw()
         except AgentError:
@@ -93,29 +116,36 @@ class Safeguard:
                 if is_frozen:
                     raise
                 return
+        if was_marked:
+            self._frozen.forget(Deadline(ANSWERS_S))
         self._store.forget(self._guest, FROZEN)
         self._say("thawed")
 
     def _start(self) -> None:
         """Start the guard, and wait until it ignores the signals that end a service."""
-        lock, folder = _lock(self._store, self._guest), os.path.dirname(__file__)
-        try:
+        folder = os.path.dirname(__file__)
+        with ExitStack() as descriptors:
+            locks: list[int] = []
+            for action in (FREEZES, MOVES):
+                locks.insert(0, _lock(self._store, self._guest, action))
+                descriptors.callback(os.close, locks[0])
+            words = (folder, *self._words, *map(str, locks))
             self._guard = subprocess.Popen(
-                [sys.executable, "-IS", "-c", START, folder, *self._words, str(lock)],
+                [sys.executable, "-IS", "-c", START, *words],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.DEVNULL,
-                pass_fds=[lock],
+                pass_fds=locks,
                 start_new_session=True,
             )
-        finally:
-            os.close(lock)
-        said = self._guard.stdout
-        if not (
-            said and select.select([said], [], [], STARTS_S)[0] and said.readline()
-        ):
+        if not self._answer():
             self._guard.kill()  # migrations wait for its lock
             raise Refused("the process that would thaw the guest does not start")
+
+    def _answer(self) -> bytes:
+        said = self._guard.stdout if self._guard else None
+        is_there = said and select.select([said], [], [], STARTS_S)[0]
+        return said.readline() if said and is_there else b""
 
     def _say(self, word: str) -> None:
         if self._guard and self._guard.stdin:
@@ -123,15 +153,15 @@ class Safeguard:
                 os.write(self._guard.stdin.fileno(), f"{word}\n".encode())
 
 
-def _lock(store: RecordStore, guest: str) -> int:
+def _lock(store: RecordStore, guest: str, action: str) -> int:
     """Return the lock for which a migration or another freeze waits; raises GaveWay."""
-    deadline = Deadline(LOCKS_S)
+    deadline = Deadline(LOCKS_S[action])
     while not (deadline.expired() or store.is_held(guest, STOPS)):
-        lock = store.hold(guest, MOVES)
+        lock = store.hold(guest, action)
         if lock is not None:
             return lock
         deadline.sleep(POLL_S)
-    raise GaveWay("the guest is being moved, stopped or frozen: try again after that")
+    raise GaveWay(BUSY)
 
 
 def thaw_marked(say: Callable[[str], None]) -> None:
@@ -139,15 +169,28 @@ def thaw_marked(say: Callable[[str], None]) -> None:
     store = RecordStore()
     for claim in store.claims():
         guest, record = claim.resource, claim.record
-        lock = store.hold(guest, MOVES) if store.is_marked(guest, FROZEN) else None
+        lock = store.hold(guest, FREEZES) if store.is_marked(guest, FROZEN) else None
         if lock is None:
             continue
+        frozen = Frozen(guest, store, os.environ)
         try:
-            words = [VIRSH, "-q", "-c", record.uri, "domfsthaw", record.uuid]
-            if process.run(words, Deadline(ANSWERS_S)).exit_code != 0:
-                raise Refused("its guest agent does not answer")
-            store.forget(guest, FROZEN)
+            problem = _thawed(frozen, record)
         except AgentError as error:
-            say(f"{guest} may be frozen: {error}; try virsh domfsthaw {record.name}")
+            problem = str(error)
         finally:
             os.close(lock)
+        if problem:
+            frozen.report(record.uuid, Deadline(ANSWERS_S))
+            say(f"{guest} may be frozen: {problem}; try virsh domfsthaw {record.uuid}")
+
+
+def _thawed(frozen: Frozen, record: Record) -> str:
+    deadline = Deadline(2 * ANSWERS_S)
+    connection = connect(record.uri, deadline)
+    try:
+        seen = domains.look(connection, deadline, record.name, record.uuid)
+        if seen.domain is None or not seen.state.is_active:
+            return ""  # the stop that follows removes the mark
+        return frozen.thaw(connection, seen.domain, deadline)
+    finally:
+        connection.close(Deadline(1.0))

@@ -254,6 +254,11 @@ def problems(found: Overview) -> list[str]:
         f"{text} Details: vmha explain GUEST."
         for text in _alike(down, "Guest {} is down", "Guests {} are down")
     ]
+    said += [
+        f"Guest {one.guest} could not be thawed after a backup or snapshot, and may be "
+        f"unable to write: {one.remedy}."
+        for one in found.frozen
+    ]
     failing = [(one.answer, one.name) for one in found.devices if not one.is_well]
     said += _alike(failing, "Fence device {} fails", "Fence devices {} fail")
     said += [f"Node {node} has no fence device." for node in found.unfenced]

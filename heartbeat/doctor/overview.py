@@ -13,9 +13,10 @@ from vmha.agents.health.node.findings import LEAVE, NO_NEW_GUESTS
 from vmha.heartbeat.cluster.observed import Fencing, Observed
 from vmha.heartbeat.cluster.refusal import ONLINE
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
-from vmha.heartbeat.doctor import devices, verdict
+from vmha.heartbeat.doctor import devices, frozen, verdict
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.down import is_stopped, why_down
+from vmha.heartbeat.doctor.frozen import FrozenGuest
 from vmha.heartbeat.doctor.margin import Margin
 from vmha.heartbeat.doctor.parting import Parting
 from vmha.heartbeat.doctor.placement import Situation, why_here
@@ -100,6 +101,7 @@ class Overview(NamedTuple):
     protected: tuple[Protection, ...] = ()
     now_s: float = 0.0
     parting: Parting | None = None
+    frozen: tuple[FrozenGuest, ...] = ()
 
     @property
     def lacks_backups(self) -> bool:
@@ -120,6 +122,7 @@ class Overview(NamedTuple):
             and not any(guest.state == DOWN for guest in self.guests)
             and all(device.is_well for device in self.devices)
             and not self.unfenced
+            and not self.frozen
             and not self.lacks_backups
             and (self.margin is None or self.margin.holds)
         )
@@ -150,6 +153,7 @@ class Overview(NamedTuple):
             "fencings": [event._asdict() for event in self.fencings],
             "backups": [one.as_json(self.now_s) for one in self.protected],
             "parting": self.parting and self.parting._asdict(),
+            "frozen": [one._asdict() for one in self.frozen],
         }
 
 
@@ -177,6 +181,7 @@ def of(
         margin,
         observed.fencings,
         tuple(unproven),
+        frozen=frozen.of(cib),
     )
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Callable
 
 import pytest
-from lab.hosts import guests
+from lab.hosts import cluster, guests
 from lab.hosts.backups import (
     CHANNEL,
     STORE,
@@ -32,9 +32,19 @@ from lab.stock import USER
 from lab.storage import Storage
 from lab.waiting import until
 
+from vmha.heartbeat.doctor import frozen
+from vmha.heartbeat.doctor.cib import parse
+
 pytestmark = pytest.mark.long
 Started = Callable[..., tuple[Resource, Guest]]
 TCP = {"migration_transport": "tcp", "migrate_options": "--unsafe"}
+ATTRIBUTES = """\
+<cib validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0">
+<configuration><crm_config/><nodes><node id="1" uname="n1"/></nodes><resources/>
+<constraints/></configuration><status>
+<node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member">
+<transient_attributes id="1"><instance_attributes id="s1"/></transient_attributes>
+</node_state></status></cib>"""
 
 
 @pytest.fixture
@@ -76,10 +86,18 @@ def begin(host: Host, guest: Guest) -> subprocess.Popen[bytes]:
 def test_a_guest_that_hangs_in_the_freeze_is_copied_and_thawed(
     alpha: Host, started: Started
 ) -> None:
-    _, guest = started("freeze_s=20")
+    _, guest = started("freeze_s=85")
     assert back_up(alpha, guest)["frozen_s"] is None
     assert "frozen" in guests.console(alpha, guest)
-    until(30, lambda: not is_frozen(alpha, guest), "the guest stays frozen")
+    until(90, lambda: not is_frozen(alpha, guest), "the guest stays frozen")
+
+
+def test_a_guest_whose_agent_is_slow_gets_a_consistent_copy(alpha, started):
+    _, guest = started("freeze_s=12")
+    assert back_up(alpha, guest)["frozen_s"] is not None
+    assert not is_frozen(alpha, guest)
+    status = alpha.path(f"/run/libvirt/qemu/{guest.name}.xml").read_text()
+    assert "<agentTimeout>-2<" in status, "other clients keep vmha's time limit"
 
 
 def test_the_timer_thaws_a_guest_if_the_guard_was_killed_as_well(
@@ -104,12 +122,50 @@ def test_the_timer_thaws_a_guest_if_the_guard_was_killed_as_well(
 def test_a_guest_does_not_arrive_frozen_on_another_node(
     alpha: Host, beta: Host, started: Started
 ) -> None:
-    resource, guest = started("freeze_s=6")
+    resource, guest = started("freeze_s=2")
     with begin(alpha, guest):
         until(60, lambda: is_frozen(alpha, guest), "it is not frozen")
         assert resource.migrate_to(alpha, beta).answer().code == 0
         assert resource.migrate_from(alpha, beta).code == 0
     assert not is_frozen(alpha, guest)
+
+
+@pytest.fixture
+def attributes(alpha, beta, tmp_path):
+    """A CIB that both hosts have, for the attributes of both as those of one node."""
+    cluster.keep_attributes(alpha, beta)
+    cib = tmp_path / "attributes.xml"
+    cib.write_text(ATTRIBUTES)
+    return cib
+
+
+def test_a_migration_goes_ahead_of_a_slow_freeze_and_its_target_thaws_the_guest(
+    alpha, beta, started, attributes
+):
+    resource, guest = started("freeze_s=45")
+    resource.cib = attributes
+    with begin(alpha, guest) as backup:
+        until(60, lambda: is_frozen(alpha, guest), "it is not frozen")
+        assert resource.migrate_to(alpha, beta, 120).answer().code == 0
+        assert resource.migrate_from(alpha, beta, 240).code == 0
+    assert backup.returncode == 1
+    assert "thawed" not in guests.console(alpha, guest)
+    assert "thawed" in guests.console(beta, guest)
+    assert "vmha-frozen" not in attributes.read_text()
+
+
+def test_a_guest_that_arrives_frozen_and_deaf_is_reported_until_it_stops(
+    alpha, beta, started, attributes
+):
+    resource, guest = started("freeze_s=900")
+    resource.cib = attributes
+    with begin(alpha, guest):
+        until(60, lambda: is_frozen(alpha, guest), "it is not frozen")
+        assert resource.migrate_to(alpha, beta, 120).answer().code == 0
+        assert resource.migrate_from(alpha, beta, 30).code == 0
+    assert frozen.of(parse(attributes.read_text())) == ((guest.name, "n1", guest.uuid),)
+    assert resource.but(force_stop="yes").call(beta, "stop").code == 0
+    assert frozen.of(parse(attributes.read_text())) == ()
 
 
 def test_a_backup_does_not_freeze_a_guest_that_is_migrating(

@@ -4,7 +4,7 @@ It is a private node attribute of the source: Pacemaker's attribute manager has 
 all nodes, but not in the CIB, so it triggers no transition. ``migrate_to`` sets it
 before the migration begins. ``migrate_from`` reads it if the expected guest did not
 arrive. migrate_to removes it if the guest stayed on the source, else the stop that
-follows there.
+follows there. It also says whether the guest may be frozen (``frozen``).
 """
 
 from __future__ import annotations
@@ -19,17 +19,19 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.agent import Operation
 
 ANSWERS_S = 2.0
+FROZEN = "-frozen"  # after the UUID
 
 
-def make(operation: Operation, uuid: str) -> None:
+def make(operation: Operation, uuid: str, is_frozen: bool) -> None:
     """Set the attribute before the migration begins.
 
     A failure is logged and does not stop the migration: the target needs it only if its
-    own definition describes another guest.
+    own definition describes another guest, or to thaw the guest.
     """
+    said = f"{uuid}{FROZEN}" if is_frozen else uuid
     try:
         bound = operation.deadline.part(ANSWERS_S)
-        Cluster(operation.environ).set_private_attribute(_name(operation), uuid, bound)
+        Cluster(operation.environ).set_private_attribute(_name(operation), said, bound)
     except AgentError as error:
         operation.log.warning(f"the guest's UUID cannot be sent to the target: {error}")
 
@@ -39,12 +41,24 @@ def read(operation: Operation) -> str:
 
     Raises AgentError if Pacemaker does not answer.
     """
+    return canonical_uuid(_said(operation).removesuffix(FROZEN))
+
+
+def is_frozen(operation: Operation) -> bool:
+    """Return whether the source has said that the guest may be frozen."""
+    try:
+        return _said(operation).endswith(FROZEN)
+    except AgentError:  # also if the source has set nothing
+        return False
+
+
+def _said(operation: Operation) -> str:
     if not operation.migrate_source:
         return ""
     bound = operation.deadline.part(ANSWERS_S)
     cluster = Cluster(operation.environ)
     name, node = _name(operation), operation.migrate_source
-    return canonical_uuid(cluster.private_attribute(name, node, bound))
+    return cluster.private_attribute(name, node, bound)
 
 
 def withdraw(operation: Operation) -> None:

@@ -10,11 +10,14 @@ resource's.
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from vmha.agents.hypervisor import uri as uris
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.vm import configuration
+from vmha.agents.vm.frozen import Frozen
 from vmha.agents.vm.migration import announcement, cold
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence import identity as identities
@@ -25,7 +28,7 @@ from vmha.agents.vm.presence.observation import (
     host_name,
     running_one,
 )
-from vmha.agents.vm.presence.record import UNNAMED, RecordStore, write_record
+from vmha.agents.vm.presence.record import FROZEN, UNNAMED, RecordStore, write_record
 from vmha.agents.vm.presence.states import Arrival, Presence, arrival_step
 
 POLL_S = 0.2
@@ -62,10 +65,24 @@ def migrate_from(
 def _arrived(operation: Operation, store: RecordStore, seen: Observation) -> Outcome:
     write_record(operation, store, seen)
     configuration.note(operation, seen, store)
+    if announcement.is_frozen(operation):
+        _thaw(operation, store, seen)
     source = operation.migrate_source or "its source"
     return Outcome(
         exitcodes.OK, f"{seen.identity} arrived on {host_name()} from {source}"
     )
+
+
+def _thaw(operation: Operation, store: RecordStore, seen: Observation) -> None:
+    """Thaw a guest that has arrived; a failure is reported, and does not restart it."""
+    with suppress(OSError):
+        store.mark(operation.instance, FROZEN)
+    frozen, problem = Frozen(operation.instance, store, operation.environ), seen.silence
+    if seen.connection is not None:
+        problem = frozen.thaw(seen.connection, seen.sight.domain, operation.deadline)
+    if problem:
+        operation.log.warning(f"{seen.identity} may be frozen: {problem}")
+        frozen.report(seen.sight.uuid, operation.deadline)
 
 
 def _another(

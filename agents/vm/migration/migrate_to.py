@@ -34,7 +34,7 @@ from vmha.agents.vm.presence.observation import (
     host_name,
     running_one,
 )
-from vmha.agents.vm.presence.record import LEFT, MOVES, RecordStore, hold
+from vmha.agents.vm.presence.record import FROZEN, LEFT, MOVES, RecordStore, hold
 from vmha.agents.vm.presence.states import (
     MIGRATABLE,
     Presence,
@@ -158,7 +158,8 @@ class _Migration:
             raise self.target.untouched(
                 f"the migration cannot be noted below /run/vmha: {error}"
             ) from error
-        announcement.make(self.operation, seen.sight.uuid)
+        is_frozen = self.store.is_marked(self.operation.instance, FROZEN)
+        announcement.make(self.operation, seen.sight.uuid, is_frozen)
 
     def _after_other_jobs(self) -> Observation:
         """Return the guest's state on the source, after its other jobs have ended.

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from vmha.heartbeat.doctor import frozen
 from vmha.heartbeat.doctor.check import (
     CIB,
     Finding,
@@ -120,6 +121,22 @@ def backup_damaged(evidence: Evidence) -> Iterator[Finding]:
             count = one.newest.damaged
             text = "1 copy is" if count == 1 else f"{count} copies are"
             yield Finding(f"guest {one.guest}", f"{text} damaged")
+
+
+@check(
+    "backup-frozen",
+    "Guest that could not be thawed",
+    Severity.ERROR,
+    "A backup or a snapshot has frozen its file systems, and its guest agent has not "
+    "answered since. A frozen guest looks alive and cannot write.",
+    "Thaw or restart the guest. vmha tries to thaw it every five minutes, and reports "
+    "it until that works.",
+    (CIB,),
+)
+def backup_frozen(evidence: Evidence) -> Iterator[Finding]:
+    """Look at what the nodes report in their attributes."""
+    for one in frozen.of(evidence.cib):
+        yield Finding(f"guest {one.guest}", f"it may be frozen: {one.remedy}")
 
 
 @check(

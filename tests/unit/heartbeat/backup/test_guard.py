@@ -17,30 +17,52 @@ from vmha.heartbeat.backup.safeguard import START
 
 UUID, SOCKET = "11111111-1111-4111-8111-111111111111", "/run/nbd.sock"
 LONG_S = 120.0
+THAW = [
+    "guest-agent-timeout--timeout=8",
+    "domfsthaw",
+    "guest-agent-timeout--timeout=-2",
+]
+END = ["backup-dumpxml", "domjobabort"]
 
 
 def begun(folder: Path, *constants: str) -> subprocess.Popen[bytes]:
-    """Start the guard with a virsh that writes down what it is asked."""
-    virsh = folder / "virsh"
-    virsh.write_text(f'#!/bin/sh\necho "$4" >> {folder}/asked\necho {SOCKET}\n')
-    virsh.chmod(0o755)
+    """Start the guard with programs that write down what they are asked.
+
+    virsh fails while the folder has a file "deaf".
+    """
+    virsh, attributes = folder / "virsh", folder / "attrd_updater"
+    virsh.write_text(
+        f'#!/bin/sh\necho "$4$6" >> {folder}/asked\necho {SOCKET}\n'
+        f"[ ! -e {folder}/deaf ]\n"
+    )
+    attributes.write_text(f'#!/bin/sh\necho "$@" > {folder}/attribute\n')
+    for program in (virsh, attributes):
+        program.chmod(0o755)
+    (folder / "mark").touch()
     text = (ROOT / "heartbeat/backup/guard.py").read_text(encoding="utf-8")
-    own = "\n".join((f'VIRSH = "{virsh}"', *constants))
+    own = "\n".join((f'VIRSH, ATTRIBUTES = "{virsh}", "{attributes}"', *constants))
     (folder / "guard.py").write_text(f"{text}\n{own}\n")
     words = [sys.executable, "-I", "-c", START, str(folder), "qemu:///system"]
-    with (folder / "lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        words += [UUID, SOCKET, str(lock.fileno())]
+    words += [UUID, SOCKET, str(folder / "mark"), "vmha-frozen-db1"]
+    with (
+        (folder / "lock").open("w") as moves,
+        (folder / "freezes").open("w") as freezes,
+    ):
+        locks = [moves.fileno(), freezes.fileno()]
+        for lock in locks:
+            fcntl.flock(lock, fcntl.LOCK_EX)
         child = subprocess.Popen(
-            words,
+            [*words, *map(str, locks)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            pass_fds=[lock.fileno()],
+            pass_fds=locks,
         )
-    assert child.stdout is not None
-    with child.stdout:
-        assert child.stdout.readline() == b"ready\n"
+    assert child.stdout.readline() == b"ready\n"
     return child
+
+
+def is_locked(path):
+    return subprocess.run(["flock", "-n", path, "true"], check=False).returncode != 0
 
 
 def say(child: subprocess.Popen[bytes], word: str) -> None:
@@ -57,11 +79,12 @@ def asked(folder: Path) -> list[str]:
 @pytest.mark.parametrize(
     ("words", "commands"),
     [
-        (["frozen"], ["domfsthaw", "backup-dumpxml", "domjobabort"]),
-        (["frozen", "thawed"], ["backup-dumpxml", "domjobabort"]),
-        (["frozen", "done"], ["domfsthaw", "backup-dumpxml", "domjobabort"]),
-        (["frozen", "thawed", "done"], []),
-        (["frozen", "late", "done"], ["domfsthaw"]),
+        (["freezing"], [*THAW, *END]),
+        (["freezing", "frozen"], [*THAW, *END]),
+        (["freezing", "frozen", "thawed"], END),
+        (["freezing", "frozen", "done"], [*THAW, *END]),
+        (["freezing", "frozen", "thawed", "done"], []),
+        (["freezing", "frozen", "late", "done"], THAW),
         ([], []),
     ],
 )
@@ -75,22 +98,39 @@ def test_when_all_processes_of_the_service_are_ended_the_guard_finishes_its_work
     assert child.stdin is not None
     child.stdin.close()  # the backup itself has ended
     assert child.wait(LONG_S) == 0
+    child.stdout.close()
     assert asked(tmp_path) == commands
 
 
-def test_a_backup_that_hangs_leaves_no_frozen_guest(tmp_path: Path) -> None:
-    child = begun(tmp_path, "FROZEN_S = 0.5")
-    say(child, "frozen")
-    assert child.wait(LONG_S) == 0
-    assert child.stdin is not None
-    child.stdin.close()
-    assert asked(tmp_path)[0] == "domfsthaw"
+@pytest.mark.parametrize(
+    ("words", "limit"), [("freezing", "FREEZES_S"), ("freezing\nfrozen", "FROZEN_S")]
+)
+def test_a_backup_that_hangs_leaves_no_frozen_guest(tmp_path, words, limit):
+    with begun(tmp_path, "FREEZES_S = FROZEN_S = 999", f"{limit} = 0.1") as child:
+        say(child, words)
+        assert child.wait(LONG_S) == 0
+    assert asked(tmp_path)[:3] == THAW
+    assert not (tmp_path / "mark").exists()
+
+
+@pytest.mark.parametrize(
+    ("has_left", "said"), [(0, f"--update {UUID}"), (1, "--delete")]
+)
+def test_a_guest_that_cannot_be_thawed_is_reported_unless_it_has_left(
+    tmp_path, has_left, said
+):
+    with begun(tmp_path, "THAWS_S = 0") as child:
+        (tmp_path / "deaf").touch()
+        if has_left:
+            (tmp_path / "mark").unlink()
+        say(child, "freezing\nfrozen\nlate\ndone")
+    assert (tmp_path / "attribute").read_text() == f"--name vmha-frozen-db1 {said}\n"
 
 
 def test_systemd_waits_for_the_guard() -> None:
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(ROOT / "packaging/systemd/vmha-backup.service")
-    longest_s = 2 * (guard.TRIES_S + guard.ANSWERS_S) + guard.ANSWERS_S
+    longest_s = guard.THAWS_S + guard.ENDS_S + 7 * guard.ANSWERS_S
     assert float(unit["Service"]["TimeoutStopSec"]) > longest_s
     assert unit["Service"]["KillMode"] == "control-group"
 
@@ -99,7 +139,24 @@ def test_systemd_waits_for_the_guard() -> None:
 def test_a_migration_waits_only_for_the_thaw_and_not_for_ever(
     tmp_path: Path, last: str, locked_s: float
 ) -> None:
-    with begun(tmp_path, "FROZEN_S = 999", f"LOCKED_S = {locked_s}") as child:
-        say(child, f"frozen\n{last}")
+    limits = "FROZEN_S = FREEZING_LOCKED_S = 999", f"FROZEN_LOCKED_S = {locked_s}"
+    with begun(tmp_path, *limits) as child:
+        say(child, f"freezing\nfrozen\n{last}")
         subprocess.run(["flock", "-w", "60", tmp_path / "lock", "true"], check=True)
         assert child.poll() is None
+
+
+@pytest.mark.parametrize(("moves", "answer"), [(True, b"lost\n"), (False, b"held\n")])
+def test_a_slow_freeze_gives_way_to_a_migration_but_not_to_another_freeze(
+    tmp_path, moves, answer
+):
+    limits = "FROZEN_S = FROZEN_LOCKED_S = 999", "FREEZING_LOCKED_S = 0.1"
+    with begun(tmp_path, *limits) as child, (tmp_path / "lock").open() as migration:
+        say(child, "freezing")
+        fcntl.flock(migration, fcntl.LOCK_EX)
+        assert is_locked(tmp_path / "freezes")
+        if not moves:
+            fcntl.flock(migration, fcntl.LOCK_UN)
+        say(child, "frozen")
+        assert child.stdout.readline() == answer
+        assert is_locked(tmp_path / "lock")

@@ -6,6 +6,7 @@ import time
 from typing import TYPE_CHECKING
 
 from lab.clusters.patient import NODES
+from lxml import etree
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -67,12 +68,20 @@ def no_settings(ill: Patient) -> None:
     ill.tell("n2", "copies", "settings", FILE, value=f"{FILE} cannot be read")
 
 
+def not_thawed(ill: Patient) -> None:
+    (state,) = ill.cib.findall("status/node_state[@uname='n2']")
+    attributes = etree.SubElement(state, "transient_attributes", id="2")
+    given = etree.SubElement(attributes, "instance_attributes", id="status-2")
+    etree.SubElement(given, "nvpair", id="f", name="vmha-frozen-db1", value="1234")
+
+
 BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     "backup-age": [
         (old_and_failing, "72 h old, and 48 h are allowed; the last try on n2 failed"),
         (lambda ill: copies(ill, at_s=0.0), "it has no verified backup"),
     ],
     "backup-damaged": [(lambda ill: copies(ill, damaged=2), "2 copies are damaged")],
+    "backup-frozen": [(not_thawed, "on n2 run virsh domfsthaw 1234")],
     "backup-drill": [(lambda ill: copies(ill, drill="failed"), "drill failed")],
     "backup-folder": [
         (unmounted, "node n3: /srv/backup is not mounted"),
