@@ -23,14 +23,15 @@ RECORDING = "qcow2"
 class Disk(NamedTuple):
     """A disk that is copied: its name in the guest, its image and the image's format.
 
-    ``source`` is "" for an image without a path on the node. An old one, of qcow2's
-    version 2, cannot record changes.
+    ``source`` is "" for an image without a path on the node; ``pool`` is then that
+    of its volume, if any. An old one, of qcow2's version 2, cannot record changes.
     """
 
     target: str
     source: str
     kind: str
     is_old: bool = False
+    pool: str = ""
 
     @property
     def records_changes(self) -> bool:
@@ -56,7 +57,8 @@ def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
         paths = element.attributes("source", "file")
         paths += element.attributes("source", "dev")
         kinds = element.attributes("driver", "type")
-        found.append(Disk(target, paths[0] if paths else "", (kinds or ["raw"])[0]))
+        disk = Disk(target, paths[0] if paths else "", (kinds or ["raw"])[0])
+        found.append(disk._replace(pool="".join(element.attributes("source", "pool"))))
     return found, left_out
 
 

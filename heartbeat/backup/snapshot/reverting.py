@@ -63,6 +63,10 @@ class Reverting:
                     f"{path} was replaced after a killed revert: delete it, or "
                     f"{path}{stored.HELD}, whichever is not needed"
                 )
+        for path in self._paths if self._is_whole() else ():  # else repaired first
+            obstacle = stored.obstacle(path)
+            if obstacle:
+                raise Refused(f"nothing was changed: {obstacle}")
         self._say("stopping the guest")
         lock = Path(f"{os.path.realpath(self._paths[0])}.vmha-lock")
         with exclusive(lock), self._stopped(self._is_whole):

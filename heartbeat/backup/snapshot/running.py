@@ -21,7 +21,7 @@ from vmha.agents.hypervisor.snapshots import Image, Snapshots
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup import disks
+from vmha.heartbeat.backup import clock, disks
 from vmha.heartbeat.backup.create.node import NotHere
 from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.safeguard import Safeguard
@@ -69,10 +69,14 @@ class RunningGuest:
         """Return its snapshots, the newest first.
 
         They are read from the images: libvirt marks a guest as tainted once somebody
-        has used QEMU's monitor.
+        has used QEMU's monitor. An image without a path counts as one without any.
         """
-        chosen, _ = disks.chosen(self._definition())
-        return stored.snapshots(chosen)
+        return stored.snapshots(disk._replace(pool="") for disk in self._disks())
+
+    def folder(self) -> str:
+        """Return the folder of its first qcow2 image, "" if it has none."""
+        paths = (d.source for d in self._disks() if d.kind == snapshot.QCOW2)
+        return os.path.dirname(next(paths, ""))
 
     def create(
         self,
@@ -111,6 +115,10 @@ class RunningGuest:
             if wanted.tag in image.tags:
                 self._snapshots.delete(wanted.tag, image.node)
 
+    def _disks(self) -> list[disks.Disk]:
+        running = document.parse(self._backups.running_definition(), self.guest)
+        return disks.chosen(resolved(running, self._record.uri))[0]
+
     def _definition(self) -> Document:
         parsed = document.parse(self._backups.definition(), self.guest)
         return resolved(parsed, self._record.uri)
@@ -127,6 +135,7 @@ class RunningGuest:
             free = shutil.disk_usage(os.path.dirname(disk.source)).free
             size_bytes = images[disk.target].size_bytes
             reasons += snapshot.too_full(disk.target, size_bytes, free)
+            reasons += filter(None, [stored.obstacle(disk.source)])
         if reasons:
             raise Refused(
                 f"{self.guest} cannot have snapshots: {'; '.join(reasons)}. Make a "
@@ -172,14 +181,18 @@ def expire(now_s: float) -> tuple[dict[str, list[str]], dict[str, str]]:
     """Delete the snapshots of this node's guests whose end has come.
 
     Returns the deleted ones of each guest, and the reason for each guest where that
-    failed. The next call tries again.
+    failed. The next call tries again. Nothing is deleted while the clocks disagree.
     """
     deleted: dict[str, list[str]] = {}
     failures = {}
     for claim in RecordStore().claims():
         try:
             with opened(claim.resource) as one:
-                for ended in [s for s in one.snapshots() if s.ends_s <= now_s]:
+                due = [s for s in one.snapshots() if s.ends_s <= now_s]
+                doubt = clock.doubt(one.folder()) if due else ""
+                if doubt:
+                    raise Refused(f"no snapshot is deleted, because {doubt}")
+                for ended in due:
                     one.delete(ended)
                     deleted.setdefault(claim.resource, []).append(ended.name)
         except NotHere:  # it has just left, and ends there

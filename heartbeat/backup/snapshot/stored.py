@@ -30,15 +30,35 @@ LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it i
 
 
 def snapshots(disks: Iterable[Disk]) -> list[Snapshot]:
-    """Return the snapshots in a guest's disks, the newest first."""
-    return snapshot.read(
-        {
-            disk.target: tags(disk.source)
-            if disk.source and disk.kind == snapshot.QCOW2
-            else {}
-            for disk in disks
-        }
-    )
+    """Return the snapshots in a guest's disks, the newest first; raises Refused."""
+    found = {}
+    for disk in disks:
+        can_have = disk.kind == snapshot.QCOW2
+        if can_have and disk.pool:
+            raise Refused(
+                f"disk {disk.target} cannot be read: storage pool {disk.pool} has no "
+                "file for it on this node; look at virsh pool-list --all"
+            )
+        found[disk.target] = tags(disk.source) if can_have and disk.source else {}
+    return snapshot.read(found)
+
+
+def obstacle(path: str) -> str:
+    """Return why qemu-img could not revert an image, "" if it can.
+
+    It opens the backing files that the image names, and has no keys.
+    """
+    words = ["info", "-U", "--backing-chain", "--output=json", "-f", "qcow2"]
+    try:
+        chain = json.loads(_run([*words, place(path)], ANSWERS_S))
+    except Refused as error:
+        return f"{path} cannot be opened without libvirt: {error}"
+    for image in chain:
+        if image.get("encrypted"):
+            return f"{image['filename']} is encrypted"
+    if "data-file" in chain[0].get("format-specific", {}).get("data", {}):
+        return f"{path} has its data in another file"
+    return ""
 
 
 def tags(path: str) -> dict[str, int]:

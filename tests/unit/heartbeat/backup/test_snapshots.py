@@ -5,15 +5,16 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import disks, images
-from vmha.heartbeat.backup.snapshot import snapshot, stored
+from vmha.heartbeat.backup.snapshot import running, snapshot, stored
 from vmha.heartbeat.backup.snapshot.reverting import Reverting
 from vmha.heartbeat.backup.snapshot.snapshot import GIB, Snapshot
 
@@ -70,6 +71,27 @@ def test_what_keeps_a_guest_from_having_snapshots_is_said_beforehand(
 def test_a_disk_needs_a_tenth_of_its_size_as_free_room() -> None:
     assert snapshot.too_full("vda", 100 * GIB, 10 * GIB) == []
     assert snapshot.too_full("vda", 100 * GIB, 9 * GIB)
+
+
+@pytest.mark.parametrize("ahead_s", [0, 365 * 86400])
+def test_nothing_expires_on_a_node_whose_clock_is_ahead(tmp_path, monkeypatch, ahead_s):
+    """No other node answers, so the storage of the images has the other clock."""
+    deleted, now_s = [], time.time() + ahead_s
+    guest = SimpleNamespace(
+        snapshots=lambda: [UPDATE], folder=lambda: str(tmp_path), delete=deleted.append
+    )
+    claims = [SimpleNamespace(resource="db1")]
+    monkeypatch.setattr(running.RecordStore, "claims", lambda _: claims)
+    monkeypatch.setattr(running, "opened", lambda _: nullcontext(guest))
+    monkeypatch.setattr("vmha.heartbeat.backup.clock.PARTITION", ("/bin/true",))
+    monkeypatch.setattr(time, "time", lambda: now_s)
+    _, failures = running.expire(now_s)
+    assert (deleted, list(failures)) == (([], ["db1"]) if ahead_s else ([UPDATE], []))
+
+
+def test_a_volume_that_this_node_does_not_find_is_not_said_to_have_no_snapshots():
+    with pytest.raises(Refused, match="pool nas"):
+        stored.snapshots([disks.Disk("vda", "", "qcow2", pool="nas")])
 
 
 class Killed(BaseException):
@@ -137,6 +159,7 @@ def disk_images(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Images:
     monkeypatch.setattr(stored, "create", fake.create)
     monkeypatch.setattr(stored, "apply", fake.apply)
     monkeypatch.setattr(stored, "tags", fake.read)
+    monkeypatch.setattr(stored, "obstacle", lambda _: "")
     monkeypatch.setattr(stored, "repair", lambda _: None)
     monkeypatch.setattr(images, "lock", lambda _: "")
     return fake
