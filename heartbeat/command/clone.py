@@ -201,16 +201,16 @@ def _create(
     """Plan the guest, ask, and make it; 1 if the forecast or a person refuses."""
     from vmha.agents.cib import Configuration
     from vmha.agents.protocol.files import name_for
-    from vmha.heartbeat.backup import verification
     from vmha.heartbeat.backup.clone import beside
     from vmha.heartbeat.backup.clone.joining import Newcomer
     from vmha.heartbeat.backup.hold import held
     from vmha.heartbeat.cluster.live import Cluster
 
     place = Path(settings.folder, name_for(copy.guest), copy.name)
-    guest = beside.planned(copy, place, wishes)
-    _check_room(guest, copy, settings)
     document = Cluster(streams.environ).read(Deadline(ANSWERS_S))
+    given = Configuration(document).parameters(copy.guest) or {}
+    guest = beside.planned(copy, place, wishes, given.get("hypervisor") or USUAL)
+    _check_room(guest, copy, settings)
     where, parameters = _definition(Configuration(document), copy.guest, guest, wishes)
     wanted = _wanted(Configuration(document), copy.guest, guest, wishes, parameters)
     wanted = wanted._replace(is_backed_up=is_clone)
@@ -225,8 +225,6 @@ def _create(
         return NO
     newcomer = Newcomer(copy.guest, guest, where, wanted, is_clone)
     with held(place.parent, copy.name):
-        streams.progress(f"verifying {copy.name}")
-        verification.check_chain(place.parent, copy.name)
         return _made(newcomer, arguments, streams)
 
 
@@ -302,8 +300,8 @@ def _describe(copy: Copy, guest: NewGuest, wanted: Wanted, streams: Streams) -> 
     streams.line(f"  processors: {wanted.cpu}, memory: {wanted.memory_mib} MiB")
     for file in guest.files:
         streams.line(f"  {file.path}")
-    if guest.lacks:
-        streams.line(f"  without {', '.join(guest.lacks)}")
+    for lacking in guest.lacks:
+        streams.line(f"  without {lacking}")
 
 
 def _refused(

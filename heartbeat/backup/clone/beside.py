@@ -9,13 +9,16 @@ from __future__ import annotations
 
 import os
 import shutil
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import identity, images
+from vmha.heartbeat.backup import disks, identity, images
 from vmha.heartbeat.backup.clone import inside
+from vmha.heartbeat.backup.clone.sizing import sized
+from vmha.heartbeat.backup.definition import URI, resolved
 from vmha.heartbeat.backup.images import NEW
 from vmha.heartbeat.backup.progress import SPARE_BYTES, Watch
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM
@@ -23,9 +26,11 @@ from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Container, Iterator, Mapping, Sequence
+    from contextlib import AbstractContextManager
 
-    from vmha.heartbeat.records.copies import Copy
+    from vmha.agents.domainxml.document import Document
+    from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 
 class Wishes(NamedTuple):
@@ -47,22 +52,24 @@ class Wishes(NamedTuple):
 class File(NamedTuple):
     """A file of the new guest: what it is made from, its path, whose owner it gets.
 
-    A seed is made of ``texts``, and has no source.
+    A seed is made of ``texts``, and has no source. ``options`` are an image's.
     """
 
     source: str
     path: str
     like: str
     texts: Mapping[str, str] = {}
+    options: str = ""
 
 
 class NewGuest(NamedTuple):
-    """A guest that can be made: its definition and files, and what it lacks."""
+    """A guest that can be made: its definition and files, what it lacks, its copy."""
 
     uuid: str
     xml: str
     files: tuple[File, ...]
     lacks: tuple[str, ...]
+    place: Path
 
     @property
     def images(self) -> list[str]:
@@ -70,17 +77,14 @@ class NewGuest(NamedTuple):
         return [one.path for one in self.files if one.path.endswith(images.COPIED)]
 
 
-def planned(copy: Copy, place: Path, wishes: Wishes) -> NewGuest:
+def planned(copy: Copy, place: Path, wishes: Wishes, uri: str = URI) -> NewGuest:
     """Return the guest that a copy in ``place`` can become; raises Refused."""
-    files = [_image(disk.target, disk.source, wishes) for disk in copy.disks]
-    files = [
-        one._replace(source=str(place / disk.file))
-        for one, disk in zip(files, copy.disks)
-    ]
     definition = (place / DEFINITION).read_text("utf-8")
+    original = document.parse(definition, copy.guest)
+    files = [_image(copy, place, disk, wishes) for disk in _found(copy, original, uri)]
     nvram = ""
     if (place / NVRAM).exists():
-        former = firmware.nvram_path(document.parse(definition, copy.guest))
+        former = firmware.nvram_path(original)
         folder = os.path.dirname(former) or firmware.NVRAM_FOLDER
         nvram = os.path.join(folder, f"{wishes.name}_VARS.fd")
         files.append(File(str(place / NVRAM), nvram, former))
@@ -92,10 +96,33 @@ def planned(copy: Copy, place: Path, wishes: Wishes) -> NewGuest:
         files.append(File("", seed, files[0].like, inside.seed(who, wishes.network)))
     _check_free(files)
     renewed = identity.renewed(definition, who)
-    xml = sized(inside.with_seed(renewed.xml, seed), wishes.cpu, wishes.memory_mib)
+    xml, lost = sized(
+        inside.with_seed(renewed.xml, seed), wishes.cpu, wishes.memory_mib
+    )
     if not wishes.is_connected:
         xml = identity.link_down(xml)
-    return NewGuest(who.uuid, xml, tuple(files), renewed.lacks)
+    lacks = (*renewed.lacks, *_left_behind(original, own, nvram), *lost)
+    return NewGuest(who.uuid, xml, tuple(files), lacks, place)
+
+
+def _found(copy: Copy, original: Document, uri: str) -> list[CopiedDisk]:
+    """Return a copy's disks; the first version has recorded no path of a volume."""
+    if all(disk.source for disk in copy.disks):
+        return list(copy.disks)
+    paths = {d.target: d.source for d in disks.chosen(resolved(original, uri))[0]}
+    return [d._replace(source=d.source or paths.get(d.target, "")) for d in copy.disks]
+
+
+def _left_behind(original: Document, own: Container[str], nvram: str) -> Iterator[str]:
+    """Yield the keys and the state of the original that the new guest does not get."""
+    for disk in original.parts("devices/disk"):
+        for target in disk.attributes("target", "dev"):
+            if target in own and disk.parts(".//encryption"):
+                yield f"the encryption of disk {target}"
+    if firmware.nvram_path(original) and not nvram:
+        yield "its UEFI variables"
+    if firmware.has_emulated_tpm(original):
+        yield "the state of its TPM (keys that are sealed there, as BitLocker's)"
 
 
 def _check_free(files: Sequence[File]) -> None:
@@ -104,9 +131,9 @@ def _check_free(files: Sequence[File]) -> None:
             raise Refused(f"{one.path} exists already: choose another name")
 
 
-def _image(target: str, original: str, wishes: Wishes) -> File:
+def _image(copy: Copy, place: Path, disk: CopiedDisk, wishes: Wishes) -> File:
     """Return the file of a disk, next to the original's image."""
-    folder = wishes.folder
+    folder, target, original = wishes.folder, disk.target, disk.source
     if not folder and not (original and os.path.isfile(original)):
         raise Refused(
             f"disk {target} of the original is {original or 'on the network'}: no "
@@ -114,30 +141,10 @@ def _image(target: str, original: str, wishes: Wishes) -> File:
         )
     folder = folder or os.path.dirname(original)
     like = original if os.path.isfile(original) else folder
-    return File("", os.path.join(folder, f"{wishes.name}-{target}.qcow2"), like)
-
-
-def sized(definition: str, cpu: int | None, memory_mib: int | None) -> str:
-    """Return the definition with another size; raises Refused. Pure."""
-    root = identity.parsed(definition)
-    if cpu is None and memory_mib is None:
-        return definition
-    if identity.at(root, "cpu/numa | devices/memory"):
-        raise Refused(
-            "the original has NUMA nodes or memory modules: make the new guest with "
-            "the same size, and change its definition by hand"
-        )
-    if cpu is not None:
-        for one in identity.at(root, "vcpus | cpu/topology | cputune"):
-            identity.remove(one)
-        for one in identity.at(root, "vcpu"):
-            identity.strip(one, "current")
-            one.text = str(cpu)
-    if memory_mib is not None:
-        for one in identity.at(root, "memory | currentMemory"):
-            one.set("unit", "MiB")
-            one.text = str(memory_mib)
-    return identity.written(root)
+    path = os.path.join(folder, f"{wishes.name}-{target}.{images.COPIED}")
+    origin = copy.origins.get(disk.file)
+    options = origin.options if origin else ""
+    return File(str(place / disk.file), path, like, options=options)
 
 
 def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
@@ -155,32 +162,46 @@ def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
         )
 
 
-def make(guest: NewGuest, say: Callable[[str], None]) -> None:
-    """Make the guest's files; after an error none of them is left."""
+def make(
+    guest: NewGuest,
+    say: Callable[[str], None],
+    checked: AbstractContextManager[None] | None = None,
+) -> None:
+    """Make the guest's files; after an error none of them is left.
+
+    ``checked`` verifies the copy meanwhile; the files get their names after it.
+    """
     _check_free(guest.files)  # the plan is as old as the question to the operator
     mask = os.umask(0o077)  # an image is readable by others only if the original is
     try:
+        with checked or nullcontext():
+            for one in guest.files:
+                _write(one, f"{one.path}.{NEW}", say)
         for one in guest.files:
-            new = f"{one.path}.{NEW}"
-            if one.path.endswith(images.COPIED):
-                watch = Watch(one.path, say, os.path.dirname(one.path))
-                images.copy(one.source, images.COPIED, new, watch)
-            elif one.texts:
-                inside.write_seed(one.texts, new)
-            else:
-                shutil.copyfile(one.source, new)
-            if os.path.isfile(one.like):
-                status = os.stat(one.like)
-                os.chown(new, status.st_uid, status.st_gid)
-                os.chmod(new, status.st_mode & 0o777)
-            else:
-                os.chmod(new, 0o600)
-            os.rename(new, one.path)
+            os.rename(f"{one.path}.{NEW}", one.path)
     except BaseException:
         remove(guest)
         raise
     finally:
         os.umask(mask)
+
+
+def _write(file: File, new: str, say: Callable[[str], None]) -> None:
+    if file.path.endswith(images.COPIED):
+        watch = Watch(file.path, say, os.path.dirname(file.path))
+        images.copy(file.source, images.COPIED, new, watch, options=file.options)
+    else:
+        with images.written(new):
+            if file.texts:
+                inside.write_seed(file.texts, new)
+            else:
+                shutil.copyfile(file.source, new)
+    if os.path.isfile(file.like):
+        status = os.stat(file.like)
+        os.chown(new, status.st_uid, status.st_gid)
+        os.chmod(new, status.st_mode & 0o777)
+    else:
+        os.chmod(new, 0o600)
 
 
 def remove(guest: NewGuest) -> None:

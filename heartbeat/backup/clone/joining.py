@@ -12,6 +12,7 @@ from typing import Callable, NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
+from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import beside, inside, resource
 from vmha.heartbeat.cluster import definitions, observed
 from vmha.heartbeat.cluster.live import Moved, raised
@@ -54,7 +55,8 @@ def join(
     Returns why virt-sysprep has not renewed what is inside it, "" if it has.
     """
     names = [*Configuration(cluster.read(Deadline(ANSWERS_S))).members]
-    beside.make(new.guest, say)
+    copy = new.guest.place
+    beside.make(new.guest, say, verification.checked(copy.parent, copy.name, say))
     spread = (nodes, names, new.place, new.guest.xml)
     unchanged = "a restore changes nothing"
     try:

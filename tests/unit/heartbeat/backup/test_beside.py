@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,7 @@ from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.clone import beside, inside
-from vmha.heartbeat.backup.clone.beside import Wishes, planned, sized
+from vmha.heartbeat.backup.clone.beside import Wishes, planned
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 DEFINITION = """<domain type='kvm'><name>db1</name><memory>1048576</memory>
@@ -60,15 +61,72 @@ def test_storage_of_other_guests_is_not_filled(
         beside.check_room(made, [one._replace(size_bytes=2**60)])
 
 
-def test_another_size_replaces_what_describes_the_old_one() -> None:
-    root = etree.fromstring(sized(DEFINITION, 2, 4096))
-    assert (root.findtext("vcpu"), root.findtext("memory")) == ("2", "4096")
-    assert root.find("vcpu").attrib == {}  # type: ignore[union-attr]
-    assert root.find("cpu/topology") is None
-    assert sized(DEFINITION, None, None) == DEFINITION
-    numa = DEFINITION.replace("<topology", "<numa/><topology")
+def sized(folder, definition, **size):
+    """Return the definition of a clone with another size, and what it lacks."""
+    one = copy(folder, "")
+    (folder / "c1/domain.xml").write_text(definition)
+    made = planned(one, folder / "c1", Wishes("db2", str(folder), **size))
+    return etree.fromstring(made.xml), " / ".join(made.lacks)
+
+
+def with_(more):
+    return DEFINITION.replace("<devices>", f"{more}<devices>")
+
+
+def test_another_size_replaces_the_old_one(tmp_path):
+    root, lacks = sized(tmp_path, DEFINITION, cpu=8, memory_mib=4096)
+    assert (root.findtext("vcpu"), root.findtext("memory")) == ("8", "4096")
+    assert (root.find("vcpu").attrib, lacks) == ({}, "room for more processors")
+
+
+def test_numa_nodes_get_no_other_size(tmp_path):
     with pytest.raises(Refused, match="NUMA"):
-        sized(numa, 2, None)
+        sized(tmp_path, DEFINITION.replace("<topology", "<numa/><topology"), cpu=2)
+
+
+@pytest.mark.parametrize(
+    ("before", "cpu", "after", "named"),
+    [
+        ("122", 6, "132", ""),
+        ("221", 8, "241", ""),
+        ("122", 3, "131", "2 threads"),
+        ("411", 6, "231", "4 sockets"),
+    ],
+)
+def test_the_sockets_stay_and_the_cores_change(tmp_path, before, cpu, after, named):
+    topology = "sockets='{}' cores='{}' threads='{}'"
+    text = DEFINITION.replace(topology.format(*"411"), topology.format(*before))
+    root, lacks = sized(tmp_path, text.replace(" current='1'", ""), cpu=cpu)
+    assert "".join(root.find("cpu/topology").attrib.values()) == after
+    assert named in lacks if named else not lacks
+
+
+def test_limits_stay_and_the_pinning_of_single_processors_is_named(tmp_path):
+    tuned = "<shares>512</shares><quota>50000</quota><vcpupin vcpu='3' cpuset='7'/>"
+    text = with_(f"<cputune>{tuned}</cputune>")
+    text = text.replace("</disk>", "<iotune/></disk>")
+    text = text.replace("</interface>", "<bandwidth/></interface>")
+    root, lacks = sized(tmp_path, text, cpu=2)
+    assert [one.tag for one in root.iterfind("cputune/*")] == ["shares", "quota"]
+    assert len(root.xpath("//iotune | //bandwidth")) == 2
+    assert "pinning" in lacks
+
+
+@pytest.mark.parametrize(
+    ("limit_mib", "memory_mib", "stays"),
+    [(1536, 512, True), (1536, 2048, False), (8192, 2048, True)],
+)
+def test_a_memory_limit_stays_where_it_fits(tmp_path, limit_mib, memory_mib, stays):
+    limit = f"<memtune><hard_limit>{limit_mib * 1024}</hard_limit></memtune>"
+    root, lacks = sized(tmp_path, with_(limit), memory_mib=memory_mib)
+    assert bool(root.xpath("//hard_limit")) == stays == ("hard limit" not in lacks)
+
+
+def test_the_state_and_the_keys_that_a_new_guest_does_not_get_are_named(tmp_path):
+    text = with_("<os firmware='efi'/>").replace("</disk>", "<encryption/></disk>")
+    tpm = "<tpm><backend type='emulator'/></tpm></devices>"
+    _, lacks = sized(tmp_path, text.replace("</devices>", tpm))
+    assert all(word in lacks for word in ("encryption of disk vda", "UEFI", "TPM"))
 
 
 def test_a_disk_that_appears_while_the_question_is_open_stays(tmp_path: Path) -> None:
@@ -78,6 +136,20 @@ def test_a_disk_that_appears_while_the_question_is_open_stays(tmp_path: Path) ->
     with pytest.raises(Refused):
         beside.make(made, print)
     assert disk.read_text() == "of a clone from another terminal"
+
+
+def test_nothing_is_left_if_the_copy_turns_out_to_be_damaged(tmp_path, monkeypatch):
+    @contextmanager
+    def checked():
+        yield
+        assert [one.name for one in tmp_path.glob("db2*")] == ["db2-vda.qcow2.vmha-new"]
+        raise Refused("damaged")
+
+    made = planned(copy(tmp_path, ""), tmp_path / "c1", Wishes("db2", str(tmp_path)))
+    monkeypatch.setattr(beside.images, "copy", lambda *a, **_: Path(a[2]).touch())
+    with pytest.raises(Refused, match="damaged"):
+        beside.make(made, print, checked())
+    assert not list(tmp_path.glob("db2*"))
 
 
 def test_a_seed_is_for_one_guest_and_its_first_card(tmp_path: Path) -> None:
