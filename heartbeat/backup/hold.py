@@ -108,8 +108,8 @@ def held(folder: Path, name: str) -> Iterator[None]:
 
 
 @contextmanager
-def exclusive(lock: Path) -> Iterator[None]:
-    """Keep out other commands that change a guest's disks; raises Refused."""
+def exclusive(lock: Path, work: str = "changes the guest's disks") -> Iterator[None]:
+    """Keep out other commands that do the same work; raises Refused."""
     with ExitStack() as files:
         try:
             file = files.enter_context(lock.open("ab"))
@@ -121,7 +121,7 @@ def exclusive(lock: Path) -> Iterator[None]:
                 is_ours = os.path.samestat(os.fstat(file.fileno()), lock.stat())
         if not is_ours:
             raise Refused(
-                "another command changes the guest's disks, perhaps on another node: "
+                f"another command {work}, perhaps on another node: "
                 "wait until it has ended"
             )
         try:

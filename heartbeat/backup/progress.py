@@ -22,14 +22,14 @@ MEASURES_S = 1.0  # before a rate is shown
 Say = Callable[[str], None]
 
 
-def io_bytes(pid: int) -> int:
+def io_bytes(pid: int, kinds: tuple[str, ...] = ("rchar", "wchar")) -> int:
     """Return what a process has read and written so far, 0 if it is gone (proc(5))."""
     try:
         with open(f"/proc/{pid}/io", encoding="ascii") as file:
             counters = dict(line.split(": ") for line in file)
     except OSError:
         return 0
-    return int(counters["rchar"]) + int(counters["wchar"])
+    return sum(int(counters[kind]) for kind in kinds)
 
 
 def processor_s(pid: int) -> float:

@@ -1,4 +1,4 @@
-"""Which guests of this node are to be copied now, or tried out, in which order.
+"""Which guests of this node are to be copied, read again or tried out now.
 
 Pure. Called on every node by vmha-backup.timer. The node where a guest runs copies it,
 so the schedule moves with the guests, and no node depends on another one. Only the time
@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.heartbeat.records.copies import newest_verified
+from vmha.heartbeat.records.copies import AHEAD_S, newest_verified
 from vmha.heartbeat.records.trials import FAILED, last
 
 TYPE_CHECKING = False
@@ -26,6 +26,7 @@ SLACK_S = 300.0
 """The timer's interval: a copy may be so much early, or its time would drift."""
 TRIAL_S = 30 * 86400.0
 AGAIN_S = 86400.0
+REREAD_S = 7 * 86400.0
 
 
 class Due(NamedTuple):
@@ -57,6 +58,16 @@ def due(
     return [one.guest for one in sorted(found, key=lambda d: (-d.lateness, d.guest))]
 
 
+def is_due_for_reading(copy: Copy, runs_here: bool, now_s: float) -> bool:
+    """Return whether this node is to read a copy again now.
+
+    The guest's node does it each week. Any node does it two days later, so that the
+    copies of a stopped guest are read, too.
+    """
+    age_s = abs(now_s - (copy.verified_s or copy.at_s))
+    return age_s >= REREAD_S + (0 if runs_here else 2 * AGAIN_S)
+
+
 def due_for_trial(
     guests: Iterable[str], trials: Mapping[str, Sequence[Trial]], now_s: float
 ) -> list[str]:
@@ -66,7 +77,7 @@ def due_for_trial(
     """
     found = []
     for guest in guests:
-        known = trials.get(guest, ())
+        known = [one for one in trials.get(guest, ()) if one.at_s <= now_s + AHEAD_S]
         tried_s = max((trial.at_s for trial in known), default=0.0)
         done = last(known)
         proven_s = done.at_s if done and done.outcome != FAILED else 0.0

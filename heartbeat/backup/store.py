@@ -17,7 +17,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.records import copies
+from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.records.copies import Copy, Owner
 from vmha.heartbeat.render.backup import backed_up, invalid
 
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from vmha.agents.cib import Configuration
+    from vmha.heartbeat.records.trials import Trial
     from vmha.heartbeat.render.model import Backup
 
 NAMELESS = "vmha"
@@ -57,16 +58,20 @@ class Store:
     @cached_property
     def owner(self) -> Owner:
         """The guest that has the name now: as it runs here, else as it is defined."""
+        return self.identified()
+
+    def identified(self, may_wait: bool = True) -> Owner:
+        """Look who the ``owner`` is; only the definition may keep us waiting."""
         records = RecordStore()
         record, noted = records.read(self.guest), records.noted_definition(self.guest)
-        running = record.uuid or None if record else None
+        running = record.uuid if record and record.uuid else None
         if running and noted:
             return Owner(self.cluster, copies.uuid_in(noted) and running)
-        try:
-            defined = declared_uuid(definition_of(self.guest, self.parameters))
-        except AgentError:
-            return Owner(self.cluster, running)
-        return Owner(self.cluster, defined and (running or defined))
+        if may_wait:
+            with suppress(AgentError):
+                defined = declared_uuid(definition_of(self.guest, self.parameters))
+                return Owner(self.cluster, defined and (running or defined))
+        return Owner(self.cluster, running)
 
     @property
     def unknown(self) -> str:
@@ -109,13 +114,64 @@ class Store:
         """Verify a copy again; raises Refused if it was deleted meanwhile."""
         from vmha.heartbeat.backup import hold, verification
 
-        say(f"{self.guest}: reading {copy.name}")
         with ExitStack() as holding:
             with suppress(Refused):  # the verification says what is missing
                 holding.enter_context(hold.held(self.folder, copy.name))
-            return verification.verified(
-                copies.at(self.folder / copy.name), self.folder, say
-            )
+            copy = copies.at(self.folder / copy.name)
+            return verification.verified(copy, self.folder, say)
+
+    def reread_all(
+        self,
+        found: Sequence[Copy],
+        is_due: Callable[[Copy], bool],
+        say: Callable[[str], None],
+    ) -> list[Copy]:
+        """Verify those of some copies that are due, and return them; raises Refused.
+
+        That takes hours, in which backups delete copies and other nodes verify them.
+        """
+        read = []
+        for copy in filter(is_due, found):
+            try:
+                if is_due(copies.at(self.folder / copy.name)):
+                    read.append(self.reread(copy, say))
+            except Refused:
+                if (self.folder / copy.name).exists():
+                    raise
+        return read
+
+    def trials(self) -> list[Trial]:
+        """Return the guest's own drills, the newest first; raises AgentError."""
+        found = trials.read(self.settings.folder, Deadline(ANSWERS_S), self.guest)
+        return trials.own(found.get(self.guest, []), self.owner, self.read())
+
+
+def in_folders(
+    found: Mapping[str, Store], say: Callable[[str], None]
+) -> dict[str, list[Copy]]:
+    """Return the own and foreign copies of many guests; each folder is read once.
+
+    Guests whose folder cannot be read are left out.
+    """
+    known: dict[str, list[Copy]] = {}
+    for folder in sorted({one.settings.folder for one in found.values()}):
+        try:
+            every = copies.read(folder, Deadline(ANSWERS_S))
+        except AgentError as error:
+            say(str(error))
+            continue
+        guests = [
+            guest for guest, one in found.items() if one.settings.folder == folder
+        ]
+        known |= {guest: every.get(guest, []) for guest in guests}
+    return known
+
+
+def owners(found: Mapping[str, Store], deadline: Deadline) -> dict[str, Owner]:
+    """Return the owner of each store; no definition is read after the deadline."""
+    return {
+        guest: one.identified(not deadline.expired()) for guest, one in found.items()
+    }
 
 
 def stores(cib: Configuration) -> dict[str, Store]:

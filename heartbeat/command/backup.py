@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import argparse
 import os
-import time
 
 from vmha.heartbeat.command import clone, consent, trial
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
-from vmha.heartbeat.text.sizes import size
-from vmha.heartbeat.text.times import duration, moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,7 +16,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
-    from vmha.heartbeat.render.model import Backup
 
 DESCRIPTION = """\
 Copy running guests without stopping them, verify the copies, and restore them. Set the
@@ -39,7 +35,7 @@ EXAMPLES = """\
   vmha backup restore db1 --as db1-check
   vmha backup send db1
   vmha backup drill db1"""
-ANSWERS_S, FOLDER_ANSWERS_S = 60.0, 15.0
+ANSWERS_S = 60.0
 CREATE, LIST, VERIFY = "create", "list", "verify"
 SEND, FETCH = "send", "fetch"
 RESTORE, CONFIRM, REVERT = "restore", "confirm", "revert"
@@ -81,15 +77,24 @@ def add(parser: argparse.ArgumentParser) -> None:
         if name == CREATE:
             full = "copy everything, not only the changes"
             action.add_argument("--full", action="store_true", help=full)
-        if name == RESTORE:
+        if name == VERIFY:
+            due = "only the copies that were not read for a week"
+            action.add_argument("--due", action="store_true", help=due)
+        if name in (RESTORE, FETCH):
             at = f"the newest copy up to {clone.AT}"
             action.add_argument("--at", metavar="TIME", help=at, default="")
+        if name == RESTORE:
             new = "leave the guest alone, and make a new guest with this name"
             action.add_argument("--as", dest="new", metavar="NAME", help=new)
             clone.add_common(action.add_argument_group("only with --as"))
         if name in (RESTORE, FETCH):
             foreign = "use a copy of another guest or cluster with this name"
             action.add_argument("--foreign", action="store_true", help=foreign)
+        if name == FETCH:
+            owner = (
+                "with --foreign, if there are several: CLUSTER, UUID or CLUSTER/UUID"
+            )
+            action.add_argument("--owner", default="", help=owner)
         if name == DRILL:
             trial.add(action)
 
@@ -111,14 +116,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     chosen = chosen_guests(cib, arguments.guests)
     if arguments.action == CREATE:
         return _create(chosen, arguments, streams)
-    if arguments.action == VERIFY:
-        return _verify(chosen, arguments, streams)
     if arguments.action in (SEND, FETCH):
         from vmha.heartbeat.command import offsite
 
-        settings = {guest: store.settings for guest, store in chosen.items()}
-        name = cib.options.get("cluster-name", "")
-        return offsite.run(settings, name, arguments, streams)
+        do = offsite.send if arguments.action == SEND else offsite.fetch
+        return do(chosen, arguments, streams)
     if arguments.action in OF_ONE:
         from vmha.heartbeat.command import restoring
 
@@ -129,10 +131,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         return restoring.run(store, there, arguments, streams)
     if arguments.action == DRILL:
         do = trial.history if arguments.list else trial.run
-        return do(
-            {guest: one.settings for guest, one in chosen.items()}, arguments, streams
-        )
-    return _list(chosen, arguments, streams)
+        return do(chosen, arguments, streams)
+    from vmha.heartbeat.command import copies
+
+    do = copies.verify if arguments.action == VERIFY else copies.listed
+    return do(chosen, arguments, streams)
 
 
 def chosen_guests(cib: Configuration, names: Sequence[str]) -> dict[str, Store]:
@@ -159,6 +162,7 @@ def _create(
     from vmha.agents.protocol.errors import AgentError
     from vmha.heartbeat.backup.create import node
     from vmha.heartbeat.backup.safeguard import GaveWay
+    from vmha.heartbeat.command.copies import summary
 
     if os.geteuid() != 0:
         raise CannotDo("a backup needs root: it reads the guests' disks")
@@ -228,110 +232,3 @@ def other_node(guest: str, streams: Streams) -> str:
     where = observed.look(deadline, streams.environ).where(guest)
     own = pacemaker.Cluster(streams.environ).node_name(deadline)
     return where if where and where != own else ""
-
-
-def _verify(
-    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
-) -> int:
-    """Read all copies of the guests back; 1 if one is damaged, or a guest has none."""
-    found = [
-        store.reread(copy, streams.progress)
-        for store in chosen.values()
-        for copy in store.read()
-    ]
-    damaged = [copy for copy in found if copy.damage]
-    without = sorted(chosen.keys() - {copy.guest for copy in found})
-    for guest in without:
-        streams.say(f"{guest}: there is no copy in {chosen[guest].settings.folder}")
-    if arguments.json:
-        streams.json({"copies": [copy.as_json() for copy in found]})
-        return int(bool(damaged or without))
-    for copy in damaged:
-        streams.line(f"{copy.guest}: the copy {copy.name} is damaged: {copy.damage}")
-    if found:
-        streams.line(f"{len(found) - len(damaged)} of {len(found)} copies are intact")
-    return int(bool(damaged or without))
-
-
-def _list(
-    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
-) -> int:
-    """Show the copies; 1 if a guest's newest verified one is too old."""
-    from vmha.heartbeat.backup.create.retention import kept
-    from vmha.heartbeat.command.tables import Table, show
-    from vmha.heartbeat.records import copies
-
-    now_s, late, answer = time.time(), False, {}
-    for guest, store in chosen.items():
-        known, backup = store.own(), store.settings
-        newest = copies.newest_verified(known, now_s)
-        age_s = now_s - newest.at_s if newest else None
-        far_s = max((one.at_s for one in known if one.offsite_s), default=None)
-        late = late or age_s is None or age_s > backup.allowed_age_s
-        why = kept(known, backup, now_s)
-        answer[guest] = {
-            "age_s": age_s,
-            "allowed_age_s": backup.allowed_age_s,
-            "offsite_age_s": now_s - far_s if far_s else None,
-            "copies": [{**c.as_json(), "kept": why.get(c.name, "")} for c in known],
-        }
-        if arguments.json:
-            continue
-        age = "there is no verified copy"
-        if age_s is not None:
-            age = f"the newest verified copy is {duration(age_s)} old"
-            age += " (too old)" if age_s > backup.allowed_age_s else ""
-        if backup.offsite_file:
-            age += f"; off site: {duration(now_s - far_s) if far_s else 'none'}"
-        streams.line(f"{guest}: {settings(backup)}; {age}")
-        rows = [
-            _row(copy, why.get(copy.name, "is deleted next time")) for copy in known
-        ]
-        show(streams, Table("", COLUMNS, rows, frozenset({"size"})))
-    if arguments.json:
-        streams.json({"guests": answer})
-    return int(late)
-
-
-COLUMNS = ("time", "copy", "size", "file systems", "state", "kept")
-
-
-def settings(backup: Backup) -> str:
-    """Return how often a guest is copied, and what is kept, as a phrase."""
-    counts = (
-        (backup.keep_last if backup.keep_last > 1 else 0, "last"),
-        (backup.keep_daily, "daily"),
-        (backup.keep_weekly, "weekly"),
-        (backup.keep_monthly, "monthly"),
-    )
-    keeps = " + ".join(f"{count} {name}" for count, name in counts if count)
-    rpo_h = backup.allowed_age_s / 3600
-    return f"every {backup.every_h} h, keep {keeps or 'the last'}, RPO {rpo_h:g} h"
-
-
-def content(copy: Copy) -> str:
-    """Return what is in a copy, as a phrase."""
-    what = f"changes since {copy.parent}" if copy.parent else f"full ({copy.reason})"
-    return f"{what}, without {copy.left_out}" if copy.left_out else what
-
-
-def _row(copy: Copy, why: str) -> tuple[str, ...]:
-    state = "verified" if copy.is_verified else copy.damage or "not verified"
-    state += ", off site" if copy.offsite_s else ""
-    return (
-        moment(copy.at_s),
-        content(copy).replace(f" since {copy.parent}", ""),  # the name is too wide
-        size(copy.size_bytes),
-        "not frozen" if copy.frozen_s is None else f"frozen {copy.frozen_s:.1f} s",
-        state,
-        why,
-    )
-
-
-def summary(copy: Copy) -> str:
-    """Return what was copied, as a phrase."""
-    frozen = "crash-consistent (not frozen)"
-    if copy.frozen_s is not None:
-        frozen = f"frozen for {copy.frozen_s:.1f} s"
-    state = copy.damage or "verified"
-    return f"{copy.name}, {content(copy)}, {size(copy.size_bytes)}, {frozen}, {state}"

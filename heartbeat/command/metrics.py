@@ -137,15 +137,18 @@ def _protected(
     from vmha.heartbeat.records import protection
     from vmha.heartbeat.render.backup import backed_up
 
-    backups = backed_up(cib)
-    folders = {one.folder for one in backups.values()}
+    folders = {one.folder for one in backed_up(cib).values()}
     notes = protection.read()
     if is_kept and protection.is_due(folders, notes, now_s):
+        from vmha.agents.protocol.deadline import Deadline
+        from vmha.heartbeat.backup import store
+
+        owners = store.owners(store.stores(cib), Deadline(FOLDER_S))
         try:
-            notes = protection.look(folders, FOLDER_S)
+            notes = protection.look(folders, owners, FOLDER_S)
         except OSError as error:
             problems.append(f"the ages of copies cannot be noted: {error}")
-    return protection.of(backups, notes)
+    return protection.of(cib, notes)
 
 
 def _forecast(ledger: Ledger, seen: Seen, streams: Streams, now_s: float) -> None:

@@ -1,4 +1,4 @@
-"""Sentences about backups that are missing, too old or unreadable, for ``vmha status``.
+"""Sentences about backups that are missing, too old or damaged, for ``vmha status``.
 
 Pure. Guests with the same problem share a sentence: there may be hundreds.
 """
@@ -18,7 +18,13 @@ if TYPE_CHECKING:
 def problems(guests: Sequence[Protection], now_s: float) -> Iterator[str]:
     """Yield what asks for somebody, the gravest first."""
     yield from _unread(guests, now_s)
-    known = [one for one in guests if one.place.read_s]
+    unknown = [one.guest for one in guests if one.newest.is_unknown]
+    if unknown:
+        yield (
+            f"This node cannot tell which backups belong to {listed(unknown)}: it "
+            "cannot read the definition."
+        )
+    known = [one for one in guests if one.place.read_s and not one.newest.is_unknown]
     missing = [one.guest for one in known if not one.newest.at_s]
     if missing:
         yield f"No verified backup yet: {listed(missing)}."
@@ -32,6 +38,14 @@ def problems(guests: Sequence[Protection], now_s: float) -> Iterator[str]:
     far = {o.guest: o.newest.offsite_at_s for o in known if o.is_late_offsite(now_s)}
     if far:
         yield f"The newest off-site backup is too old: {_ages(far, now_s)}."
+    damaged = [one.guest for one in known if one.newest.damaged]
+    if damaged:
+        yield f"Damaged backups: {listed(damaged)}. See vmha backup list {damaged[0]}."
+    invalid = [
+        f"{one.guest} ({', '.join(one.invalid)})" for one in guests if one.invalid
+    ]
+    if invalid:
+        yield f"No backup expires while a setting is invalid: {listed(invalid)}."
 
 
 def _unread(guests: Sequence[Protection], now_s: float) -> Iterator[str]:

@@ -135,11 +135,10 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
 def _protected(cib: Cib, environ: Mapping[str, str]) -> tuple[Protection, ...]:
     """Return how old backups are, by this node's notes; a saved CIB has none."""
     from vmha.heartbeat.records import protection
-    from vmha.heartbeat.render.backup import backed_up
 
     if environ.get("CIB_file"):
         return ()
-    return protection.of(backed_up(cib.configuration), protection.read())
+    return protection.of(cib.configuration, protection.read())
 
 
 def last_failover(environ: Mapping[str, str]) -> Incident | None:

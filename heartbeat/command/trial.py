@@ -13,7 +13,7 @@ from pathlib import Path
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.command.errors import CannotDo
-from vmha.heartbeat.records import copies, trials
+from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.trials import FAILED, POSTPONED, Trial
 from vmha.heartbeat.text.times import moment
 
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
     from vmha.heartbeat.backup.drill.life import Result, Sign
     from vmha.heartbeat.backup.drill.trial import Trials
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
-    from vmha.heartbeat.render.model import Backup
 
 ANSWERS_S = 60.0
 FORECAST_S = 600.0
@@ -63,7 +63,7 @@ def _seconds(text: str) -> int:
 
 
 def run(
-    chosen: Mapping[str, Backup], arguments: argparse.Namespace, streams: Streams
+    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Boot the newest copy of each guest; 1 if one shows no sign of life."""
     from vmha.agents.hypervisor.connection import connect
@@ -83,7 +83,7 @@ def run(
         engine = trial.Trials(connection, Enclosure())
         engine.clear()
         for guest in _wanted(chosen, arguments):
-            done.append(_tried(guest, chosen[guest], engine, sign, streams))
+            done.append(_tried(chosen[guest], engine, sign, streams))
             if not arguments.json:
                 streams.line(f"{guest}: {done[-1].outcome}: {done[-1].text}")
     if arguments.json:
@@ -94,12 +94,10 @@ def run(
 
 
 def history(
-    chosen: Mapping[str, Backup], arguments: argparse.Namespace, streams: Streams
+    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Show the earlier drills of each guest, the newest first."""
-    found: list[Trial] = []
-    for guest, backup in chosen.items():
-        found += trials.read(backup.folder, Deadline(ANSWERS_S), guest).get(guest, [])
+    found = [one for store in chosen.values() for one in store.trials()]
     if arguments.json:
         streams.json({"trials": [one._asdict() for one in found]})
         return 0
@@ -111,7 +109,7 @@ def history(
     return 0
 
 
-def _wanted(chosen: Mapping[str, Backup], arguments: argparse.Namespace) -> list[str]:
+def _wanted(chosen: Mapping[str, Store], arguments: argparse.Namespace) -> list[str]:
     """Return the guests that were named, else those of this node, or the due ones."""
     from vmha.heartbeat.backup import schedule
     from vmha.heartbeat.backup.create import node
@@ -121,29 +119,19 @@ def _wanted(chosen: Mapping[str, Backup], arguments: argparse.Namespace) -> list
     here = [name for name in chosen if node.runs_here(name)]
     if not arguments.due:
         return here
-    known: dict[str, list[Trial]] = {}
-    for folder in {chosen[name].folder for name in here}:
-        known.update(trials.read(folder, Deadline(ANSWERS_S)))
+    known = {name: chosen[name].trials() for name in here}
     due = schedule.due_for_trial(here, known, time.time())
-    return [name for name in due if _newest(name, chosen[name])]
+    return [name for name in due if chosen[name].up_to()]
 
 
-def _newest(guest: str, backup: Backup) -> Copy | None:
-    known = copies.read(backup.folder, Deadline(ANSWERS_S), guest)
-    return copies.newest_verified(known.get(guest, []))
-
-
-def _tried(
-    guest: str, backup: Backup, engine: Trials, sign: Sign, streams: Streams
-) -> Trial:
+def _tried(store: Store, engine: Trials, sign: Sign, streams: Streams) -> Trial:
     """Boot the newest verified copy of a guest, and record the result."""
-    from vmha.agents.protocol.files import name_for
     from vmha.heartbeat.backup.drill.life import Result
 
-    began_s, folder = time.time(), Path(backup.folder, name_for(guest))
-    copy = _newest(guest, backup)
+    began_s, guest, folder = time.time(), store.guest, store.folder
+    copy = store.up_to()
     if copy is None:
-        result = Result(FAILED, "there is no verified copy")
+        result = Result(FAILED, store.unknown or "there is no verified copy")
     else:
         try:
             result = _booted(copy, folder, engine, sign, streams)
@@ -151,7 +139,10 @@ def _tried(
             result = Result(POSTPONED, str(error))
     took_s = round(time.time() - began_s, 1)
     name, host = copy.name if copy else "", os.uname().nodename
-    trial = Trial(guest, name, began_s, host, *result, took_s)
+    trial = Trial(guest, name, began_s, host, *result, took_s, store.cluster)
+    if store.owner.uuid is None:
+        return trial
+    trial = trial._replace(uuid=store.owner.uuid)
     try:
         trials.add(folder, trial)
     except (AgentError, OSError) as error:

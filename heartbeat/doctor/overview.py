@@ -105,12 +105,8 @@ class Overview(NamedTuple):
 
     @property
     def lacks_backups(self) -> bool:
-        """Return whether a backup is too old, or its folder cannot be read."""
-        now_s = self.now_s
-        return any(
-            one.is_late(now_s) or one.is_late_offsite(now_s) or one.is_unread(now_s)
-            for one in self.protected
-        )
+        """Return whether a backup is too old or damaged, or cannot be judged."""
+        return not all(one.is_well(self.now_s) for one in self.protected)
 
     @property
     def is_well(self) -> bool:

@@ -337,8 +337,7 @@ def is_restorable(copy: Copy, copies: Iterable[Copy]) -> bool:
 def up_to(copies: Sequence[Copy], until_s: float) -> Copy | None:
     """Return the newest restorable copy of those that were taken up to a moment."""
     for copy in sorted(copies, key=lambda one: one.name, reverse=True):
-        # Times are shown in whole seconds.
-        if int(copy.at_s) <= until_s and is_restorable(copy, copies):
+        if copy.at_s <= until_s and is_restorable(copy, copies):
             return copy
     return None
 

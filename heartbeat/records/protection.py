@@ -19,12 +19,14 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.records import copies, trials
+from vmha.heartbeat.render.backup import backed_up, invalid
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from vmha.heartbeat.records.copies import Copy
+    from vmha.agents.cib import Configuration
+    from vmha.heartbeat.records.copies import Copy, Owner
     from vmha.heartbeat.render.model import Backup
 
 NOTES = "/var/lib/vmha/copies.json"
@@ -44,6 +46,9 @@ class Newest(NamedTuple):
     ``verified_s`` is when the one in the folder was verified. ``damaged`` counts the
     damaged ones. ``sending_s`` is how long a transfer off site took lately. ``drill``
     is the outcome of the last restore drill, which was at ``drill_s``.
+
+    Only the copies of ``owner`` count, which is "" in notes of version 1; ``foreign``
+    counts the others. ``is_unknown``: the node could not read the guest's definition.
     """
 
     at_s: float = 0.0
@@ -53,6 +58,9 @@ class Newest(NamedTuple):
     sending_s: float = 0.0
     drill_s: float = 0.0
     drill: str = ""
+    owner: str = ""
+    foreign: int = 0
+    is_unknown: bool = False
 
 
 class Place(NamedTuple):
@@ -115,7 +123,12 @@ def is_due(folders: Iterable[str], notes: Notes, now_s: float) -> bool:
     return any(not 0 <= now_s - tried_s < AGAIN_S for tried_s in tried)
 
 
-def look(folders: Iterable[str], limit_s: float, path: str = NOTES) -> Notes:
+def look(
+    folders: Iterable[str],
+    owners: Mapping[str, Owner],
+    limit_s: float,
+    path: str = NOTES,
+) -> Notes:
     """Read the folders, and note what is there; raises OSError if that fails.
 
     Each folder may take ``limit_s``. What was known of one that cannot be read stays.
@@ -131,24 +144,26 @@ def look(folders: Iterable[str], limit_s: float, path: str = NOTES) -> Notes:
         except AgentError as error:
             notes[folder] = known._replace(tried_s=now_s, problem=str(error))
             continue
-        guests = {
-            guest: newest(own, known.guests.get(guest, Newest()), now_s)
-            for guest, own in found.items()
-        }
-        for guest, one in guests.items():
-            if last := trials.last(drills.get(guest, ())):
-                guests[guest] = one._replace(drill_s=last.at_s, drill=last.outcome)
+        guests = {}
+        for guest in found.keys() & owners.keys():
+            owner, every = owners[guest], found[guest]
+            one = newest(every, owner, known.guests.get(guest, Newest()), now_s)
+            if last := trials.last(trials.own(drills.get(guest, ()), owner, every)):
+                one = one._replace(drill_s=last.at_s, drill=last.outcome)
+            guests[guest] = one
         notes[folder] = Place(now_s, now_s, "", guests)
     _write(notes, path)
     return notes
 
 
-def note(folder: str, guest: str, found: Sequence[Copy], path: str = NOTES) -> None:
+def note(
+    folder: str, guest: str, owner: Owner, found: Sequence[Copy], path: str = NOTES
+) -> None:
     """Note the copies of one guest, as they are after a backup; raises OSError."""
     notes, now_s = read(path), time.time()
     place = notes.get(folder)
     if place is not None:  # else the next look is due
-        one = newest(found, place.guests.get(guest, Newest()), now_s)
+        one = newest(found, owner, place.guests.get(guest, Newest()), now_s)
         place = place._replace(guests={**place.guests, guest: one}, problem="")
         _write({**notes, folder: place}, path)
 
@@ -214,33 +229,45 @@ def _is_mount(line: str) -> bool:
     return not line.lstrip().startswith("#") and len(line.split()) > 1
 
 
-def newest(found: Sequence[Copy], before: Newest, now_s: float) -> Newest:
-    """Return a guest's newest copies; pure.
+def newest(every: Sequence[Copy], owner: Owner, before: Newest, now_s: float) -> Newest:
+    """Return the newest of a guest's own copies; pure.
 
     Off site there may be newer ones than those that are left here.
     """
+    if owner.uuid is None:
+        return Newest(is_unknown=True)
+    found = [one for one in every if owner.owns(one)]
+    foreign, until_s = len(every) - len(found), now_s + copies.AHEAD_S
+    is_same = before.owner == str(owner) if before.owner else not foreign
+    before = before if is_same else Newest()
     last = copies.newest_verified(found, now_s)
-    until_s = now_s + copies.AHEAD_S
     sent = [one for one in found if one.offsite_s and one.at_s <= until_s]
+    far = [before.offsite_at_s, *(one.at_s for one in sent)]
     times = [one.sending_s for one in sorted(sent, key=lambda c: c.name)[-5:]]
     return Newest(
         last.at_s if last else 0.0,
         last.verified_s if last else 0.0,
-        max([before.offsite_at_s, *(one.at_s for one in sent)]),
+        max((at_s for at_s in far if at_s <= until_s), default=0.0),
         sum(1 for one in found if one.damage),
         sum(times) / len(times) if times else 0.0,
         before.drill_s,
         before.drill,
+        str(owner),
+        foreign,
     )
 
 
 class Protection(NamedTuple):
-    """One guest: how it is backed up, and its newest copies as far as is known."""
+    """One guest: how it is backed up, and its newest copies as far as is known.
+
+    ``invalid`` are its settings that cannot be read, as NAME=VALUE.
+    """
 
     guest: str
     backup: Backup
     newest: Newest = Newest()
     place: Place = Place()
+    invalid: tuple[str, ...] = ()
 
     def age_s(self, now_s: float) -> float | None:
         """Return the age of the newest verified copy, None if there is none."""
@@ -257,7 +284,17 @@ class Protection(NamedTuple):
             "is_late_offsite": self.is_late_offsite(now_s),
             "damaged": self.newest.damaged,
             "unread": self.place.problem,
+            "foreign": self.newest.foreign,
+            "is_owner_unknown": self.newest.is_unknown,
+            "invalid": list(self.invalid),
         }
+
+    def is_well(self, now_s: float) -> bool:
+        """Return whether nothing about the guest's copies asks for somebody."""
+        is_old = self.is_late(now_s) or self.is_late_offsite(now_s)
+        return not (
+            is_old or self.is_unread(now_s) or self.newest.damaged or self.invalid
+        )
 
     def is_late(self, now_s: float) -> bool:
         """Return whether that is too old, or there is none."""
@@ -279,11 +316,11 @@ class Protection(NamedTuple):
         return self.backup.allowed_age_s + 3600 * self.backup.every_h
 
 
-def of(backups: Mapping[str, Backup], notes: Notes) -> tuple[Protection, ...]:
+def of(cib: Configuration, notes: Notes) -> tuple[Protection, ...]:
     """Return every guest that is backed up; pure."""
     found = []
-    for guest, backup in sorted(backups.items()):
+    for guest, backup in backed_up(cib).items():
         place = notes.get(backup.folder, Place())
         one = place.guests.get(guest, Newest())
-        found.append(Protection(guest, backup, one, place))
+        found.append(Protection(guest, backup, one, place, invalid(cib.meta(guest))))
     return tuple(found)

@@ -6,8 +6,10 @@ in the guest's folder of copies, one line of JSON for each drill, and outlives t
 
 from __future__ import annotations
 
+import fcntl
 import json
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,10 +19,11 @@ from vmha.heartbeat.records import copies
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
+    from vmha.heartbeat.records.copies import Copy, Owner
 
-FILE = "trials.json"
+FILE, LOCK = "trials.json", ".trials.lock"
 DEPTH = 2
-MOST = 60  # are kept: monthly ones for five years
+MOST = 60  # are kept of each guest: monthly ones for five years
 
 PASSED = "passed"
 UNCONFIRMED = "unconfirmed"  # it ran, but nothing in it could say that it is well
@@ -29,7 +32,10 @@ POSTPONED = "postponed"  # the node had no room for it, or needed the room meanw
 
 
 class Trial(NamedTuple):
-    """One drill; ``text`` says what was seen, or why it failed or was postponed."""
+    """One drill; ``text`` says what was seen, or why it failed or was postponed.
+
+    ``cluster`` and ``uuid`` say whose it is; version 1 has neither.
+    """
 
     guest: str
     copy: str
@@ -38,6 +44,8 @@ class Trial(NamedTuple):
     outcome: str
     text: str
     took_s: float = 0.0
+    cluster: str = ""
+    uuid: str = ""
 
 
 def read(
@@ -65,6 +73,20 @@ def by_guest(lines: Iterable[str]) -> dict[str, list[Trial]]:
     return found
 
 
+def own(trials: Iterable[Trial], owner: Owner, every: Sequence[Copy]) -> list[Trial]:
+    """Return the drills of a guest; ``every`` has its own and the foreign copies.
+
+    Where there are foreign copies, a drill of version 1 counts only with its copy.
+    """
+    names = {copy.name for copy in every if owner.owns(copy)}
+    return [
+        one
+        for one in trials
+        if (one.cluster, one.uuid) == owner
+        or (not one.cluster and (one.copy in names or len(names) == len(every)))
+    ]
+
+
 def last(trials: Iterable[Trial]) -> Trial | None:
     """Return the newest drill that took place; ``trials`` has the newest first."""
     return next((one for one in trials if one.outcome != POSTPONED), None)
@@ -73,6 +95,12 @@ def last(trials: Iterable[Trial]) -> Trial | None:
 def add(folder: Path, trial: Trial) -> None:
     """Add a drill to the history in a guest's folder; raises OSError."""
     path = folder / FILE
-    before = path.read_text("utf-8").splitlines() if path.exists() else []
-    lines = [*before[1 - MOST :], json.dumps(trial._asdict())]
-    write_atomically(str(path), "".join(f"{line}\n" for line in lines))
+    with (folder / LOCK).open("ab") as lock:  # another cluster may use the folder
+        with suppress(OSError):  # storage without locks
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        before = path.read_text("utf-8").splitlines() if path.exists() else []
+        found = [trial, *by_guest(before).get(trial.guest, [])]
+        whose = ((trial.cluster, trial.uuid), ("", ""))
+        old = [one for one in found if (one.cluster, one.uuid) in whose][MOST:]
+        lines = [json.dumps(one._asdict()) for one in reversed(found) if one not in old]
+        write_atomically(str(path), "".join(f"{line}\n" for line in lines))

@@ -146,6 +146,7 @@ if [ $1 -eq 0 ]; then
         vmha-offsite.timer vmha-snapshots.timer vmha-ledger.service \
         vmha-restore-drill.timer vmha-restore-drill.service \
         vmha-backup.service vmha-offsite.service vmha-snapshots.service \
+        vmha-verify.service \
         >/dev/null 2>&1 || :
 fi
 
@@ -210,6 +211,7 @@ fi
 %{_unitdir}/vmha-balance.timer
 %{_unitdir}/vmha-ledger.service
 %{_unitdir}/vmha-ledger.timer
+%{_unitdir}/vmha-verify.service
 %{_unitdir}/vmha-backup.service
 %{_unitdir}/vmha-backup.timer
 %{_unitdir}/vmha-power.service

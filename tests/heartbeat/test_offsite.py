@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -16,98 +14,42 @@ from textwrap import dedent
 
 import pytest
 from lab.checkout.source import ROOT
-from lab.clusters.commanded import Vmha
-from lab.clusters.examples import deadline, empty
+from lab.clusters.copied import OTHER, UUID, Site, definition
+from lab.clusters.examples import deadline
 
-from vmha.agents.protocol.errors import Refused, Unreachable
+from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.backup.offsite.repository import Repository
-from vmha.heartbeat.backup.verification import verified
 from vmha.heartbeat.clusterfile.reading import parse
+from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import copies
-from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy, name_of
+from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render.model import Backup
 
 PAGE = (ROOT / "docs/backup.md").read_text(encoding="utf-8")
-DAY_S = 86400.0
-META = """\
-<primitive id="db1" class="ocf" provider="vmha" type="VirtualMachine">
-<meta_attributes id="m"><nvpair id="m1" name="vmha-backup-folder" value="{store}"/>
-<nvpair id="m2" name="vmha-backup-offsite-file" value="{file}"/>
-<nvpair id="m3" name="vmha-backup-keep-daily" value="2"/>
-<nvpair id="m5" name="vmha-backup-keep-last" value="1"/></meta_attributes></primitive>
-"""
 
 
-class Site:
-    """A folder of copies that is no part of the root file system, and a repository."""
+def as_documented(site: Site, part: str, **places: str) -> None:
+    """Run a line of the page; ``places`` replace parts of it."""
+    line = next(one.strip() for one in PAGE.splitlines() if part in one)
+    line = line.replace("/etc/vmha-restic.env", str(site.file))
+    for name, place in places.items():
+        line = line.replace(f"/srv/{name}", place)
+    subprocess.run(["sh", "-c", line], check=True, capture_output=True)
 
-    def __init__(self, folder: Path, store: Path) -> None:
-        self.store = store
-        self.file = folder / "restic.env"
-        self.settings = {
-            "RESTIC_REPOSITORY": str(folder / "repository"),
-            "RESTIC_PASSWORD": "a word",
-            "RESTIC_CACHE_DIR": str(folder / "cache"),
-        }
-        self.set()
-        self.vmha = Vmha(folder)
-        text = META.format(store=store, file=self.file)
-        self.vmha.cib.write_text(empty(resources=text), encoding="utf-8")
 
-    def set(self, **changes: str) -> None:
-        """Write restic's settings."""
-        lines = [f"{n}='{v}'\n" for n, v in {**self.settings, **changes}.items()]
-        self.file.write_text("".join(["# of restic\n", *lines]))
-        self.file.chmod(0o600)
+def known(site: Site) -> list[Copy]:
+    return copies.read(str(site.store), deadline(), "db1").get("db1", [])
 
-    def begin(self) -> None:
-        """Create the repository."""
-        self.as_documented("restic init")
 
-    def as_documented(self, part: str, **places: str) -> None:
-        """Run a line of the page; ``places`` replace parts of it."""
-        (line,) = (one.strip() for one in PAGE.splitlines() if f"{part}" in one)
-        line = line.replace("/etc/vmha-restic.env", str(self.file))
-        for name, place in places.items():
-            line = line.replace(f"/srv/{name}", place)
-        subprocess.run(["sh", "-c", line], check=True, capture_output=True)
+def send(site: Site) -> None:
+    assert site.vmha("backup", "send") == 0, site.vmha.said
 
-    def copy(self, days_ago: int, parent: Copy | None = None) -> Copy:
-        """Make a verified copy with 2 MiB of data that no other one has."""
-        at_s = time.time() - days_ago * DAY_S
-        name = name_of(at_s)
-        place = self.store / "db1" / name
-        place.mkdir(parents=True)
-        (place / "domain.xml").write_text("<domain/>")
-        image = place / "vda.qcow2"
-        words = ["qemu-img", "create", "-q", "-f", "qcow2"]
-        if parent:
-            words += ["-F", "qcow2", "-b", f"../{parent.name}/vda.qcow2"]
-        subprocess.run([*words, str(image), "64M"], check=True)
-        data = place / "data"
-        data.write_bytes(os.urandom(2 << 20))
-        write = [
-            "qemu-io",
-            "-c",
-            f"write -s {data} {days_ago % 16 * 4}M 2M",
-            str(image),
-        ]
-        subprocess.run(write, check=True, capture_output=True)
-        data.unlink()
-        checksum = hashlib.sha256(image.read_bytes()).hexdigest()
-        disk = CopiedDisk(
-            "vda", image.name, "/srv/db1.qcow2", "qcow2", 64 << 20, checksum
-        )
-        size = image.stat().st_size
-        one = Copy(
-            "db1", name, at_s, "n1", (disk,), size, parent.name if parent else ""
-        )
-        (place / RECORD).write_text(one.text())
-        return verified(one, self.store / "db1")
 
-    def copies(self) -> list[Copy]:
-        """Return the copies in the folder."""
-        return copies.read(str(self.store), deadline(), "db1").get("db1", [])
+def sent_by_version_1(site: Site, *chain: str) -> None:
+    """Store copies as the first version did: unchecked, and without a UUID."""
+    at = time.strftime("%F %T", time.strptime(chain[-1], "%Y-%m-%dT%H%M%SZ"))
+    places = [str(site.folder / name) for name in reversed(chain)]
+    site.restic("backup", "--host", "demo", "--tag", "db1", "--time", at, *places)
 
 
 @pytest.fixture
@@ -120,19 +62,19 @@ def site(tmp_path: Path) -> Iterator[Site]:
 
 
 def test_what_was_sent_comes_back_whole_after_the_folder_is_lost(site: Site) -> None:
-    site.begin()
+    as_documented(site, "restic init")
     full = site.copy(2)
     assert site.vmha("backup", "send", "db1") == 0, site.vmha.said
     last = site.copy(1, full)
     assert site.vmha("backup", "send", "db1") == 0, site.vmha.said
-    newest, first = site.copies()
+    newest, first = known(site)
     assert newest.offsite_s
     assert 2 << 20 < newest.sent_bytes < 3 << 20, "only what changed is sent"
 
     shutil.rmtree(site.store / "db1")
     assert site.vmha("backup", "fetch", "db1") == 0, site.vmha.said
-    back = site.copies()
-    assert [one.name for one in back] == [last.name, full.name]
+    back = known(site)
+    assert [one.name for one in back] == [last, full]
     assert all(one.is_verified and one.offsite_s for one in back)
     assert [one.disks for one in back] == [newest.disks, first.disks]
     assert [path.name for path in site.store.iterdir()] == ["db1"]
@@ -141,25 +83,25 @@ def test_what_was_sent_comes_back_whole_after_the_folder_is_lost(site: Site) -> 
 
 
 def test_with_json_the_answer_is_json_alone(site: Site) -> None:
-    site.begin()
+    as_documented(site, "restic init")
     made = site.copy(1)
     for action in ("send", "fetch"):
         assert site.vmha("backup", action, "--json") == 0, site.vmha.said
-        assert json.loads(site.vmha.said)["guests"] == {"db1": [made.name]}
+        assert json.loads(site.vmha.said)["guests"] == {"db1": [made]}
         shutil.rmtree(site.store / "db1")
 
 
 def test_without_vmha_restic_and_qemu_img_bring_a_disk_back(
     site: Site, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    site.begin()
+    as_documented(site, "restic init")
     last = site.copy(1, site.copy(2))
     assert site.vmha("backup", "send", "db1") == 0, site.vmha.said
-    site.as_documented("restic snapshots --tag")
-    site.as_documented("restic restore latest", restored=str(tmp_path))
-    there = tmp_path / str(site.store).lstrip("/") / "db1" / last.name
+    as_documented(site, "restic snapshots --tag")
+    as_documented(site, "restic restore latest", restored=str(tmp_path))
+    there = tmp_path / str(site.store).lstrip("/") / "db1" / last
     monkeypatch.chdir(there)
-    site.as_documented("qemu-img convert -p", guests=str(tmp_path))
+    as_documented(site, "qemu-img convert -p", guests=str(tmp_path))
     images = [str(there / "vda.qcow2"), str(tmp_path / "db1-restored.qcow2")]
     subprocess.run(["qemu-img", "compare", *images], check=True)
 
@@ -171,22 +113,18 @@ def test_the_settings_on_the_page_are_those_of_the_cluster_file() -> None:
 
 
 def test_off_site_only_what_the_settings_keep_stays(site: Site) -> None:
-    site.begin()
+    as_documented(site, "restic init")
+    site.configure(keep_daily="2", keep_monthly="12m")
     made = []
     for days_ago in (30, 20, 10):
-        made.append(site.copy(days_ago).name)
-        assert site.vmha("backup", "send") == 0, site.vmha.said
-    repository = Repository(str(site.file), "demo")
-    left = [one.copy for one in repository.snapshots("db1")]
-    # Two daily ones, and the last of each of four weeks.
-    assert left == made
-    weekly = '<nvpair id="m4" name="vmha-backup-keep-weekly" value="0"/>'
-    text = site.vmha.cib.read_text().replace("</meta_", f"{weekly}</meta_")
-    site.vmha.cib.write_text(text)
-    made.append(site.copy(1).name)
-    assert site.vmha("backup", "send") == 0, site.vmha.said
+        made.append(site.copy(days_ago))
+        send(site)
+    assert site.off_site() == made, "nothing expires while a setting is invalid"
+    site.configure(keep_daily="2")
+    made.append(site.copy(1))
+    send(site)
     assert "not deleted" not in site.vmha.said
-    assert [one.copy for one in repository.snapshots("db1")] == made[-2:]
+    assert site.off_site() == made[-2:]
 
 
 LOGIN = "me:secret@"
@@ -202,7 +140,7 @@ FAULTS = (
 
 
 def test_each_fault_is_one_sentence_without_a_secret(site: Site) -> None:
-    site.begin()
+    as_documented(site, "restic init")
     site.copy(1)
     for changes, sentence in FAULTS:
         site.set(**changes)
@@ -211,7 +149,7 @@ def test_each_fault_is_one_sentence_without_a_secret(site: Site) -> None:
         assert sentence in line
         assert "secret" not in line
         assert "another" not in line
-    assert not site.copies()[0].offsite_s
+    assert not known(site)[0].offsite_s
 
 
 def test_a_password_that_others_can_read_is_refused(site: Site) -> None:
@@ -226,7 +164,7 @@ def test_a_line_that_takes_nothing_any_more_is_given_up(
 ) -> None:
     """The target is a program that restic starts, and that never answers."""
     site.set(RESTIC_REPOSITORY="sftp:host:/x")
-    repository = Repository(str(site.file), "demo", stalls_s=1.0)
+    repository = Repository(str(site.file), stalls_s=1.0)
     repository._environ["PATH"] = str(tmp_path)
     ssh = tmp_path / "ssh"
     ssh.write_text("#!/bin/sh\nexec /bin/sleep 600\n")
@@ -237,18 +175,16 @@ def test_a_line_that_takes_nothing_any_more_is_given_up(
 
 @pytest.mark.long
 def test_a_copy_that_was_damaged_later_is_found_and_fetched_again(site: Site) -> None:
-    site.begin()
+    as_documented(site, "restic init")
     full = site.copy(2)
     last = site.copy(1, full)
     assert site.vmha("backup", "send") == 0, site.vmha.said
-    with (site.store / "db1" / full.name / "vda.qcow2").open("r+b") as image:
-        image.seek(1 << 20)
-        image.write(b"rotten")
+    site.rot(full)
     assert site.vmha("backup", "verify") == 1
-    assert copies.newest_verified(site.copies()) is None
+    assert copies.newest_verified(known(site)) is None
     assert site.vmha("backup", "fetch", "db1") == 0, site.vmha.said
     assert site.vmha("backup", "verify") == 0, site.vmha.said
-    assert [one.name for one in site.copies()] == [last.name, full.name]
+    assert [one.name for one in known(site)] == [last, full]
 
 
 @pytest.mark.long
@@ -257,20 +193,148 @@ def test_a_transfer_that_could_not_read_a_disk_does_not_count(
     site: Site, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_killed: bool
 ) -> None:
     """Then restic stores a snapshot without that file, and ends with 3."""
-    site.begin()
+    as_documented(site, "restic init")
     copy, folder = site.copy(1), site.store / "db1"
-    (folder / copy.name / "vda.qcow2").chmod(0)
+    (folder / copy / "vda.qcow2").chmod(0)
     weak = tmp_path / "restic"
     command = "setpriv --bounding-set=-dac_override,-dac_read_search /usr/bin/restic"
     weak.write_text(f'#!/bin/sh\n{command} "$@"{" || kill -9 $$" * is_killed}\n')
     weak.chmod(0o755)
-    repository = Repository(str(site.file), "demo")
     with monkeypatch.context() as patch:
         patch.setattr("vmha.heartbeat.backup.offsite.repository.RESTIC", str(weak))
-        with pytest.raises(Refused):
-            repository.send(copy, [copy], folder, print)
-    assert len(repository.snapshots("db1")) == is_killed
+        assert site.vmha("backup", "send") == 1
+    assert len(site.off_site()) == is_killed
     assert site.vmha("backup", "send") == 0, site.vmha.said
     shutil.rmtree(folder)
     assert site.vmha("backup", "fetch", "db1") == 0, site.vmha.said
-    assert len(repository.snapshots("db1")) == 1
+    assert len(site.off_site()) == 1
+
+
+def test_a_damaged_base_is_not_sent_and_the_sound_snapshot_stays(site: Site) -> None:
+    as_documented(site, "restic init")
+    full = site.copy(2)
+    send(site)
+    site.rot(full)
+    site.copy(1, full)
+    assert site.vmha("backup", "send") == 1
+    assert site.off_site() == [full]
+    assert site.vmha("backup", "fetch") == 0, site.vmha.said
+    assert site.vmha("backup", "verify") == 0, site.vmha.said
+
+
+@pytest.mark.long
+def test_damage_during_a_transfer_displaces_no_snapshot(site, tmp_path, monkeypatch):
+    as_documented(site, "restic init")
+    first = site.copy(2)
+    send(site)
+    image = site.folder / site.copy(1) / "vda.qcow2"
+    rotting = tmp_path / "restic"
+    rotting.write_text(
+        f'#!/bin/sh\n[ "$1" = backup ] && echo rot >> {image}\nexec restic "$@"\n'
+    )
+    rotting.chmod(0o755)
+    monkeypatch.setattr(f"{Repository.__module__}.RESTIC", str(rotting))
+    assert site.vmha("backup", "send") == 1
+    assert site.off_site() == [first]
+
+
+@pytest.mark.long
+def test_an_older_snapshot_stands_in_for_one_that_comes_back_damaged(site):
+    as_documented(site, "restic init")
+    full = site.copy(3, cluster="")
+    sent_by_version_1(site, full)
+    site.rot(full)
+    sent_by_version_1(site, full, site.copy(2, full, cluster=""))
+    shutil.rmtree(site.folder)
+    assert site.vmha("backup", "fetch") == 1
+    assert "came back damaged" in site.vmha.said
+    assert site.here() == [full]
+    assert site.vmha("backup", "verify") == 0, site.vmha.said
+    # The base is sound here now, so the damaged one is not needed, and not used.
+    assert site.vmha("backup", "fetch") == 0, site.vmha.said
+    assert len(site.here()) == 2
+    assert site.vmha("backup", "verify") == 0, site.vmha.said
+
+
+@pytest.mark.long
+def test_a_copy_from_next_year_does_not_stay_the_newest_off_site(site):
+    as_documented(site, "restic init")
+    site.configure(keep_last="3")
+    site.copy(-365, name="2099-01-01T000000Z")
+    send(site)
+    before = site.copy(3, name="2099-01-01T000001Z")
+    send(site)
+    last = site.copy(1, name="2099-01-01T000002Z")
+    send(site)
+    shutil.rmtree(site.folder)
+    assert site.vmha("backup", "fetch") == 0, site.vmha.said
+    assert site.here() == [last]
+    at = time.strftime("%F %T+00:00", time.gmtime(time.time() - 2 * 86400))
+    assert site.vmha("backup", "fetch", "--at", at) == 0, site.vmha.said
+    assert site.here() == [before, last]
+    assert site.vmha("backup", "fetch", "--at", "2099-01-01T000000Z") == 0
+    assert len(site.here()) == 3
+
+
+@pytest.mark.long
+def test_the_snapshots_of_a_former_guest_with_the_name_do_not_expire(site):
+    as_documented(site, "restic init")
+    former, own = site.copy(5, "", OTHER, ""), site.copy(4, "", UUID, "")
+    sent_by_version_1(site, former)
+    sent_by_version_1(site, own)
+    last = site.copy(1)
+    send(site)
+    assert site.off_site() == [former, last]
+
+
+@pytest.mark.long
+def test_a_new_cluster_fetches_a_copy_only_when_it_is_asked_to(site):
+    as_documented(site, "restic init")
+    full = site.copy(3)
+    last = site.copy(2, full)
+    send(site)
+    site.config.write_text(definition(OTHER))
+    other = site.copy(1, uuid=OTHER)
+    shutil.move(site.folder / other, site.store / other)
+    shutil.rmtree(site.folder)
+    old, site.store = site.store, site.store / "elsewhere"
+    site.store.mkdir()
+    site.configure("new")
+    site.config.unlink()
+    assert site.vmha("backup", "fetch", "db1") == 1
+    assert "--foreign" in site.vmha.said
+    assert site.vmha("backup", "fetch", "db1", "--foreign") == 0, site.vmha.said
+    assert [(c["name"], c["flaw"]) for c in site.listed()["foreign"]] == [
+        (last, ""),
+        (full, ""),
+    ]
+
+    shutil.move(old / other, site.folder / other)
+    site.configure()
+    site.config.write_text(definition(OTHER))
+    send(site)
+    shutil.rmtree(site.folder)
+    assert site.vmha("backup", "fetch", "--foreign") == 1
+    choices = re.findall(r"--owner (\S+)", site.vmha.said)
+    assert choices == [f"demo/{OTHER}", f"demo/{UUID}"]
+    assert site.vmha("backup", "fetch", "--foreign", "--owner", choices[1]) == 0
+    assert site.here() == [full, last]
+
+
+@pytest.mark.long
+def test_a_fetch_over_a_slow_line_goes_on_while_data_flow(site, tmp_path, monkeypatch):
+    """restic allocates the whole file at once; it takes 12 s, twice the limit."""
+    as_documented(site, "restic init")
+    copy = site.copy(1, mib=36)
+    send(site)
+    shutil.rmtree(site.folder)
+    slow = tmp_path / "restic"
+    slow.write_text('#!/bin/sh\nexec restic --limit-download 3072 "$@"\n')
+    slow.chmod(0o755)
+    monkeypatch.setattr(f"{Repository.__module__}.RESTIC", str(slow))
+    monkeypatch.setattr(Repository.__init__, "__defaults__", (6.0,))
+    shown = []
+    monkeypatch.setattr(Streams, "progress", lambda _, text: shown.append(text))
+    assert site.vmha("backup", "fetch") == 0, site.vmha.said
+    assert site.here() == [copy]
+    assert any("fetching" in line and "/s" in line for line in shown), shown

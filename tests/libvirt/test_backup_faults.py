@@ -229,3 +229,15 @@ def test_raw_block_and_network_disks_are_copied_and_a_shared_one_is_named(
     for name in ("vdb", "vdc", "vdd"):
         image = f"{STORE}/{guest.name}/{copy['name']}/{name}.qcow2"
         alpha.run("qemu-img", "compare", "-U", image, str(files[name]))
+
+
+def test_backups_delete_no_copy_of_a_former_guest_with_the_name(alpha, started):
+    _, guest = started()
+    former = alpha.path(f"{STORE}/{guest.name}/{back_up(alpha, guest)['name']}")
+    for file in (former / "record.json", former / "domain.xml"):
+        file.write_text(file.read_text().replace(guest.uuid, f"{0:08}{guest.uuid[8:]}"))
+    assert not back_up(alpha, guest)["parent"]
+    for _ in range(3):
+        vmha(alpha, "backup", "create", "--full", guest.name)
+    assert former.is_dir()
+    assert len(list(former.parent.iterdir())) == 4

@@ -16,7 +16,7 @@ from typing import Any, Callable
 import pytest
 from lab import stock
 from lab.hosts import guests
-from lab.hosts.backups import write
+from lab.hosts.backups import defined_by, write
 from lab.hosts.command import CIB, words
 from lab.hosts.host import Host
 from lab.images import initramfs
@@ -105,14 +105,15 @@ def copied(
 
 
 def configure(host: Host, *names: str) -> None:
-    """Write a configuration in which guests are backed up."""
+    """Write a configuration in which guests are backed up; all share a definition."""
     empty = host.run("cibadmin", "--empty").stdout
     kind = 'class="ocf" provider="vmha" type="VirtualMachine"'
     text = ""
     for name in names:
         pair = f'<nvpair id="{name}-m1" name="vmha-backup-folder" value="{STORE}"/>'
         meta = f'<meta_attributes id="{name}-m">{pair}</meta_attributes>'
-        text += f'<primitive id="{name}" {kind}>{meta}</primitive>'
+        config = defined_by(name, names[0])
+        text += f'<primitive id="{name}" {kind}>{config}{meta}</primitive>'
     text = empty.replace("<resources/>", f"<resources>{text}</resources>")
     host.path(CIB).write_text(text)
 

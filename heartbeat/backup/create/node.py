@@ -29,6 +29,7 @@ from vmha.heartbeat.backup import schedule
 from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.create.pruning import prune
 from vmha.heartbeat.backup.safeguard import Safeguard
+from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records
 
@@ -39,7 +40,6 @@ if TYPE_CHECKING:
 
 LOCK = "/run/vmha/backup.lock"
 ANSWERS_S = 20.0
-FOLDER_ANSWERS_S = 60.0
 
 
 class NotHere(Refused):
@@ -96,17 +96,10 @@ def copies_here(
     Guests whose folder cannot be read are left out, and the others get their backup.
     """
     here = {guest: one for guest, one in stores.items() if runs_here(guest)}
-    known: dict[str, list[Copy]] = {}
-    for folder in sorted({one.settings.folder for one in here.values()}):
-        try:
-            found = records.read(folder, Deadline(FOLDER_ANSWERS_S))
-        except AgentError as error:
-            say(str(error))
-            continue
-        for guest, store in here.items():
-            if store.settings.folder == folder:
-                known[guest] = list(filter(store.owner.owns, found.get(guest, [])))
-    return known
+    return {
+        guest: [copy for copy in every if here[guest].owner.owns(copy)]
+        for guest, every in in_folders(here, say).items()
+    }
 
 
 def back_up(store: Store, say: Callable[[str], None], wants_full: str = "") -> Copy:
@@ -147,6 +140,7 @@ def _backed_up(store: Store, say: Callable[[str], None], wants_full: str) -> Cop
     seen = domains.look(connection, deadline, record.name, record.uuid)
     if seen.domain is None or not seen.state.is_active:
         raise NotHere(f"guest {guest} is {seen.state.value} on {os.uname().nodename}")
+    store.owner = store.identified()  # the timer's run may have begun hours ago
     folder = guest_folder(store.settings.folder, guest)
     site = Site(folder, os.uname().nodename, store.owner)
     _clear(site.scratch)
@@ -161,7 +155,7 @@ def _backed_up(store: Store, say: Callable[[str], None], wants_full: str) -> Cop
 
     copy = completed(store, make, say)
     with suppress(OSError, AgentError):
-        protection.note(store.settings.folder, guest, store.own())
+        protection.note(store.settings.folder, guest, store.owner, store.read())
     return copy
 
 

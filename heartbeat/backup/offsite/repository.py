@@ -1,9 +1,9 @@
-"""Off-site copies: hands copies of guests to restic, and gets them back.
+"""restic's repository: runs restic, and turns its answers into values and errors.
 
-Called by ``vmha backup send``, by hand or by vmha-offsite.timer, and by ``fetch``.
-restic encrypts, keeps equal parts once, and knows many kinds of targets. A snapshot
-there has one copy with all that it needs: whatever is deleted there, the others can be
-restored.
+Called by ``sending`` and ``fetching``. restic encrypts, keeps equal parts once, and
+knows many kinds of targets. A snapshot there has one copy with all that it needs:
+whatever is deleted there, the others can be restored. Its host is the cluster, its tags
+are the guest's name and UUID.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import time
@@ -28,15 +27,17 @@ from vmha.agents.protocol.errors import (
     Refused,
     Unreachable,
 )
+from vmha.agents.protocol.files import name_for
+from vmha.heartbeat.backup.progress import io_bytes
 from vmha.heartbeat.cluster import private
-from vmha.heartbeat.records.copies import ancestors, newest_verified
+from vmha.heartbeat.records.copies import Owner, named_s
+from vmha.heartbeat.text.times import recorded
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Sequence
 
-    from vmha.heartbeat.records.copies import Copy
-    from vmha.heartbeat.render.model import Backup
+    from vmha.heartbeat.backup.progress import Watch
 
 RESTIC = "/usr/bin/restic"
 CACHE = "/var/cache/vmha/restic"
@@ -45,15 +46,18 @@ STALLS_S = 1200.0
 """restic itself tries for a quarter of an hour to reach its target again."""
 LOOKS_S = 0.5
 ENDS_S = 10.0
-DAY_S = 86400.0
-LEAST_BYTES = 1024 * 1024
-"""Smaller transfers say nothing about the speed of the line."""
+MOVED_BYTES = 256 * 1024
+"""Less I/O is no progress: an idle restic renews its lock, and wakes its threads."""
+UUID = "uuid="  # begins a tag
 INCOMPLETE = 3  # restic's exit code for a snapshot without the unreadable files
 TAIL = 4096  # bytes, in which restic's last line of JSON stands
 _NAME = re.compile(r"(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(.*)")
 _LOGIN = re.compile(r"://[^/@\s]+@")
 
-Say = Callable[[str], None]
+_PHASE = re.compile(rb"\] ([\d.]+)% +\d+ / \d+ ([a-z ]+)\n")
+
+Show = Callable[[int, IO[bytes]], None]
+"""Shows the progress of restic, given its process and its output."""
 
 
 class Busy(Refused):
@@ -61,23 +65,21 @@ class Busy(Refused):
 
 
 class Snapshot(NamedTuple):
-    """One copy off site with those that it needs, the newest last."""
+    """One copy off site with those that it needs, the newest last.
+
+    Version 1 set no tag with the UUID; ``owner`` then has None for it.
+    """
 
     id: str
     places: tuple[str, ...]
-    at: str
+    at_s: float
+    owner: Owner
+    is_tagged: bool
 
     @property
     def copy(self) -> str:
         """Return the name of its newest copy."""
         return max(map(os.path.basename, self.places), default="")
-
-
-class Sent(NamedTuple):
-    """How much of a copy was new off site, and how long it took."""
-
-    sent_bytes: int
-    sending_s: float
 
 
 def settings(path: str) -> dict[str, str]:
@@ -101,157 +103,122 @@ def settings(path: str) -> dict[str, str]:
     return found
 
 
-def due(
-    backups: Mapping[str, Backup], copies: Mapping[str, Sequence[Copy]]
-) -> dict[str, Copy]:
-    """Return the newest verified copy of each guest that is not off site yet; pure."""
-    found = {}
-    for guest, backup in backups.items():
-        newest = newest_verified(copies.get(guest, ()))
-        if backup.offsite_file and newest is not None and not newest.offsite_s:
-            found[guest] = newest
-    return found
-
-
-def expected_s(copy: Copy, copies: Sequence[Copy]) -> float:
-    """Return how long a transfer will take at the speed of the last ones; pure.
-
-    0.0 if nothing is known about the speed. What it needs and is not there yet counts.
-    """
-    sent = [one for one in copies if one.sending_s and one.sent_bytes > LEAST_BYTES]
-    if not sent:
-        return 0.0
-    rate = sum(one.sent_bytes for one in sent) / sum(one.sending_s for one in sent)
-    new = [one for one in ancestors(copy, copies) or [copy] if not one.offsite_s]
-    return sum(one.size_bytes for one in new) / rate
-
-
-def cleans_up(
-    guest: str, backups: Mapping[str, Backup], copies: Iterable[Copy], now_s: float
-) -> bool:
-    """Return whether a guest's transfer is the one that frees room off site; pure.
-
-    Once a day is enough, and no node has to know of the others: the first guest of all
-    that go to this target does it, with its first copy of the day.
-    """
-    file = backups[guest].offsite_file
-    is_first = guest == min(g for g, one in backups.items() if one.offsite_file == file)
-    return is_first and not any(now_s - one.offsite_s < DAY_S for one in copies)
-
-
 class Repository:
     """restic's repository by the settings in a file.
 
-    ``cluster`` is the name of the host in its snapshots; ``stalls_s`` is for how long
-    it may take no data.
+    ``stalls_s`` is for how long no data may flow.
     """
 
-    def __init__(self, file: str, cluster: str, stalls_s: float = STALLS_S) -> None:
+    def __init__(self, file: str, stalls_s: float = STALLS_S) -> None:
         own = settings(file)
         self._file = file
-        self._cluster = cluster or "vmha"
         self._stalls_s = stalls_s
         self._secrets = [v for n, v in own.items() if re.search("PASS|SECRET|KEY", n)]
         self._environ = {
             "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
             "HOME": "/root",  # where ssh has its keys
             "LC_ALL": "C",
-            "TZ": "UTC",
             "RESTIC_PROGRESS_FPS": "0.5",
             "RESTIC_CACHE_DIR": CACHE,
             **own,
+            "TZ": "UTC",
         }
 
     def snapshots(self, guest: str) -> list[Snapshot]:
-        """Return what there is of a guest, the oldest first; raises AgentError."""
-        text = self._run(["snapshots", "--json", *self._of(guest)])
-        found = [
-            Snapshot(one["id"], tuple(one["paths"]), one["time"])
-            for one in json.loads(text or "[]") or []
-        ]
-        return sorted(found, key=lambda one: one.at)
+        """Return the snapshots of every guest with a name, the newest copy first."""
+        found = []
+        for one in json.loads(self._run(["snapshots", "--json", "--tag", guest])) or []:
+            places = tuple(sorted(one["paths"]))
+            if all(_is_copy(Path(place), guest) for place in places):
+                uuids = [t[len(UUID) :] for t in one["tags"] if t.startswith(UUID)]
+                owner = Owner(one["hostname"], uuids[0] if uuids else None)
+                at_s = recorded(one["time"])
+                found.append(Snapshot(one["id"], places, at_s, owner, bool(uuids)))
+        return sorted(found, key=lambda one: (one.copy, one.at_s), reverse=True)
 
-    def send(self, copy: Copy, copies: Sequence[Copy], folder: Path, say: Say) -> Sent:
-        """Store a copy and those that it needs; raises AgentError.
+    def text(self, snapshot: Snapshot, path: str) -> str:
+        """Return a small file of a snapshot; raises AgentError."""
+        return self._run(["dump", snapshot.id, path])
 
-        What is there already is not sent again.
+    def store(
+        self, guest: str, new: Snapshot, parent: str, watch: Watch
+    ) -> tuple[str, int]:
+        """Make a snapshot; return its ID and the bytes that were new there.
+
+        Files that are unchanged since the snapshot ``parent`` are not read.
         """
-        before = self.snapshots(copy.guest)
-        # Nobody has noted these, so they may lack files. The new one sorts after them.
-        earlier = [one.id for one in before if one.copy == copy.name]
-        places = [str(folder / c.name) for c in ancestors(copy, copies) or [copy]]
-        at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(copy.at_s + len(earlier)))
-        words = ["backup", "--json", *self._of(copy.guest), "--time", at]
-        words += ["--parent", before[-1].id] if before else []
+        at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(new.at_s))
+        words = ["backup", "--json", "--host", new.owner.cluster, "--time", at]
+        words += ["--tag", guest, "--tag", f"{UUID}{new.owner.uuid}"]
+        words += ["--parent", parent] if parent else ["--force"]
 
-        def moved(output: IO[bytes]) -> float:
-            share = _last(output).get("percent_done", 0)
-            say(f"{copy.guest}: sending {copy.name} off site: {100 * share:.0f} %")
-            return float(_last(output).get("bytes_done", 0))
+        def show(_: int, output: IO[bytes]) -> None:
+            status = _last(output)
+            watch(status.get("percent_done", 0.0), status.get("bytes_done", 0))
 
-        began_s = time.monotonic()
-        summary = json.loads(self._run([*words, "--", *places], moved).splitlines()[-1])
-        sent = Sent(int(summary["data_added"]), round(time.monotonic() - began_s, 1))
-        self._drop(earlier)
-        return sent
+        answer = self._run([*words, "--", *new.places], show)
+        summary = json.loads(answer.splitlines()[-1])
+        return summary["snapshot_id"], int(summary["data_added"])
 
-    def _drop(self, ids: Sequence[str]) -> None:
-        """Delete snapshots that may be incomplete, if the repository allows it."""
+    def forget(self, ids: Sequence[str]) -> None:
+        """Delete snapshots; raises AgentError."""
         if ids:
-            with suppress(AgentError):
-                self._run(["forget", *ids])
+            self._run(["forget", *ids])
 
-    def forget(self, guest: str, rules: Backup, frees_room: bool) -> None:
-        """Delete what is not kept of a guest, by the same rules as here.
+    def prune(self, watch: Watch) -> None:
+        """Free the room that no snapshot needs; raises AgentError."""
 
-        Its newest snapshot always stays, and only verified copies ever get there.
+        def show(pid: int, output: IO[bytes]) -> None:
+            percent, phase = [(b"0", b""), *_PHASE.findall(_tail(output))][-1]
+            watch(float(percent) / 100, io_bytes(pid), phase.decode())
+
+        self._run(["prune"], show)
+
+    def restore(
+        self,
+        snapshot: Snapshot,
+        place: str,
+        target: Path,
+        watch: Watch,
+        size_bytes: int,
+    ) -> None:
+        """Restore one place of a snapshot below a folder; raises AgentError.
+
+        restic allocates each file whole at its first write, so sizes show no progress.
         """
-        counts = {
-            "last": max(1, rules.keep_last),
-            "daily": rules.keep_daily,
-            "weekly": rules.keep_weekly,
-            "monthly": rules.keep_monthly,
-        }
-        keep = [f"--keep-{name}={count}" for name, count in counts.items() if count]
-        self._run(["forget", "--group-by=host,tags", *self._of(guest), *keep])
-        if frees_room:
-            self._run(["prune"])
 
-    def fetch(self, snapshot: Snapshot, places: Iterable[str], target: Path) -> None:
-        """Restore some places of a snapshot below a folder; raises AgentError."""
-        words = ["restore", snapshot.id, "--target", str(target)]
-        for place in places:
-            words += ["--include", place]
-        self._run(words, lambda _: _bytes_in(target))
+        def show(pid: int, _: IO[bytes]) -> None:
+            written = io_bytes(pid, ("wchar",))
+            watch(min(0.99, written / max(1, size_bytes)), written)
 
-    def _of(self, guest: str) -> list[str]:
-        return ["--host", self._cluster, "--tag", guest]
+        pattern = re.sub(r"[*?[\\]", r"\\\g<0>", place)
+        words = ["restore", snapshot.id, "--target", str(target), "--include", pattern]
+        self._run(words, show)
 
-    def _run(
-        self, words: Sequence[str], moved: Callable[[IO[bytes]], float] | None = None
-    ) -> str:
+    def _run(self, words: Sequence[str], show: Show | None = None) -> str:
         """Run restic and return its output; raises AgentError with one sentence.
 
-        ``moved`` returns a number that changes as long as data flow. A node that died
-        in the middle has left its lock: restic takes it away if it is old.
+        A node that died in the middle has left its lock: restic takes it away if it is
+        old.
         """
         try:
-            return self._answer(words, moved)
+            return self._answer(words, show)
         except Busy:
             self._answer(["unlock"], None)
-            return self._answer(words, moved)
+            return self._answer(words, show)
 
-    def _answer(
-        self, words: Sequence[str], moved: Callable[[IO[bytes]], float] | None
-    ) -> str:
-        with TemporaryFile() as output, TemporaryFile() as errors:
+    def _answer(self, words: Sequence[str], show: Show | None) -> str:
+        with TemporaryFile("a+b") as output, TemporaryFile("a+b") as errors:
             child = self._begun(words, output, errors)
-            seen, moved_s = -1.0, time.monotonic()
+            seen, moved_s = 0, time.monotonic()
             try:
                 while not _has_ended(child, LOOKS_S):
-                    now = moved(output) if moved else 0.0
-                    if now != seen:
-                        seen, moved_s = now, time.monotonic()
+                    if show:
+                        show(child.pid, output)
+                    said = sum(os.fstat(f.fileno()).st_size for f in (output, errors))
+                    moved = io_bytes(child.pid) - said
+                    if moved >= seen + MOVED_BYTES:
+                        seen, moved_s = moved, time.monotonic()
                     if time.monotonic() - moved_s > self._stalls_s:
                         raise Unreachable(
                             f"{self._place} has taken no data for "
@@ -261,7 +228,8 @@ class Repository:
                 if child.returncode is None:
                     _end(child)
             if child.returncode == INCOMPLETE:
-                self._drop(str(_last(output).get("snapshot_id", "")).split())
+                with suppress(AgentError):  # the repository may only take new data
+                    self.forget(str(_last(output).get("snapshot_id", "")).split())
             if child.returncode != 0:
                 errors.seek(0)
                 raise self._failure(
@@ -335,20 +303,24 @@ _SILENT = re.compile(
 )
 
 
+def _is_copy(place: Path, guest: str) -> bool:
+    """Return whether vmha has stored a path: others may use the same tag."""
+    return place.parent.name == name_for(guest) and bool(named_s(place.name))
+
+
+def _tail(output: IO[bytes]) -> bytes:
+    size = os.fstat(output.fileno()).st_size
+    return os.pread(output.fileno(), TAIL, max(0, size - TAIL))
+
+
 def _last(output: IO[bytes]) -> dict[str, Any]:
     """Return restic's last whole line of JSON."""
-    output.seek(max(0, output.seek(0, os.SEEK_END) - TAIL))
-    lines = output.read().split(b"\n")
+    lines = _tail(output).split(b"\n")
     try:
         found = json.loads(lines[-2] if len(lines) > 1 else b"{}")
     except ValueError:
         return {}
     return found if isinstance(found, dict) else {}
-
-
-def _bytes_in(folder: Path) -> float:
-    files = (Path(place, name) for place, _, names in os.walk(folder) for name in names)
-    return float(sum(file.stat().st_size for file in files if file.exists()))
 
 
 def _has_ended(child: subprocess.Popen[bytes], within_s: float) -> bool:
@@ -364,24 +336,3 @@ def _end(child: subprocess.Popen[bytes]) -> None:
     os.killpg(child.pid, signal.SIGINT)
     if not _has_ended(child, ENDS_S):
         os.killpg(child.pid, signal.SIGKILL)
-
-
-def take_in(stage: Path, places: Iterable[str], folder: Path) -> list[str]:
-    """Move fetched copies into the guest's folder; return their names.
-
-    Each appears at once and whole: until then nobody sees it. A damaged one gets its
-    files one by one, so that none is lost which the off-site copy lacks.
-    """
-    names = []
-    for place in sorted(places):
-        name = os.path.basename(place)
-        fetched = stage / place.lstrip("/")
-        if (folder / name).exists():
-            for one in list(fetched.iterdir()):
-                if not (folder / name / one.name).is_dir():
-                    os.replace(one, folder / name / one.name)
-        else:
-            os.rename(fetched, folder / name)
-        names.append(name)
-    shutil.rmtree(stage, ignore_errors=True)
-    return names

@@ -50,12 +50,23 @@ def _protected(evidence: Evidence, seen: Seen) -> tuple[Protection, ...]:
             known = merged.get(folder, Place())
             guests = dict(known.guests)
             for guest, one in place.guests.items():
-                other = guests.get(guest, Newest())
-                far_s = max(one.offsite_at_s, other.offsite_at_s)
-                guests[guest] = max(one, other)._replace(offsite_at_s=far_s)
+                guests[guest] = _better(one, guests.get(guest, one))
             last = max(known, place, key=lambda one: one.read_s)
             merged[folder] = last._replace(guests=guests)
-    return protection.of(backed_up(evidence.cib.configuration), merged)
+    return protection.of(evidence.cib.configuration, merged)
+
+
+def _better(one: Newest, other: Newest) -> Newest:
+    """Return the newer of two nodes' notes; one that knows the owner comes first."""
+    worse, best = sorted(
+        (one, other), key=lambda n: (bool(n.owner), not n.is_unknown, n)
+    )
+    if best.owner != worse.owner:
+        return best
+    return best._replace(
+        offsite_at_s=max(best.offsite_at_s, worse.offsite_at_s),
+        damaged=max(best.damaged, worse.damaged),
+    )
 
 
 def _gaps(evidence: Evidence) -> Iterator[Unknown]:
@@ -82,6 +93,10 @@ def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
         if not one.place.read_s or not one.is_late(now_s):
             continue  # the folder has a finding of its own
         text = "it has no verified backup"
+        if one.newest.is_unknown:
+            text = "no node can read its definition, and tell which copies are its own"
+        elif one.newest.foreign:
+            text += "; the copies with its name are of another guest or cluster"
         age_s = one.age_s(now_s)
         if age_s is not None:
             text = f"its newest verified backup is {_hours(age_s)} old, and "
@@ -111,7 +126,8 @@ def _hours(seconds: float) -> str:
     Severity.WARNING,
     "A damaged copy, and all that build on it, cannot be restored.",
     "Run vmha backup verify GUEST: if only the storage failed for a while, the copies "
-    "are whole again. If not, check that storage. The next backup is a full one.",
+    "are whole again. If not, check that storage. The next backup is a full one; after "
+    "it, the folders of the damaged copies may be deleted.",
     (CIB,),
 )
 def backup_damaged(evidence: Evidence) -> Iterator[Finding]:
@@ -137,6 +153,23 @@ def backup_frozen(evidence: Evidence) -> Iterator[Finding]:
     """Look at what the nodes report in their attributes."""
     for one in frozen.of(evidence.cib):
         yield Finding(f"guest {one.guest}", f"it may be frozen: {one.remedy}")
+
+
+@check(
+    "backup-settings",
+    "Backup setting that cannot be read",
+    Severity.WARNING,
+    "vmha cannot know which copies you want to keep, so it deletes none of this guest, "
+    "here or off site. The folder of copies fills up.",
+    "Correct or remove the meta attribute with pcs resource meta. Its value is a whole "
+    "number without a unit; docs/backup.md has the names.",
+    (CIB,),
+)
+def backup_settings(evidence: Evidence) -> Iterator[Finding]:
+    """Look at the meta attributes of each guest that is backed up."""
+    for one in protection.of(evidence.cib.configuration, {}):
+        for setting in one.invalid:
+            yield Finding(f"guest {one.guest}", f"{setting} is not a valid setting")
 
 
 @check(
@@ -190,6 +223,7 @@ def _lacks(place: Place, whole: Place) -> bool:
         one.verified_s
         and one.verified_s + 2 * AGAIN_S < place.read_s
         and place.guests.get(guest, Newest()).at_s < one.at_s
+        and not place.guests.get(guest, Newest()).is_unknown
         for guest, one in whole.guests.items()
     )
 
@@ -249,7 +283,11 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
     seen, now_s = _seen(evidence), time.time()
     guests = [o for o in _protected(evidence, seen) if o.backup.offsite_file]
     for one in guests:
-        if one.place.read_s and one.is_late_offsite(now_s):
+        if (
+            one.place.read_s
+            and one.is_late_offsite(now_s)
+            and not one.newest.is_unknown
+        ):
             age_s = now_s - one.newest.offsite_at_s
             text = f"its newest off-site copy is {_hours(age_s)} old"
             if not one.newest.offsite_at_s:

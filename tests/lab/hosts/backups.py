@@ -18,13 +18,20 @@ DEVICE = "/machine/peripheral/virtio-disk0/virtio-backend"
 LONGEST_S = 900.0  # for 4 GiB on a very busy machine
 
 
+def defined_by(name: str, guest: str) -> str:
+    """Return the parameter of a resource that names its guest's definition."""
+    pair = f'<nvpair id="{name}-i1" name="config" value="/run/guests/{guest}.xml"/>'
+    return f'<instance_attributes id="{name}-i">{pair}</instance_attributes>'
+
+
 def configure(host: Host, guest: Guest) -> None:
     """Write a configuration in which the guest is backed up."""
     empty = host.run("cibadmin", "--empty").stdout
     kind = 'class="ocf" provider="vmha" type="VirtualMachine"'
     pair = f'<nvpair id="m1" name="vmha-backup-folder" value="{STORE}"/>'
     meta = f'<meta_attributes id="m">{pair}</meta_attributes>'
-    text = f'<primitive id="{guest.name}" {kind}>{meta}</primitive>'
+    config = defined_by(guest.name, guest.name)
+    text = f'<primitive id="{guest.name}" {kind}>{config}{meta}</primitive>'
     text = empty.replace("<resources/>", f"<resources>{text}</resources>")
     host.path(CIB).write_text(text)
 

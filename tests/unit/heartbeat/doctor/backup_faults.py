@@ -75,13 +75,24 @@ def not_thawed(ill: Patient) -> None:
     etree.SubElement(given, "nvpair", id="f", name="vmha-frozen-db1", value="1234")
 
 
+def setting(ill: Patient, name: str, value: str) -> None:
+    backed_up(ill)
+    ill.meta("db1", f"vmha-backup-{name}", value)
+
+
 BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     "backup-age": [
         (old_and_failing, "72 h old, and 48 h are allowed; the last try on n2 failed"),
         (lambda ill: copies(ill, at_s=0.0), "it has no verified backup"),
+        (lambda ill: copies(ill, at_s=0.0, foreign=1), "of another guest or cluster"),
+        (lambda ill: copies(ill, at_s=0.0, is_unknown=True), "read its definition"),
     ],
     "backup-damaged": [(lambda ill: copies(ill, damaged=2), "2 copies are damaged")],
     "backup-frozen": [(not_thawed, "on n2 run virsh domfsthaw 1234")],
+    "backup-settings": [
+        (lambda ill: setting(ill, "keep-monthly", "12m"), "keep-monthly=12m is not"),
+        (lambda ill: setting(ill, "keep-montly", "12"), "keep-montly=12 is not"),
+    ],
     "backup-drill": [(lambda ill: copies(ill, drill="failed"), "drill failed")],
     "backup-folder": [
         (unmounted, "node n3: /srv/backup is not mounted"),

@@ -17,13 +17,14 @@ from unit.heartbeat.backup.copies import DAY_S, HOUR_S, copy
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.command import protected
 from vmha.heartbeat.records import copies, protection, trials
-from vmha.heartbeat.records.copies import RECORD, Copy
+from vmha.heartbeat.records.copies import RECORD, Copy, Owner
 from vmha.heartbeat.records.protection import Newest, Place, Protection
 from vmha.heartbeat.render.model import Backup
 
 NOW = time.time()
 DAILY = Backup("/srv/b")
 FAR = Backup("/srv/b", offsite_file="/etc/vmha/restic.env")
+OWNER = Owner("demo", "")
 READ = Place(NOW, NOW)
 
 
@@ -43,7 +44,7 @@ def put(folder: Path, *found: Copy) -> None:
 
 
 def look(folder: Path, notes: Path) -> Place:
-    found = protection.look([str(folder)], 30.0, str(notes))
+    found = protection.look([str(folder)], {"db1": OWNER}, 30.0, str(notes))
     assert protection.read(str(notes)) == found
     return found[str(folder)]
 
@@ -69,9 +70,28 @@ def test_the_last_drill_that_took_place_is_noted_and_outlives_the_next_backup(
         trials.add(folder / "db1", trials.Trial("db1", "", at_s, "n1", outcome, ""))
     notes = tmp_path / "notes"
     look(folder, notes)
-    protection.note(str(folder), "db1", [copy(NOW)], str(notes))
+    protection.note(str(folder), "db1", OWNER, [copy(NOW)], str(notes))
     newest = protection.read(str(notes))[str(folder)].guests["db1"]
     assert (newest.drill_s, newest.drill) == (1, trials.FAILED)
+
+
+def test_a_folder_that_was_renamed_protects_no_guest(folder: Path) -> None:
+    put(folder, copy(NOW))
+    (folder / "db1").rename(folder / "db1.old")
+    assert copies.read(str(folder), Deadline(30.0)) == {}
+
+
+@pytest.mark.parametrize("was", ["", "cluster demo, UUID a"])
+def test_a_new_guest_with_an_old_name_inherits_no_protection(was: str) -> None:
+    before = Newest(NOW, NOW, NOW, drill=trials.PASSED, owner=was)
+    every = [copy(NOW, cluster="demo", uuid="a", offsite_s=NOW)]
+    one = protection.newest(every, Owner("demo", "b"), before, NOW)
+    assert (one.at_s, one.offsite_at_s, one.drill, one.foreign) == (0, 0, "", 1)
+
+
+def test_an_off_site_time_from_next_year_is_forgotten() -> None:
+    before = Newest(offsite_at_s=NOW + 365 * DAY_S)
+    assert not protection.newest([copy(NOW)], OWNER, before, NOW).offsite_at_s
 
 
 def test_a_torn_record_hides_no_other_copy(folder: Path) -> None:
@@ -112,7 +132,9 @@ def test_a_folder_that_hangs_gets_no_second_reader(
     )
     program.chmod(0o755)
     for _ in range(2):
-        found = protection.look([str(folder)], 2.0, str(tmp_path / "notes"))
+        found = protection.look(
+            [str(folder)], {"db1": OWNER}, 2.0, str(tmp_path / "notes")
+        )
         assert "gave no answer within 2 s" in found[str(folder)].problem
         until(60, lambda: pids.exists() and pids.read_text(), "no reader begins")
     (pid,) = pids.read_text().split()
@@ -138,6 +160,15 @@ def test_a_folder_that_hangs_gets_no_second_reader(
             ),
             "This node cannot read backups: /srv/b fails.",
         ),
+        (
+            Protection("db1", DAILY, Newest(NOW, damaged=1), READ),
+            "Damaged backups: db1",
+        ),
+        (
+            Protection("db1", DAILY, Newest(is_unknown=True), READ),
+            "This node cannot tell",
+        ),
+        (Protection("db1", DAILY, Newest(NOW), READ, ("a=1m",)), "No backup expires"),
         (Protection("db1", DAILY), "This node has not looked at the backups in /srv/b"),
     ],
 )
@@ -145,8 +176,7 @@ def test_status_says_what_is_wrong_with_backups(one: Protection, sentence: str) 
     said = list(protected.problems([one], NOW))
     assert len(said) == bool(sentence)
     assert all(line.startswith(sentence) for line in said)
-    is_wrong = one.is_late(NOW) or one.is_late_offsite(NOW) or one.is_unread(NOW)
-    assert is_wrong == bool(sentence), "the exit code agrees"
+    assert one.is_well(NOW) != bool(sentence), "the exit code agrees"
 
 
 def test_five_hundred_guests_share_a_sentence() -> None:
