@@ -16,6 +16,7 @@ from vmha.heartbeat.render.marks import PREFIX
 from vmha.heartbeat.render.model import Backup
 
 FOLDER = f"{PREFIX}backup-folder"
+COMPRESSIONS = ("none", "zstd")
 
 
 def attributes(backup: Backup | None) -> dict[str, str]:
@@ -34,7 +35,7 @@ def _name(field: str) -> str:
 def configured(meta: Mapping[str, str]) -> Backup | None:
     """Return how a guest is backed up according to its meta attributes.
 
-    None without a folder. An invalid number, and 0 hours, count as the default; see
+    None without a folder. An invalid value, and 0 hours, count as the default; see
     ``invalid``.
     """
     if not meta.get(FOLDER):
@@ -45,7 +46,7 @@ def configured(meta: Mapping[str, str]) -> Backup | None:
         if isinstance(one.default, int):
             if _is_number(one.name, text):
                 found[one.name] = number(text)
-        elif text:
+        elif text and (one.name != "compression" or text in COMPRESSIONS):
             found[one.name] = text
     return Backup(**found)  # type: ignore[arg-type]
 
@@ -58,7 +59,7 @@ def _is_number(field: str, text: str) -> bool:
 def invalid(meta: Mapping[str, str]) -> tuple[str, ...]:
     """Return the settings that cannot be read, as NAME=VALUE.
 
-    These are invalid numbers, and misspelt rules for keeping copies. While there is
+    These are invalid values, and misspelt rules for keeping copies. While there is
     one, no copy of the guest is deleted.
     """
     numbers = {
@@ -68,6 +69,8 @@ def invalid(meta: Mapping[str, str]) -> tuple[str, ...]:
     for name, text in sorted(meta.items()):
         if name in numbers:
             is_valid = text in ("", "0") or _is_number(numbers[name], text)
+        elif name == _name("compression"):
+            is_valid = text in ("", *COMPRESSIONS)
         else:
             is_valid = not name.startswith(_name("keep"))
         if not is_valid:

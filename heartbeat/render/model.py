@@ -73,7 +73,8 @@ class Backup:
 
     ``folder`` is the same storage on every node. ``rpo_h`` is the greatest age that the
     newest verified copy may have (recovery point objective). ``offsite_file`` has
-    restic's settings; without it no copy leaves the site.
+    restic's settings; without it no copy leaves the site. ``compression`` is "none" or
+    "zstd".
     """
 
     folder: str
@@ -84,6 +85,7 @@ class Backup:
     keep_monthly: int = 0
     rpo_h: int = 0
     offsite_file: str = ""
+    compression: str = "none"
 
     @property
     def allowed_age_s(self) -> float:

@@ -6,17 +6,21 @@ import os
 import shutil
 import tempfile
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Callable
 
 import pytest
 from lab.checkout import ocf_root
 from lab.hosts import guests
+from lab.hosts.backups import CHANNEL, DEFINED, SIZE, STORE, configure
 from lab.hosts.host import Host
 from lab.hosts.operation import Resource
 from lab.hosts.pair import Pair, bring_up
 from lab.hosts.pool import Pool
+from lab.images import guest as tiny
 from lab.images.guest import Guest
+from lab.storage import Storage
 
 
 @pytest.fixture(scope="session")
@@ -122,3 +126,50 @@ def writing(
         return resource, made[-1]
 
     return take
+
+
+@pytest.fixture
+def protected(
+    alpha: Host,
+    agent: Path,
+    fresh: Callable[..., Guest],
+    request: pytest.FixtureRequest,
+) -> Iterator[tuple[Resource, Guest]]:
+    """A guest on alpha that writes to its disk, and is backed up to STORE.
+
+    With the parameter DEFINED, libvirt knows it also while it does not run.
+    """
+    alpha.run("mkdir", "-p", STORE)
+    one = fresh()
+    disk = f"/run/guests/{one.name}.qcow2"
+    alpha.run("qemu-img", "create", "-q", "-f", "qcow2", disk, SIZE)
+    guest = replace(one, image=tiny.image(writes=True), disk=disk)
+    xml = guest.xml().replace("type='raw'", "type='qcow2'")
+    xml = xml.replace("</devices>", CHANNEL)
+    guests.put_config(alpha, guest, xml)
+    resource = guests.resource(agent, guest)
+    is_defined = getattr(request, "param", "") == DEFINED
+    if is_defined:
+        alpha.virsh("define", guests.config_path(guest))
+        resource = Resource(agent, guest.name, domain=guest.name)
+    configure(alpha, guest)
+    assert resource.call(alpha, "start").code == 0
+    guests.await_tick(alpha, guest)
+    yield resource, guest
+    if is_defined:
+        resource.call(alpha, "stop")
+        alpha.virsh("undefine", "--checkpoints-metadata", guest.name)
+    alpha.run("rm", "-rf", STORE, disk)
+
+
+@pytest.fixture
+def copies_storage(
+    alpha: Host, protected: tuple[Resource, Guest], tmp_path: Path
+) -> Iterator[Storage]:
+    """The storage of the copies, which fails on command."""
+    own = Storage(tmp_path / "storage")
+    own.serve(tmp_path / "backing", STORE, alpha.pid)
+    yield own
+    own.work()
+    own.end()
+    alpha.run("umount", STORE)

@@ -9,7 +9,6 @@ import re
 import signal
 import subprocess
 import time
-from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Callable
@@ -17,8 +16,9 @@ from typing import Any, Callable
 import pytest
 from lab.hosts import guests
 from lab.hosts.backups import (
-    CHANNEL,
+    DEFINED,
     LONGEST_S,
+    SIZE,
     STORE,
     back_up,
     configure,
@@ -29,49 +29,15 @@ from lab.hosts.backups import (
 from lab.hosts.command import CIB, vmha, words
 from lab.hosts.host import Host
 from lab.hosts.operation import Resource
-from lab.images import guest as tiny
 from lab.images.guest import Guest
 from lab.storage import Storage
 from lab.waiting import until
 
 Fresh = Callable[..., Guest]
 SCRATCH = "/var/lib/vmha/backup"
-SIZE = "64M"
 THAWS_S = 30.0
-DEFINED = "defined in libvirt"
 PLACES = (0, 512 * 1024)
 COUNTS_S = 8.0
-
-
-@pytest.fixture
-def protected(
-    alpha: Host, agent: Path, fresh: Fresh, request: pytest.FixtureRequest
-) -> Iterator[tuple[Resource, Guest]]:
-    """A guest on alpha that writes to its disk, and is backed up to STORE.
-
-    With the parameter DEFINED, libvirt knows it also while it does not run.
-    """
-    alpha.run("mkdir", "-p", STORE)
-    one = fresh()
-    disk = f"/run/guests/{one.name}.qcow2"
-    alpha.run("qemu-img", "create", "-q", "-f", "qcow2", disk, SIZE)
-    guest = replace(one, image=tiny.image(writes=True), disk=disk)
-    xml = guest.xml().replace("type='raw'", "type='qcow2'")
-    xml = xml.replace("</devices>", CHANNEL)
-    guests.put_config(alpha, guest, xml)
-    resource = guests.resource(agent, guest)
-    is_defined = getattr(request, "param", "") == DEFINED
-    if is_defined:
-        alpha.virsh("define", guests.config_path(guest))
-        resource = Resource(agent, guest.name, domain=guest.name)
-    configure(alpha, guest)
-    assert resource.call(alpha, "start").code == 0
-    guests.await_tick(alpha, guest)
-    yield resource, guest
-    if is_defined:
-        resource.call(alpha, "stop")
-        alpha.virsh("undefine", "--checkpoints-metadata", guest.name)
-    alpha.run("rm", "-rf", STORE, disk)
 
 
 def counted(host: Host, copy: dict[str, Any]) -> int:
@@ -262,19 +228,6 @@ def test_a_killed_backup_leaves_no_frozen_guest_and_no_job(
     assert counted(alpha, last) > 0
 
 
-@pytest.fixture
-def storage(
-    alpha: Host, protected: tuple[Resource, Guest], tmp_path: Path
-) -> Iterator[Storage]:
-    """The storage of the copies, which fails on command."""
-    own = Storage(tmp_path / "storage")
-    own.serve(tmp_path / "backing", STORE, alpha.pid)
-    yield own
-    own.work()
-    own.end()
-    alpha.run("umount", STORE)
-
-
 @pytest.mark.parametrize(
     ("fault", "said"),
     [
@@ -286,18 +239,18 @@ def storage(
 def test_storage_that_fails_ends_the_backup_and_not_the_guest(
     alpha: Host,
     protected: tuple[Resource, Guest],
-    storage: Storage,
+    copies_storage: Storage,
     fault: str,
     said: str,
 ) -> None:
     _, guest = protected
     whole = back_up(alpha, guest)
-    storage.fail(fault)
+    copies_storage.fail(fault)
     answer = vmha(alpha, "backup", "create", guest.name, check=False)
     assert (answer.returncode, said in answer.stderr) == (1, True), answer
     assert not has_job(alpha, guest)
     guests.await_tick(alpha, guest)
-    storage.work()
+    copies_storage.work()
     assert back_up(alpha, guest)["parent"] == whole["name"]
     assert len([*alpha.path(f"{STORE}/{guest.name}").iterdir()]) == 2
 
@@ -305,11 +258,14 @@ def test_storage_that_fails_ends_the_backup_and_not_the_guest(
 @pytest.mark.long
 @pytest.mark.bench
 def test_slow_storage_does_not_slow_the_guest_down(
-    alpha: Host, protected: tuple[Resource, Guest], storage: Storage, figures: list[str]
+    alpha: Host,
+    protected: tuple[Resource, Guest],
+    copies_storage: Storage,
+    figures: list[str],
 ) -> None:
     _, guest = protected
     write(alpha, guest, 2, "20M")
-    storage.fail("slow")
+    copies_storage.fail("slow")
     before = pace(alpha, guest)
     command = alpha.inside(words("backup", "create", guest.name))
     environ = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "CIB_file": CIB}
@@ -326,23 +282,23 @@ def test_slow_storage_does_not_slow_the_guest_down(
 
 @pytest.mark.long
 def test_storage_that_hangs_holds_up_neither_the_guest_nor_its_stop(
-    alpha: Host, protected: tuple[Resource, Guest], storage: Storage
+    alpha: Host, protected: tuple[Resource, Guest], copies_storage: Storage
 ) -> None:
     resource, guest = protected
     write(alpha, guest, 2, "20M")
-    storage.fail("slow")
+    copies_storage.fail("slow")
     command = alpha.inside(words("backup", "create", guest.name))
     environ = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "CIB_file": CIB}
     running = subprocess.Popen(command, env=environ, stderr=subprocess.PIPE)
     try:
         until(60, lambda: has_backup(alpha, guest), "the backup does not begin")
-        storage.fail("hang")
+        copies_storage.fail("hang")
         guests.await_tick(alpha, guest)
         assert pace(alpha, guest) > 0
         assert resource.call(alpha, "stop").code == 0
         assert guest.name not in alpha.virsh("list", "--name").split()
     finally:
-        storage.work()
+        copies_storage.work()
         _, said = running.communicate(timeout=LONGEST_S)
     assert b"the cluster needed the guest" in said
     assert not [*alpha.path(f"{STORE}/{guest.name}").iterdir()]

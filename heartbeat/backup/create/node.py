@@ -143,6 +143,8 @@ def _backed_up(store: Store, say: Callable[[str], None], wants_full: str) -> Cop
     store.owner = store.identified()  # the timer's run may have begun hours ago
     folder = guest_folder(store.settings.folder, guest)
     site = Site(folder, os.uname().nodename, store.owner)
+    if store.settings.compression != "none":
+        site = site._replace(compression=store.settings.compression)
     _clear(site.scratch)
     guard = Safeguard(guest, record, site.mark)
     copier = Copier(guest, site, Backups(connection, seen.domain), guard, say)

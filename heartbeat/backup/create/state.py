@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from vmha.agents.domainxml.document import Document
 
 UEFI_VARIABLES, TPM_STATE = "the UEFI variables", "the TPM state"
-LOCK = ".lock"  # of swtpm
+SWTPM_FILES = "tpm*-00.*"  # such as tpm2-00.permall; not its lock
 
 
 class State:
@@ -55,17 +55,17 @@ class State:
         """Lay out a folder as libvirt's default one, which has a folder per version."""
         if not own.is_dir():
             return {f"{TPM}/{own.name}": own}
-        inside = Path(TPM)
+        inside, pattern = Path(TPM), f"*/{SWTPM_FILES}"
         if firmware.tpm_source(self._running):
             is_old = "1.2" in self._running.attributes("devices/tpm/backend", "version")
-            inside /= "tpm1.2" if is_old else "tpm2"
-        files = (file for file in sorted(own.rglob("*")) if file.name != LOCK)
+            inside, pattern = inside / ("tpm1.2" if is_old else "tpm2"), SWTPM_FILES
+        files = sorted(own.glob(pattern))
         return {str(inside / file.relative_to(own)): file for file in files}
 
     def _read(self, what: str, place: str, files: Mapping[str, Path]) -> None:
         count = len(self.contents)
         for name, file in files.items():
-            with suppress(FileNotFoundError):  # swtpm writes a new file and renames it
+            with suppress(FileNotFoundError):  # swtpm deletes some of its files
                 if file.is_file() and (content := file.read_bytes()):
                     self.origins[name] = origin(str(file))
                     self.contents[name] = content

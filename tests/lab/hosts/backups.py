@@ -11,6 +11,8 @@ from lab.hosts.host import Host
 from lab.images.guest import Guest
 
 STORE = "/run/copies"
+SIZE = "64M"
+DEFINED = "defined in libvirt"
 CHANNEL = """\
 <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
 </devices>"""

@@ -12,10 +12,12 @@ from vmha.heartbeat.apply.target import target
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.clusterfile.writing import text_of
-from vmha.heartbeat.render.backup import configured
+from vmha.heartbeat.render.backup import configured, invalid
 from vmha.heartbeat.render.model import Backup
 
-EVERYTHING = Backup("/srv/my backup", 4, 2, 5, 3, 12, 48, "/etc/vmha/restic.env")
+EVERYTHING = Backup(
+    "/srv/my backup", 4, 2, 5, 3, 12, 48, "/etc/vmha/restic.env", "zstd"
+)
 GUEST = next(iter(parse(THREE, "vmha.yaml").guests)).name
 
 
@@ -69,5 +71,7 @@ def test_numbers_that_an_administrator_mistyped_in_pacemaker_count_as_the_defaul
 ):
     meta = {"vmha-backup-folder": "/srv/b", "vmha-backup-every-h": "0"}
     meta["vmha-backup-keep-daily"] = "many"
+    meta["vmha-backup-compression"] = "gzip"
     assert configured(meta) == Backup("/srv/b")
+    assert "vmha-backup-compression=gzip" in invalid(meta)
     assert configured({"vmha-backup-every-h": "4"}) is None
