@@ -11,12 +11,11 @@ from contextlib import ExitStack, suppress
 from functools import cached_property
 from pathlib import Path
 
+from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import name_for
-from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup.definition import definition_of
+from vmha.agents.protocol.files import name_for, read_text
 from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.records.copies import Copy, Owner
 from vmha.heartbeat.render.backup import backed_up, invalid
@@ -31,7 +30,7 @@ if TYPE_CHECKING:
 
 NAMELESS = "vmha"
 """Stands for the name of a cluster that has none."""
-ANSWERS_S = 60.0
+ANSWERS_S, DEFINITION_S = 60.0, 20.0
 
 
 class Store:
@@ -62,16 +61,22 @@ class Store:
 
     def identified(self, may_wait: bool = True) -> Owner:
         """Look who the ``owner`` is; only the definition may keep us waiting."""
-        records = RecordStore()
-        record, noted = records.read(self.guest), records.noted_definition(self.guest)
-        running = record.uuid if record and record.uuid else None
+        running, noted = _recorded(self.guest)
         if running and noted:
             return Owner(self.cluster, copies.uuid_in(noted) and running)
         if may_wait:
-            with suppress(AgentError):
-                defined = declared_uuid(definition_of(self.guest, self.parameters))
+            with suppress(AgentError, ImportError):
+                defined = declared_uuid(self._definition())
                 return Owner(self.cluster, defined and (running or defined))
         return Owner(self.cluster, running)
+
+    def _definition(self) -> document.Document:
+        """Return the definition; a file needs neither the agents nor libvirt."""
+        if path := self.parameters.get("config"):
+            return document.parse(read_text(path, Deadline(DEFINITION_S)), path)
+        from vmha.heartbeat.backup.definition import definition_of
+
+        return definition_of(self.guest, self.parameters)
 
     @property
     def unknown(self) -> str:
@@ -144,6 +149,19 @@ class Store:
         """Return the guest's own drills, the newest first; raises AgentError."""
         found = trials.read(self.settings.folder, Deadline(ANSWERS_S), self.guest)
         return trials.own(found.get(self.guest, []), self.owner, self.read())
+
+
+def _recorded(guest: str) -> tuple[str | None, str]:
+    """Return the UUID with which a guest runs here, and its noted definition."""
+    try:
+        from vmha.agents.vm.presence.record import RecordStore
+    except ImportError:  # a node without vmha-agents runs no guests
+        return None, ""
+    records = RecordStore()
+    record = records.read(guest)
+    return record.uuid if record and record.uuid else None, records.noted_definition(
+        guest
+    )
 
 
 def in_folders(

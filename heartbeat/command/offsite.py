@@ -25,7 +25,6 @@ def send(
     chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Send the newest copies of guests; 1 if one failed."""
-    from vmha.heartbeat.backup.create import node
     from vmha.heartbeat.backup.offsite import sending
     from vmha.heartbeat.backup.offsite.repository import Busy
 
@@ -33,6 +32,8 @@ def send(
     backups = {guest: store.settings for guest, store in stores.items()}
     guests = list(stores)
     if arguments.due:
+        from vmha.heartbeat.backup.create import node
+
         guests = list(sending.due(backups, node.copies_here(stores, streams.say)))
     answer, failed = {}, {}
     for guest in guests:

@@ -79,7 +79,7 @@ def test_without_its_definition_a_guest_is_known_only_where_it_runs(
     site, tmp_path, monkeypatch
 ):
     records = RecordStore(str(tmp_path / "run"))
-    monkeypatch.setattr(store, "RecordStore", lambda: records)
+    monkeypatch.setattr(f"{RecordStore.__module__}.RecordStore", lambda: records)
     site.config.unlink()
     with pytest.raises(Refused):
         back_up(site)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 
 import pytest
 from lab.clusters.copied import DAY_S, OTHER, UUID, Site, definition
@@ -80,3 +82,19 @@ def test_a_copy_from_next_year_gets_no_age_by_a_verification(site):
     site.copy(-365)
     assert site.vmha("backup", "verify") == 0
     assert site.listed()["age_s"] == pytest.approx(5 * DAY_S, rel=0.1)
+
+
+@pytest.mark.parametrize("action", ["list", "verify"])
+def test_a_node_without_the_agents_and_libvirt_knows_whose_a_copy_is(site, action):
+    site.copy(0)
+    absent = ("libvirt", "vmha.agents.vm.presence", "vmha.agents.hypervisor.connection")
+    program = f"""
+import sys
+sys.path[:] = {sys.path}
+sys.modules.update(dict.fromkeys({absent}))
+from vmha.heartbeat.command.main import run
+from vmha.heartbeat.command.streams import Streams
+streams = Streams(sys.stdout, sys.stderr, {{"CIB_file": "{site.vmha.cib}"}})
+sys.exit(run(["backup", "{action}"], streams))
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
