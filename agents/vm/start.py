@@ -17,6 +17,7 @@ from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
     AgentError,
+    BadConfiguration,
     BadParameter,
     NotInstalled,
     Refused,
@@ -55,6 +56,7 @@ LOCKED = (
     r"unable to lock .*/\.lock for metadata change",
 )
 LOCKED_AGAIN_S, LAST_TRY_S = 2.0, 10.0
+EXCHANGE = "vmha-exchange"  # Pacemaker does not pass meta attributes to an agent
 STAYS_S = 0.5  # a guest must keep running for this time after its start
 
 
@@ -114,6 +116,18 @@ def _is_created(operation: Operation, seen: Observation) -> bool:
     return True
 
 
+def _refuse_exchange(ours: Claims, guest: Identity) -> None:
+    """Refuse while a restore or a revert has given the guest only some of its disks.
+
+    That holds on every node, so Pacemaker is not to try the others.
+    """
+    command = ours.configuration().meta(ours.resource).get(EXCHANGE)
+    if command:
+        raise BadConfiguration(
+            f"the disks of {guest} are partly exchanged: to finish, run vmha {command}"
+        )
+
+
 def _refuse_anothers(operation: Operation, ours: Claims, guest: Identity) -> bool:
     """Refuse another resource's guest; return whether others use its definition.
 
@@ -132,6 +146,7 @@ def _refuse_anothers(operation: Operation, ours: Claims, guest: Identity) -> boo
     except AgentError as error:
         operation.log.warning(f"other resources may have the same definition: {error}")
         return False
+    _refuse_exchange(ours, guest)
     if sharers and sharers[0] != ours.resource:
         name = "domain" if operation.values.given("domain") else "config"
         accepted = f"resource {sharers[0]} has it already; a guest has one resource"

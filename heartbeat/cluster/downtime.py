@@ -1,33 +1,34 @@
 """Keeps a guest stopped by Pacemaker while its disks are exchanged.
 
-Called for a restore. The guest is stopped as ``pcs resource disable`` does it, and
-started again if it was to run. Ctrl-C, SIGTERM and a closed terminal wait until then.
-After a kill the guest stays stopped; a meta attribute keeps whether it was to run, for
-the command that finishes the work.
+Called for a restore and a revert. The guest is stopped as ``pcs resource disable`` does
+it, and started again if it was to run. Ctrl-C, SIGTERM and a closed terminal wait until
+then. After a kill the guest stays stopped. One meta attribute keeps whether it was to
+run, and another one makes the agent refuse every start (``render.marks``).
 """
 
 from __future__ import annotations
 
 import signal
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Callable
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.live import ENVIRONMENT, Cluster
-from vmha.heartbeat.render.marks import PREFIX
+from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held
 
 ANSWERS_S = 30.0
 POLL_S = 0.5
 STOPS_S = 1200.0
 STARTS_S = 600.0
+IDLE_LOOKS = 20
 STARTED, STOPPED = "Started", "Stopped"
 TARGET_ROLE = "target-role"
-BEFORE, NONE = f"{PREFIX}role-before", "none"
+NONE = "none"
 _POSTPONED = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 
 
@@ -36,38 +37,79 @@ class Downtime:
 
     def __init__(self, guest: str, environ: Mapping[str, str]) -> None:
         self._guest = guest
+        self._caller = environ
         self._environ = {n: environ[n] for n in ENVIRONMENT if n in environ}
 
+    def ban(self) -> str:
+        """Return the command that keeps the guest from starting, "" for none."""
+        return self._meta().get(EXCHANGE, "")
+
+    def is_held(self) -> bool:
+        """Return whether a command has stopped the guest and not released it."""
+        return is_held(self._meta())
+
+    def check_free(self, subcommand: str) -> None:
+        """Raise Refused if another subcommand's exchange is open."""
+        ban = self.ban()
+        if ban and ban.split()[0] != subcommand:
+            raise Refused(
+                f"the disks of {self._guest} are being exchanged; if that command was "
+                f"killed, finish it first: vmha {ban}"
+            )
+
     @contextmanager
-    def stopped(self, is_whole: Callable[[], bool]) -> Iterator[None]:
+    def stopped(self, is_whole: Callable[[], bool], command: str) -> Iterator[None]:
         """Keep the guest stopped, and start it afterwards if it was to run.
 
-        Raises Refused if Pacemaker does not stop it; it then runs on. After an error it
-        starts only if ``is_whole`` returns True: its disks belong together.
+        ``command`` is what finishes the work after a kill, without "vmha". The guest is
+        released only if ``is_whole`` returns True: its disks belong together. Raises
+        Refused if Pacemaker does not stop it; it then runs on.
         """
+        self.check_free(command.split(maxsplit=1)[0])
         before = self._role_before()
         with _postponed():
-            self._set(BEFORE, before or NONE)
             try:
+                self._set(BEFORE, before or NONE)
                 self._set(TARGET_ROLE, STOPPED)
-                self._await(False, STOPS_S, "Pacemaker has not stopped it")
+                self._set(EXCHANGE, command)
+                self._await_stop()
                 yield
             except BaseException:
                 if is_whole():
                     self._return_to(before)
                 raise
-            self._return_to(before)
-            if before != STOPPED:
-                self._await(True, STARTS_S, "it does not start")
+            if is_whole():
+                self._return_to(before)
+                self._await_start(before)
+
+    def release(self) -> None:
+        """Start a guest that a killed command has left stopped, if it was to run."""
+        if self.is_held():
+            before = self._role_before()
+            with _postponed():
+                self._return_to(before)
+            self._await_start(before)
+
+    def _meta(self) -> dict[str, str]:
+        cib = Cluster(self._environ).read(Deadline(ANSWERS_S))
+        return Configuration(cib).meta(self._guest)
 
     def _role_before(self) -> str:
-        """Return its target-role, "" for none; after a kill, the one from before."""
-        role = self._state().target_role
-        cib = Cluster(self._environ).read(Deadline(ANSWERS_S))
-        kept = Configuration(cib).meta(self._guest).get(BEFORE, "")
-        return kept.replace(NONE, "") if kept else role
+        """Return its target-role, "" for none; after a kill, the one from before.
+
+        A role that somebody has set since counts more.
+        """
+        role, kept = self._state().target_role, self._meta().get(BEFORE, "")
+        return kept.replace(NONE, "") if kept and role == STOPPED else role
 
     def _return_to(self, role: str) -> None:
+        """Let the guest start; failed starts with its previous disks do not count."""
+        self._set(EXCHANGE, "")
+        with suppress(AgentError):
+            seen = observed.look(Deadline(ANSWERS_S), self._environ)
+            if any(one.resource == self._guest for one in seen.failures):
+                words = ["crm_resource", "--refresh", "--resource", self._guest]
+                pacemaker.answer(words, Deadline(ANSWERS_S), self._environ)
         self._set(TARGET_ROLE, role)
         self._set(BEFORE, "")
 
@@ -93,15 +135,32 @@ class Downtime:
             change = ["--delete-parameter", name]
         pacemaker.answer([*words, *change], Deadline(ANSWERS_S), self._environ)
 
-    def _await(self, runs: bool, within_s: float, complaint: str) -> None:
-        deadline = Deadline(within_s)
-        while not deadline.expired():
-            state = self._state()
-            is_settled = state.role in (STARTED, STOPPED) and not state.pending
-            if bool(state.nodes) == runs and is_settled:
-                return
+    def _await_stop(self) -> None:
+        deadline = Deadline(STOPS_S)
+        while not self._is(STOPPED):
+            if deadline.expired():
+                raise Refused(
+                    f"{self._guest}: it has not stopped within {STOPS_S:.0f} s"
+                )
             deadline.sleep(POLL_S)
-        raise Refused(f"{self._guest}: {complaint} within {within_s:.0f} s")
+
+    def _await_start(self, role: str) -> None:
+        """Wait until the guest runs, or Pacemaker does not try any more."""
+        deadline, idle = Deadline(STARTS_S), 0
+        while role != STOPPED and not self._is(STARTED):
+            is_idle = Cluster(self._environ).is_idle(Deadline(ANSWERS_S))
+            idle = idle + 1 if is_idle else 0
+            if deadline.expired() or idle > IDLE_LOOKS:
+                raise Refused(
+                    f"the disks of {self._guest} are in place, but it does not start: "
+                    f"vmha explain {self._guest}"
+                )
+            deadline.sleep(POLL_S)
+
+    def _is(self, role: str) -> bool:
+        state = self._state()
+        is_placed = bool(state.nodes) == (role == STARTED)
+        return state.role == role and is_placed and not state.pending
 
 
 @contextmanager

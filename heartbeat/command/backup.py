@@ -86,7 +86,8 @@ def add(parser: argparse.ArgumentParser) -> None:
         if name == RESTORE:
             new = "leave the guest alone, and make a new guest with this name"
             action.add_argument("--as", dest="new", metavar="NAME", help=new)
-            clone.add_common(action.add_argument_group("only with --as"))
+            forces = "; without --as: give up an interrupted restore, and begin anew"
+            clone.add_common(action.add_argument_group("with --as"), forces)
         if name in (RESTORE, FETCH):
             foreign = "use a copy of another guest or cluster with this name"
             action.add_argument("--foreign", action="store_true", help=foreign)

@@ -108,7 +108,7 @@ def _network(arguments: argparse.Namespace) -> Network | None:
     return Network(arguments.address, gateway, dns)
 
 
-def add_common(parser: argparse._ActionsContainer) -> None:
+def add_common(parser: argparse._ActionsContainer, forces: str = "") -> None:
     """Declare what a restore beside the original has as well."""
     disks = "where its disks go (default: next to those of the original)"
     parser.add_argument("--disks", metavar="FOLDER", default="", help=disks)
@@ -117,7 +117,7 @@ def add_common(parser: argparse._ActionsContainer) -> None:
     )
     parser.add_argument("--connected", action="store_true", help=connected)
     force = "accept the objections of the forecast"
-    parser.add_argument("--force", action="store_true", help=force)
+    parser.add_argument("--force", action="store_true", help=force + forces)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:

@@ -34,21 +34,23 @@ def warn(guest: str, streams: Streams) -> None:
         )
 
 
-@contextmanager
-def stopped(
-    guest: str, streams: Streams, is_whole: Callable[[], bool]
-) -> Iterator[None]:
-    """Keep a guest stopped (``Downtime.stopped``); raises Claimed.
+class ClaimedDowntime(Downtime):
+    """Keeps a guest stopped, and other operations out of the cluster meanwhile.
 
     A node that writes the disks of a stopped guest looks empty. Without the claim,
     maintenance could reboot it.
     """
-    environ = streams.environ
-    with ExitStack() as held:
-        if not environ.get("CIB_file"):  # a saved configuration has no nodes to ask
-            own = pacemaker.Cluster({}).node_name(Deadline(ANSWERS_S))
-            held.enter_context(claim.held("restore", Nodes(own, environ), LONGEST_S))
-            # No refusal: a guest with a damaged disk may keep Pacemaker busy for ever.
-            Cluster(environ).settle(Deadline(ANSWERS_S))
-        with Downtime(guest, environ).stopped(is_whole):
-            yield
+
+    @contextmanager
+    def stopped(self, is_whole: Callable[[], bool], command: str) -> Iterator[None]:
+        """Keep the guest stopped as ``Downtime.stopped`` does; raises Claimed."""
+        environ = self._caller
+        with ExitStack() as held:
+            if not environ.get("CIB_file"):  # a saved configuration has no nodes to ask
+                own = pacemaker.Cluster({}).node_name(Deadline(ANSWERS_S))
+                nodes = Nodes(own, environ)
+                held.enter_context(claim.held("restore", nodes, LONGEST_S))
+                # No refusal: a guest with a damaged disk may keep Pacemaker busy.
+                Cluster(environ).settle(Deadline(ANSWERS_S))
+            with super().stopped(is_whole, command):
+                yield

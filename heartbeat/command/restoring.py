@@ -7,18 +7,18 @@ runs, else here.
 from __future__ import annotations
 
 import argparse
+import math
 import os
-import re
 import shlex
 import time
-from contextlib import suppress
 from functools import partial
-from pathlib import Path
+from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.files import name_for
+from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.text import times
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -26,145 +26,180 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.records.copies import Copy
-    from vmha.heartbeat.render.model import Backup
 
 ANSWERS_S = 60.0
-_TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[T ](\d\d):?(\d\d)(?::?(\d\d))?Z?)?")
+RESTORE, CONFIRM = "restore", "confirm"
+QUESTIONS = {
+    CONFIRM: "Delete the disks that {} had before the restore?",
+    "revert": "Stop {} and undo the restore? What it has written since is lost.",
+}
+RESULTS = {
+    RESTORE: (
+        "{0} is restored from {1}. Its previous disks are kept.\n"
+        "To delete them: vmha backup confirm {0}\n"
+        "To undo the restore: vmha backup revert {0}"
+    ),
+    CONFIRM: "the disks of {0} from before the restore are deleted",
+    "revert": "{0} has its disks from before the restore again",
+}
+
+
+class Request(NamedTuple):
+    """The question to the user, and for a restore the name of the copy.
+
+    ``copy`` is None if an interrupted restore of that copy is finished.
+    """
+
+    question: str
+    name: str = ""
+    copy: Copy | None = None
 
 
 def run(
-    store: Store,
-    there: str,
-    arguments: argparse.Namespace,
-    streams: Streams,
+    store: Store, there: str, arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Restore a guest's disks, or confirm or revert that; 1 if nobody consents.
 
     ``there`` is the other node on which the guest runs, "" if it runs here or nowhere.
     """
+    from vmha.heartbeat.command import downtime
+
+    guest, action = store.guest, arguments.action
     if os.geteuid() != 0:
         raise CannotDo("a restore needs root: it writes the guest's disks")
-    guest, backup, copy = store.guest, store.settings, None
-    if arguments.action == "restore":
-        if arguments.disks or arguments.connected or arguments.force:
-            raise BadUsage(
-                "--disks, --connected and --force are for a new guest: add --as NAME",
-                "--as",
-            )
-        copy = chosen(store, arguments.at)
-    if not _is_agreed(guest, copy, there, arguments, streams):
+    if action == RESTORE:
+        _check(arguments)
+    restoring = _restoring(store, streams)
+    request = Request(QUESTIONS.get(action, "").format(guest))
+    if action == RESTORE:
+        request = _request(store, restoring, arguments)
+    if request.copy and not (there or arguments.yes or arguments.force):
+        for note in restoring.plan(request.copy).notes:
+            streams.say(f"warning: {note}")
+    if action != CONFIRM and not (there and arguments.yes):  # else the other node does
+        downtime.warn(guest, streams)
+    if not consent.is_given(request.question, arguments, streams):
         streams.say("nothing was changed")
         return 1
     if there:
-        return _relayed(there, guest, copy, arguments, streams)
-    restoring = _restoring(guest, backup, streams)
+        return _relayed(there, guest, request.name, arguments, streams)
     began_s = time.monotonic()
-    if copy is not None:
-        restoring.restore(copy)
-        said = (
-            f"{guest} is restored from {copy.name}. Its previous disks are kept.\n"
-            f"To delete them: vmha backup confirm {guest}\n"
-            f"To undo the restore: vmha backup revert {guest}"
-        )
-    elif arguments.action == "confirm":
-        restoring.confirm()
-        said = f"the disks of {guest} from before the restore are deleted"
-    else:
-        restoring.revert()
-        said = f"{guest} has its disks from before the restore again"
+    notes = _done(restoring, request, arguments)
     if arguments.json:
-        took_s = round(time.monotonic() - began_s, 1)
-        streams.json({"guest": guest, "copy": copy and copy.name, "took_s": took_s})
-    else:
-        streams.line(said)
+        answer = {"guest": guest, "copy": request.name or None, "notes": list(notes)}
+        streams.json({**answer, "took_s": round(time.monotonic() - began_s, 1)})
+        return 0
+    streams.line(RESULTS[action].format(guest, request.name))
+    for note in notes:
+        streams.say(f"warning: {note}")
     return 0
 
 
-def chosen(store: Store, at: str) -> Copy:
-    """Return the newest whole copy up to a time; raises for none."""
-    from vmha.heartbeat.records.copies import named_s
+def _check(arguments: argparse.Namespace) -> None:
+    if arguments.disks or arguments.connected:
+        text = "--disks and --connected are for a new guest: add --as NAME"
+        raise BadUsage(text, "--as")
+    _until_s(arguments.at)
 
-    guest, bound = store.guest, _bound(at)
-    whole = store.up_to(named_s(bound), name=at) if at else store.up_to()
-    if whole is None:
-        raise CannotDo(
-            f"guest {guest} has no verified copy{f' up to {at}' if at else ''}: "
-            f"vmha backup list {guest}"
+
+def _request(
+    store: Store, restoring: Restoring, arguments: argparse.Namespace
+) -> Request:
+    """Return which copy is restored; raises if an open restore is in the way."""
+    from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
+
+    guest, at = store.guest, arguments.at
+    if arguments.force and not restoring.is_stuck():
+        raise BadUsage(
+            f"{guest} has no interrupted restore that --force could give up; for a new "
+            "guest add --as NAME",
+            "--as",
         )
-    return whole
+    before = None if arguments.force else restoring.state()
+    if before and obstacle(guest, before):
+        is_left = can_finish(before) and (before.is_open or restoring.is_held())
+        if is_left and (
+            at in ("", before.copy)
+            or chosen(store, at, arguments.foreign).name == before.copy
+        ):
+            question = f"Finish the interrupted restore of {guest} from {before.copy}?"
+            return Request(question, before.copy)
+        raise Refused(obstacle(guest, before))
+    copy = chosen(store, at, arguments.foreign)
+    age = times.duration(time.time() - copy.at_s)
+    whose = "" if store.owner.owns(copy) else f" It is a copy of {_whose(copy)}."
+    question = (
+        f"The copy {copy.name} was taken at {times.both(copy.at_s)}, {age} ago.{whose}"
+        f"\nStop {guest} and restore its disks from it?"
+    )
+    return Request(question, copy.name, copy)
 
 
-def _bound(at: str) -> str:
-    """Return the greatest name of a copy up to a time; raises BadUsage."""
-    if not at:
-        return "~"
-    found = _TIME.fullmatch(at.strip())
-    if found:
-        day, hour, minute, second = found.groups()
-        name = f"{day}T{hour or '23'}{minute or '59'}{second or '59'}Z"
-        with suppress(ValueError):  # 2026-16-12 would choose the year's newest copy
-            time.strptime(name, "%Y-%m-%dT%H%M%SZ")
-            return name
-    raise BadUsage(
-        f"{at!r} is not a time: give the name of a copy, or '2026-12-16 20:00' (UTC)",
-        "--at",
+def _done(
+    restoring: Restoring, request: Request, arguments: argparse.Namespace
+) -> tuple[str, ...]:
+    if request.copy:
+        return restoring.restore(request.copy, arguments.force)
+    if request.name:
+        return restoring.finish(request.name)
+    return restoring.confirm() if arguments.action == CONFIRM else restoring.revert()
+
+
+def chosen(store: Store, at: str, is_foreign: bool = False) -> Copy:
+    """Return the newest restorable copy up to a time, or by name; raises for none."""
+    until_s = _until_s(at)
+    copy = store.up_to(until_s, is_foreign, at.strip())
+    if copy is not None:
+        return copy
+    other = store.up_to(until_s, True, at.strip())
+    if other is not None:
+        why = store.unknown or f"the copy {other.name} is of {_whose(other)}"
+        raise CannotDo(f"{why}; to use {other.name}, add --foreign", "--foreign")
+    raise CannotDo(
+        f"guest {store.guest} has no verified copy{f' for --at {at}' if at else ''}: "
+        f"vmha backup list {store.guest}"
     )
 
 
-def _is_agreed(
-    guest: str,
-    copy: Copy | None,
-    there: str,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> bool:
-    """Name what stops with the guest, and ask; with --yes the other node names it."""
-    from vmha.heartbeat.command import downtime
-
-    if arguments.action != "confirm" and not (there and arguments.yes):
-        downtime.warn(guest, streams)
-    question = _question(guest, copy, arguments.action)
-    return consent.is_given(question, arguments, streams)
+def _whose(copy: Copy) -> str:
+    cluster = f" in cluster {copy.cluster}" if copy.cluster else ""
+    return f"the guest with UUID {copy.uuid or '(none)'}{cluster}"
 
 
-def _question(guest: str, copy: Copy | None, action: str) -> str:
-    if action == "confirm":
-        return f"Delete the disks that {guest} had before the restore?"
-    if copy is None:
-        return f"Stop {guest} and undo the restore? What it has written since is lost."
-    from vmha.heartbeat.text.times import duration
-
-    age = duration(time.time() - copy.at_s)
-    return f"Stop {guest} and restore its disks from {copy.name} ({age} old)?"
+def _until_s(at: str) -> float:
+    try:
+        return times.until(at) if at else math.inf
+    except ValueError as error:
+        raise BadUsage(str(error), "--at") from None
 
 
 def _relayed(
-    where: str,
-    guest: str,
-    copy: Copy | None,
-    arguments: argparse.Namespace,
-    streams: Streams,
+    where: str, guest: str, copy: str, arguments: argparse.Namespace, streams: Streams
 ) -> int:
     from vmha.heartbeat.cluster import remote
 
     words = ["backup", arguments.action, guest, "--yes"]
-    words += ["--at", copy.name] if copy else []
-    words += ["--json"] if arguments.json else []
+    words += ["--at", copy] if copy else []
+    flags = ("json", "foreign", "force")
+    words += [f"--{flag}" for flag in flags if getattr(arguments, flag, False)]
     code, answer = remote.relayed(where, shlex.join(words), streams.environ)
     if answer:
         streams.line(answer.rstrip("\n"))
     return code
 
 
-def _restoring(guest: str, backup: Backup, streams: Streams) -> Restoring:
+def _restoring(store: Store, streams: Streams) -> Restoring:
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.definition import definition_of
+    from vmha.heartbeat.backup.restore import hosts
+    from vmha.heartbeat.backup.restore.plan import disks_of_others
     from vmha.heartbeat.backup.restore.restoring import Restoring
     from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.command import downtime
+    from vmha.heartbeat.command.downtime import ClaimedDowntime
 
-    folder = Path(backup.folder, name_for(guest))
-    cib = Configuration(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
-    definition = partial(definition_of, guest, cib.parameters(guest) or {})
-    stopped = partial(downtime.stopped, guest, streams)
-    return Restoring(folder, definition, stopped, streams.progress)
+    environ = streams.environ
+    cib = Configuration(Cluster(environ).read(Deadline(ANSWERS_S)))
+    others = partial(disks_of_others, cib, store.guest)
+    downtime = ClaimedDowntime(store.guest, environ)
+    return Restoring(
+        store, downtime, hosts.of_cluster(environ), others, streams.progress
+    )

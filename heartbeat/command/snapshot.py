@@ -284,7 +284,9 @@ def _revert(
     if where:
         arguments.yes = True
         return _relayed(where, arguments, streams)
-    stopped = partial(downtime.stopped, guest, streams)
+    command = f"snapshot revert {guest} {wanted.name}"
+    held = downtime.ClaimedDowntime(guest, streams.environ)
+    stopped = partial(held.stopped, command=command)
     paths = [disk.source for disk in disks]
     began_s = time.monotonic()
     before = Reverting(paths, stopped, streams.progress).revert(wanted)

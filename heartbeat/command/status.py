@@ -258,6 +258,7 @@ def problems(found: Overview) -> list[str]:
         f"unable to write: {one.remedy}."
         for one in found.frozen
     ]
+    said += _alike([*found.banned], "Guest {} is held", "Guests {} are held")
     failing = [(one.answer, one.name) for one in found.devices if not one.is_well]
     said += _alike(failing, "Fence device {} fails", "Fence devices {} fail")
     said += [f"Node {node} has no fence device." for node in found.unfenced]

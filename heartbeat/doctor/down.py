@@ -15,6 +15,7 @@ from vmha.agents.cib import is_true, number
 from vmha.heartbeat.doctor import devices, unproven
 from vmha.heartbeat.doctor.cib import Resource
 from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.render import marks
 
 STOPPED = "stopped"
 
@@ -37,7 +38,24 @@ def why_down(guest: Resource, now: Situation) -> str:
 def is_stopped(guest: Resource, now: Situation) -> bool:
     """Return whether a guest is meant to be down, by its own or the default role."""
     default = now.cib.resource_defaults.get("target-role", "")
-    return guest.meta.get("target-role", default).lower() == STOPPED
+    role = guest.meta.get("target-role", default).lower()
+    return role == STOPPED and not marks.is_held(guest.meta)
+
+
+def why_held(guest: Resource) -> str:
+    """Return how an exchange of the guest's disks ends, "" if none is open."""
+    if not marks.is_held(guest.meta):
+        return ""
+    command = guest.meta.get(marks.EXCHANGE)
+    remedy = f"run vmha {command}" if command else "repeat it"
+    return (
+        "a restore or a revert exchanges its disks, and it cannot start until that has "
+        f"ended; if the command was killed, {remedy}"
+    )
+
+
+def _of_exchange(guest: Resource, _: Situation) -> str:
+    return why_held(guest)
 
 
 def _of_role(guest: Resource, now: Situation) -> str:
@@ -162,6 +180,7 @@ def _runs(name: str, now: Situation) -> bool:
 
 
 _REASONS: tuple[Callable[[Resource, Situation], str], ...] = (
+    _of_exchange,
     _of_role,
     _of_all,
     _of_operations,

@@ -15,7 +15,7 @@ from vmha.heartbeat.cluster.refusal import ONLINE
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
 from vmha.heartbeat.doctor import devices, frozen, verdict
 from vmha.heartbeat.doctor.cib import Cib, Resource
-from vmha.heartbeat.doctor.down import is_stopped, why_down
+from vmha.heartbeat.doctor.down import is_stopped, why_down, why_held
 from vmha.heartbeat.doctor.frozen import FrozenGuest
 from vmha.heartbeat.doctor.margin import Margin
 from vmha.heartbeat.doctor.parting import Parting
@@ -84,7 +84,8 @@ class Overview(NamedTuple):
     """All of it; ``margin`` is None where it could not be computed.
 
     ``protected`` has the guests that are backed up, as of ``now_s``. ``parting`` is
-    None where no two nodes could fence each other.
+    None where no two nodes could fence each other. ``banned`` are guests that still
+    run although the agent would refuse their next start, each with the reason.
     """
 
     dc: str
@@ -102,6 +103,7 @@ class Overview(NamedTuple):
     now_s: float = 0.0
     parting: Parting | None = None
     frozen: tuple[FrozenGuest, ...] = ()
+    banned: tuple[tuple[str, str], ...] = ()
 
     @property
     def lacks_backups(self) -> bool:
@@ -119,6 +121,7 @@ class Overview(NamedTuple):
             and all(device.is_well for device in self.devices)
             and not self.unfenced
             and not self.frozen
+            and not self.banned
             and not self.lacks_backups
             and (self.margin is None or self.margin.holds)
         )
@@ -178,6 +181,11 @@ def of(
         observed.fencings,
         tuple(unproven),
         frozen=frozen.of(cib),
+        banned=tuple(
+            (why_held(guest), guest.id)
+            for guest in cib.guests
+            if why_held(guest) and observed.where(guest.id)
+        ),
     )
 
 

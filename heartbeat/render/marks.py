@@ -7,6 +7,8 @@ from __future__ import annotations
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from lxml import etree
 
 PREFIX = "vmha-"
@@ -17,6 +19,16 @@ POWER = "vmha-power"
 """The attribute of a node that ``vmha power`` has put to sleep, or has woken."""
 RESIZE = "vmha-resize"
 """The attribute of a node on which ``vmha resize`` has not ended."""
+BEFORE = "vmha-role-before"
+"""A guest's target-role from before vmha stopped it to exchange its disks."""
+EXCHANGE = "vmha-exchange"
+"""The command that exchanges a guest's disks. The agent refuses a start meanwhile."""
+
+
+def is_held(meta: Mapping[str, str]) -> bool:
+    """Return whether a guest with these meta attributes waits for such a command."""
+    is_stopped = meta.get("target-role", "").lower() == "stopped"
+    return bool(meta.get(EXCHANGE) or (meta.get(BEFORE) and is_stopped))
 
 
 def is_own(element: etree._Element) -> bool:

@@ -55,7 +55,6 @@ OWN_TIME_FORMAT = {
     "fence/protocol/reporter.py": "the debug file; fence may not import heartbeat",
     "heartbeat/backup/create/retention.py": "days, weeks and months as keys",
     "heartbeat/backup/offsite/": "restic's options and answers",
-    "heartbeat/command/restoring.py": "the name of a copy in --at",
     "heartbeat/drill/record.py": "the name of a file",
     "heartbeat/history/alerts/targets.py": "the Date header of a mail",
     "heartbeat/operations/moves.py": "a rule in the CIB",

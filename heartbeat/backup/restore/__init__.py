@@ -1,1 +1,13 @@
-"""Restores in place."""
+"""Restores in place: ``vmha backup restore``, ``confirm`` and ``revert``.
+
+- ``plan``         what a copy replaces in the guest, or why it cannot
+- ``restoring``    the state machine
+- ``obstacles``    whether a recorded restore can be finished; pure
+- ``preparation``  writes the new files while the guest runs
+- ``exchange``     the steps for an image and for a block device
+- ``firmware``     the steps for UEFI variables and TPM state, on every node
+- ``hosts``        the nodes, as far as a restore needs them
+- ``version1``     reads a restore that was begun with the first format
+
+The record is ``records.restores``. The guest is kept stopped by ``cluster.downtime``.
+"""

@@ -1,53 +1,119 @@
-"""Puts restored disks in the place of a guest's own, and back.
+"""The steps by which a disk gets its new content, and its previous one again.
 
-Called by ``restoring`` while the guest is stopped. Each disk has a path. A file has its
-own: ``PATH.vmha-new`` is renamed to it, and it becomes ``PATH.vmha-former``. A block
-device cannot be renamed, so its content is copied. Its path is a link to it in the
-guest's folder of copies (``stand_in``). Beside that are an image of what the device
-had, and a link to the image that it gets.
+Called by ``restoring`` while the guest is stopped. The record says which step is next.
+A killed command may have begun that step, so each one can be repeated.
 
-All steps can be repeated after a kill at any point. A guest must never start with some
-disks of today and some of yesterday: ``progress`` tells.
+An image is renamed: ``PATH`` becomes ``PATH.vmha-former``, and ``PATH.vmha-new``
+becomes ``PATH``. A block device cannot be renamed, so its content is copied.
 """
 
 from __future__ import annotations
 
-import enum
 import os
+import shutil
 import stat
-from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
-from typing import Callable
+from typing import Protocol
 
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import images
-from vmha.heartbeat.backup.progress import Watch
+from vmha.heartbeat.backup.progress import Say, Watch
+from vmha.heartbeat.records.restores import Part, Step, sync_folder
 
-NEW, FORMER = "vmha-new", "vmha-former"
-PART = "vmha-part"
-"""An image of a device's content that is not whole yet."""
-DEVICE = ".vmha-device"
+FORMER = "vmha-former"
 RAW = "raw"
-
-Say = Callable[[str], None]
-
-
-class Progress(enum.Enum):
-    """How far the disks of a guest are exchanged."""
-
-    NOT_BEGUN = "the guest has its old disks"
-    PARTLY = "some disks are old ones, some are new, missing or half written"
-    DONE = "the guest has its new disks"
+ACL = "system.posix_acl_access"
 
 
-def progress(paths: Iterable[str]) -> Progress:
-    """Return how far the disks are exchanged."""
-    paths = list(paths)
-    has_former = [os.path.lexists(f"{path}.{FORMER}") for path in paths]
-    has_new = [os.path.lexists(f"{path}.{NEW}") for path in paths]
-    if not any(has_former):
-        return Progress.NOT_BEGUN
-    return Progress.DONE if all(has_former) and not any(has_new) else Progress.PARTLY
+class Steps(Protocol):
+    """The steps for one kind of part; each raises OSError or AgentError."""
+
+    def check(self, part: Part) -> None:
+        """Raise Refused if the part must not be changed now."""
+
+    def keep(self, part: Part) -> bool:
+        """Keep what it has; return False if it has nothing."""
+
+    def put(self, part: Part) -> str:
+        """Give it the new content; return what is left undone, "" for nothing."""
+
+    def take_back(self, part: Part) -> str:
+        """Give it the previous content; return what is left undone, "" for nothing."""
+
+
+class ImageSteps:
+    """For an image in a file."""
+
+    def check(self, part: Part) -> None:
+        """Raise Refused while an emulator of any node has the image open."""
+        if os.path.exists(part.path):
+            _check_unused(part.path)
+
+    def keep(self, part: Part) -> bool:
+        """Rename the image, unless it is lost."""
+        if not os.path.exists(part.new):
+            raise Refused(f"{part.new} is gone")
+        if os.path.lexists(part.path) and not os.path.lexists(part.former):
+            _rename(part.path, part.former)
+        return os.path.lexists(part.former)
+
+    def put(self, part: Part) -> str:
+        """Rename the new image; never over another one."""
+        if os.path.lexists(part.new):
+            _check_free(part)
+            _give_access(part)
+            _rename(part.new, part.path)
+        elif not os.path.exists(part.path):
+            raise Refused(f"{part.new} is gone")
+        elif part.has_former and not os.path.lexists(part.former):
+            raise Refused(f"{part.new} and {part.former} are gone")
+        return ""
+
+    def take_back(self, part: Part) -> str:
+        """Rename the previous image; one that was lost is missing again."""
+        is_away = os.path.lexists(part.former) or not part.has_former
+        if part.step is Step.KEPT and is_away and os.path.lexists(part.new):
+            _check_free(part)
+        if os.path.lexists(part.former):
+            _rename(part.former, part.path)
+        elif part.has_former and not os.path.exists(part.path):
+            raise Refused(f"{part.former} is gone")
+        elif not part.has_former and part.step is not Step.OLD:
+            Path(part.path).unlink(missing_ok=True)
+        return ""
+
+
+class DeviceSteps:
+    """For a raw block device."""
+
+    def __init__(self, say: Say) -> None:
+        self._say = say
+
+    def check(self, part: Part) -> None:
+        """Raise Refused if this node lacks the device, or an emulator has it open."""
+        if not is_device(part.path):
+            raise Refused(f"this node has no block device {part.path} now")
+        _check_unused(part.path)
+
+    def keep(self, part: Part) -> bool:
+        """Copy its content to an image in the folder of copies."""
+        Path(part.former).unlink(missing_ok=True)
+        watch = Watch(f"keeping what {part.path} has", self._say)
+        images.copy(part.path, RAW, part.former, watch)
+        return True
+
+    def put(self, part: Part) -> str:
+        """Write the copy's disk to it."""
+        images.fill(part.new, part.path, Watch(f"writing {part.path}", self._say))
+        return ""
+
+    def take_back(self, part: Part) -> str:
+        """Write its previous content to it, unless it was never written to."""
+        if part.step is not Step.OLD:
+            watch = Watch(f"writing {part.path}", self._say)
+            images.fill(part.former, part.path, watch)
+        return ""
 
 
 def is_device(path: str) -> bool:
@@ -58,103 +124,41 @@ def is_device(path: str) -> bool:
         return False
 
 
-def stand_in(folder: Path, target: str) -> str:
-    """Return the path for a disk that is a block device."""
-    return str(folder / f"{target}{DEVICE}")
+def _check_unused(path: str) -> None:
+    holder = images.lock(path)
+    if holder:
+        raise Refused(f"{path} may still be in use: {holder}")
 
 
-def check_present(path: str) -> None:
-    """Raise Refused if a disk is a block device that this node does not have now."""
-    if path.endswith(DEVICE) and not is_device(path):
-        raise Refused(f"this node has no block device {os.readlink(path)} now")
-
-
-def prepare(device: str, size_bytes: int, image: str, new: str) -> None:
-    """Make the links for a device that is to get an image; raises Refused."""
-    with open(device, "rb") as file:
-        has_bytes = file.seek(0, os.SEEK_END)
-    if has_bytes < size_bytes:
+def _check_free(part: Part) -> None:
+    """Raise Refused if somebody has put a file in the place of the renamed image."""
+    if os.path.lexists(part.path):
         raise Refused(
-            f"{device} has {has_bytes} bytes, and the disk in the copy {size_bytes}: "
-            "grow the device first"
+            f"{part.path} has appeared since the exchange began: move it away"
         )
-    for target, link in ((device, new.removesuffix(f".{NEW}")), (image, new)):
-        Path(link).unlink(missing_ok=True)
-        os.symlink(target, link)
 
 
-def put_in(paths: Iterable[str], say: Say) -> None:
-    """Give the guest its new disks and keep the old ones; raises Refused.
+def _rename(old: str, new: str) -> None:
+    os.rename(old, new)
+    sync_folder(os.path.dirname(new))
 
-    Where it fails, the old ones come back.
+
+def _give_access(part: Part) -> None:
+    """Give the new image the owner, mode and ACL of the one that it replaces.
+
+    Only now: while the guest ran, libvirt had given its image to QEMU's user.
     """
-    paths = list(paths)
+    if part.has_former:
+        status = os.stat(part.former)
+        os.chown(part.new, status.st_uid, status.st_gid)
+        # With an ACL, the group's bits of the mode are the ACL's mask (acl(5)).
+        with suppress(OSError):
+            os.setxattr(part.new, ACL, os.getxattr(part.former, ACL))
+        os.chmod(part.new, stat.S_IMODE(status.st_mode))
+        return
+    user, group = (int(n) if n.isdecimal() else n for n in part.owner.split(":"))
     try:
-        for path in paths:
-            if not any(os.path.lexists(f"{path}.{end}") for end in (NEW, FORMER)):
-                raise Refused(f"{path}.{NEW} is gone; repeat the restore")
-        for path in paths:
-            if os.path.lexists(f"{path}.{NEW}"):
-                (_write if path.endswith(DEVICE) else _rename)(path, say)
-    except (OSError, AgentError) as error:
-        take_back(paths, say)
-        raise Refused(f"the guest was not changed: {_reason(error)}") from error
-
-
-def _rename(path: str, _: Say) -> None:
-    if not os.path.exists(f"{path}.{FORMER}"):
-        os.rename(path, f"{path}.{FORMER}")
-    os.rename(f"{path}.{NEW}", path)
-
-
-def _write(path: str, say: Say) -> None:
-    if not os.path.exists(f"{path}.{FORMER}"):
-        part = f"{path}.{PART}"
-        images.copy(
-            path, RAW, part, Watch(f"keeping what {os.readlink(path)} has", say)
-        )
-        os.rename(part, f"{path}.{FORMER}")
-    _fill(path, f"{path}.{NEW}", say)
-    os.unlink(f"{path}.{NEW}")
-
-
-def _fill(path: str, image: str, say: Say) -> None:
-    # An image finds the one that it builds on from its own folder, not from a link's.
-    watch = Watch(f"writing {os.readlink(path)}", say)
-    images.fill(os.path.realpath(image), path, watch)
-
-
-def take_back(paths: Iterable[str], say: Say) -> None:
-    """Give the guest its old disks; raises Refused if that fails."""
-    try:
-        for path in paths:
-            former = f"{path}.{FORMER}"
-            if not os.path.exists(former):
-                continue
-            if path.endswith(DEVICE):
-                if not os.path.lexists(f"{path}.{NEW}"):
-                    os.symlink(former, f"{path}.{NEW}")  # from now it is half written
-                _fill(path, former, say)
-                os.unlink(former)
-            else:
-                os.replace(former, path)
-    except (OSError, AgentError) as error:
-        raise Refused(
-            "the guest stays stopped, because its disks are partly restored: "
-            f"{_reason(error)}; repair that, then revert the restore"
-        ) from error
-
-
-def remove(paths: Iterable[str], suffix: str) -> None:
-    """Delete the new or the former disks, and what stood for a device."""
-    for path in paths:
-        Path(f"{path}.{suffix}").unlink(missing_ok=True)
-        Path(f"{path}.{PART}").unlink(missing_ok=True)
-        if path.endswith(DEVICE):
-            Path(path).unlink(missing_ok=True)
-
-
-def _reason(error: Exception) -> str:
-    if isinstance(error, OSError):
-        return f"{error.filename}: {error.strerror}"
-    return str(error)
+        shutil.chown(part.new, user, group)
+    except LookupError:  # unknown here: it stays root's, and libvirt hands it to QEMU
+        return
+    os.chmod(part.new, part.mode)

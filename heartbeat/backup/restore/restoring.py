@@ -1,299 +1,355 @@
-"""Restore in place: a copy's images take the place of the guest's own.
+"""The state machine of a restore. Each phase is recorded before its work begins.
 
-Called by ``vmha backup restore`` on a node that has the guest's disks. The images are
-made first, beside the guest's own, while it still runs. Then it is stopped everywhere,
-its disks are exchanged (``exchange``), and it starts again. Its former disks stay until
-somebody confirms or reverts. What is under way is written down in the guest's folder of
-copies, so that a restore that was killed is finished, or taken back, by the next
-command.
+    restore:  PREPARING -> EXCHANGING -> RESTORED
+    confirm:  RESTORED -> CLEANING
+    revert:   EXCHANGING or RESTORED -> REVERTING -> CLEANING  (also if a step fails)
+
+Called by ``vmha backup restore``, ``confirm`` and ``revert`` on a node that has the
+guest's disks. New images are written while the guest still runs. The next command, on
+any node, drops what a killed one has prepared, and continues an open exchange.
+
+The agent refuses to start the guest from before EXCHANGING or REVERTING is recorded
+until after the next phase is. If somebody has lifted that ban meanwhile, the guest may
+have run: then nothing is overwritten, and nothing is taken back by itself.
 """
 
 from __future__ import annotations
 
-import json
 import os
-import shutil
 import time
 from collections.abc import Iterator
-from functools import partial
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import firmware
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup import disks, images, verification
+from vmha.heartbeat.backup import verification
+from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.hold import exclusive, held
-from vmha.heartbeat.backup.progress import Watch
-from vmha.heartbeat.backup.restore import exchange
-from vmha.heartbeat.backup.restore.exchange import FORMER, NEW, Progress, progress
-from vmha.heartbeat.records.copies import NVRAM, TPM
-from vmha.heartbeat.text.sizes import size
+from vmha.heartbeat.backup.progress import Say
+from vmha.heartbeat.backup.restore import version1
+from vmha.heartbeat.backup.restore.exchange import DeviceSteps, ImageSteps, Steps
+from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
+from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
+from vmha.heartbeat.backup.restore.plan import OtherDisks, Plan, Planner
+from vmha.heartbeat.backup.restore.preparation import prepare
+from vmha.heartbeat.cluster import definitions
+from vmha.heartbeat.records.copies import name_of
+from vmha.heartbeat.records.restores import (
+    FILE,
+    Kind,
+    Part,
+    Phase,
+    Restore,
+    RestoreRecord,
+    Step,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from contextlib import AbstractContextManager
+    from vmha.heartbeat.backup.restore.hosts import Hosts
+    from vmha.heartbeat.backup.store import Store
+    from vmha.heartbeat.cluster.downtime import Downtime
+    from vmha.heartbeat.records.copies import Copy
 
-    from vmha.agents.domainxml.document import Document
-    from vmha.heartbeat.records.copies import CopiedDisk, Copy
-
-STATE, LOCK = "restore.json", "restore.lock"
-
-Say = Callable[[str], None]
-Stopped = Callable[[Callable[[], bool]], "AbstractContextManager[None]"]
-
-
-class Restore(NamedTuple):
-    """A restore that was begun: of which copy, which disks, and when it was done.
-
-    ``paths`` are as ``exchange`` takes them. ``done_s`` is 0.0 until the guest has its
-    new disks. Once it is confirmed, its former ones are no use any more.
-    """
-
-    copy: str
-    paths: tuple[str, ...]
-    began_s: float
-    done_s: float = 0.0
-    is_confirmed: bool = False
+LOCK = "restore.lock"
+SPREADS_S = 120.0
+_MIXED = "the guest stays stopped, because its disks are partly exchanged"
 
 
 class Restoring:
-    """The restores of one guest; ``folder`` is its folder of copies.
-
-    ``stopped`` keeps the guest stopped on all nodes while the context is open
-    (``cluster.downtime``). ``definition`` returns the one with which it starts next.
-    """
+    """The restores of one guest; the three actions return notes, and raise Refused."""
 
     def __init__(
         self,
-        folder: Path,
-        definition: Callable[[], Document],
-        stopped: Stopped,
+        store: Store,
+        downtime: Downtime,
+        hosts: Hosts,
+        other_disks: OtherDisks,
         say: Say,
     ) -> None:
-        self._definition = definition
-        self._folder = folder
-        self._stopped = stopped
+        self._store = store
+        self._downtime = downtime
+        self._hosts = hosts
+        self._other_disks = other_disks
         self._say = say
+        self._record = RestoreRecord(store.folder, store.cluster)
+        self._steps: dict[Kind, Steps] = {
+            Kind.IMAGE: ImageSteps(),
+            Kind.DEVICE: DeviceSteps(say),
+            Kind.FIRMWARE: FirmwareSteps(hosts),
+        }
+        self._now = Restore("", Phase.CLEANING, ())  # as last recorded
 
     def state(self) -> Restore | None:
         """Return the restore that is under way, or not confirmed yet."""
+        found = self._record.read()
+        if found or not (self._store.folder / FILE).exists():
+            return found
+        nvram = ""
+        with suppress(AgentError):
+            definition = definition_of(self._store.guest, self._store.parameters)
+            nvram = os.path.realpath(firmware.nvram_path(definition))
+        return version1.read(self._store.folder, nvram, self._downtime.is_held())
+
+    def is_held(self) -> bool:
+        """Return whether a command has stopped the guest and not released it."""
+        return self._downtime.is_held()
+
+    def is_stuck(self) -> bool:
+        """Return whether there is an open exchange, or a record that cannot be read."""
         try:
-            pairs = json.loads((self._folder / STATE).read_text("utf-8"))
-        except FileNotFoundError:
-            return None
-        restore = Restore(**{**pairs, "paths": tuple(pairs["paths"])})
-        if restore.is_confirmed:  # a killed command has not deleted everything
-            self._forget(restore, FORMER)
-            return None
-        return restore
+            restore = self.state()
+        except Refused:
+            return True
+        return restore is not None and restore.is_open
 
-    def restore(self, copy: Copy) -> None:
-        """Put the images of a copy in the place of the guest's own.
+    def plan(self, copy: Copy) -> Plan:
+        """Return what a new restore would do; nothing is changed."""
+        planner = Planner(self._store, copy, self._record.folder, self._hosts)
+        with _failing("nothing was changed"):
+            return planner.plan(self._other_disks)
 
-        Raises Refused; the guest then runs on as it was.
+    def restore(self, copy: Copy, is_forced: bool = False) -> tuple[str, ...]:
+        """Give the guest the disks of a copy.
+
+        ``is_forced``: an open exchange is given up first; none of its files is lost.
         """
-        with exclusive(self._folder / LOCK):
-            self._restore(copy)
+        with self._alone():
+            if is_forced and self.is_stuck():
+                self._give_up()
+            before = self._settled()
+            if before:
+                raise Refused(obstacle(self._store.guest, before))
+            with held(self._store.folder, copy.name):
+                self._begin(copy)
+            return self._now.notes
 
-    def _restore(self, copy: Copy) -> None:
-        before = self.state()
-        if before is not None and before.done_s:
-            raise Refused(
-                f"the disks from before the restore of {before.copy} are still there: "
-                "confirm or revert that restore first"
-            )
-        if before is not None:
-            self._finish(before)  # a killed command has got as far as the exchange
-            raise Refused(
-                f"the restore of {before.copy}, which was killed, is finished"
-            )
-        with held(self._folder, copy.name):
-            pairs = dict(self._sources(copy))
-            restore = Restore(copy.name, tuple(pairs), time.time())
-            for path in pairs:
-                if os.path.lexists(f"{path}.{FORMER}"):
-                    raise Refused(
-                        f"{path}.{FORMER} is from a restore whose record is lost: move "
-                        "it away, or delete it"
-                    )
-            self._say(f"verifying {copy.name}")
-            verification.check_chain(self._folder, copy.name)
+    def finish(self, copy: str) -> tuple[str, ...]:
+        """Finish the restore of a copy, which a killed command has begun."""
+        with self._alone():
+            restore = self._settled()
+            if restore is None:
+                raise Refused(f"the restore of {copy} is not open any more")
+            if restore.copy != copy or not can_finish(restore):
+                raise Refused(obstacle(self._store.guest, restore))
+            if restore.phase is Phase.EXCHANGING:
+                self._resume()
+            return self._now.notes
+
+    def confirm(self) -> tuple[str, ...]:
+        """Delete what the guest had before the restore."""
+        with self._alone():
+            restore = self._settled()
+            if restore is None:
+                raise Refused("there is no restore to confirm")
+            if restore.is_open:
+                raise Refused(obstacle(self._store.guest, restore))
+            gone = [one.former for one in restore.parts if _has_lost_former(one)]
+            self._write(phase=Phase.CLEANING)
+            self._clean()
+            return tuple(f"this node did not find {path}" for path in gone)
+
+    def revert(self) -> tuple[str, ...]:
+        """Give the guest what it had before the restore."""
+        with self._alone():
+            begun = self.state()
+            restore = self._settled()
+            if begun and begun.phase is Phase.PREPARING and not begun.was_mixed:
+                return ()  # the guest had its own disks
+            if restore is None:
+                raise Refused("there is no restore to revert")
+            self._check_reversible(restore)
+            with self._stopped(f"backup revert {self._store.guest}"):
+                self._check_parts()
+                self._write(notes=())
+                self._take_back()
+            return (*self._now.notes, *([_MIXED] if restore.was_mixed else []))
+
+    @contextmanager
+    def _alone(self) -> Iterator[None]:
+        """Keep other commands out, and leave no unused file, however the work ends."""
+        with exclusive(self._store.folder / LOCK):
             try:
-                for path, make in pairs.items():
-                    make(f"{path}.{NEW}")
-                self._write(restore)
-            except (OSError, AgentError) as error:
-                exchange.remove(restore.paths, NEW)
-                raise Refused(f"the guest was not changed: {_reason(error)}") from error
-            except KeyboardInterrupt:
-                self._forget(restore, NEW)
-                raise
-            self._finish(restore)
+                yield
+            finally:
+                is_over = self._now.phase in (Phase.PREPARING, Phase.CLEANING)
+                if self._now.copy and is_over and not self._is_still_held():
+                    self._clean()
 
-    def _sources(self, copy: Copy) -> Iterator[tuple[str, Callable[[str], None]]]:
-        """Yield the path of each file that is replaced, and what makes the new one."""
-        place, definition = self._folder / copy.name, self._definition()
-        _check_fit(copy, definition)
-        for disk in copy.disks:
-            file, source = place / disk.file, disk.source
-            if exchange.is_device(source) and disk.kind == exchange.RAW:
-                path = exchange.stand_in(self._folder, disk.target)
-                yield path, self._content(disk, file)
-            elif os.path.isfile(source):
-                # A link may be this node's alone.
-                yield os.path.realpath(source), self._image(file, source, disk.kind)
-            else:
-                raise Refused(
-                    f"disk {disk.target} ({source or 'on the network'}) is no file or "
-                    "raw block device on this node and cannot be exchanged; restore "
-                    "the guest beside this one with --as NAME --disks FOLDER, or write "
-                    "the copy into the disk with qemu-img (RBD: docs/storage.md)"
-                )
-        for own, copied in _firmware(place, definition):
-            if copied.exists() and os.path.isfile(own):
-                yield os.path.realpath(own), partial(_like, own, copied)
-
-    def _image(self, file: Path, source: str, kind: str) -> Callable[[str], None]:
-        def make(new: str) -> None:
-            watch = Watch(source, self._say, os.path.dirname(new))
-            Path(new).touch(0o600)  # nobody else reads it while it is written
-            images.copy(str(file), images.COPIED, new, watch, kind)
-            _owned_like(source, new)
-
-        return make
-
-    def _content(self, disk: CopiedDisk, file: Path) -> Callable[[str], None]:
-        """Return what prepares a block device, which can only be written later."""
-
-        def make(new: str) -> None:
-            free = shutil.disk_usage(self._folder).free
-            if free < disk.size_bytes:
-                raise Refused(
-                    f"{self._folder} has {size(free)} free, and to keep what "
-                    f"{disk.source} has now may need {size(disk.size_bytes)}"
-                )
-            exchange.prepare(disk.source, disk.size_bytes, str(file), new)
-
-        return make
-
-    def _finish(self, restore: Restore) -> None:
-        """Stop the guest, exchange its disks and start it; continues after a kill."""
-        self._say("stopping the guest")
-        is_exchanged = False
+    def _is_still_held(self) -> bool:
+        """Return whether the next command needs the record to start the guest."""
         try:
-            with self._stopped(lambda: progress(restore.paths) is not Progress.PARTLY):
-                self._check_unused(restore)
-                exchange.put_in(restore.paths, self._say)
-                is_exchanged = True
+            return self._downtime.is_held() and not self._now.was_mixed
         except AgentError:
-            if progress(restore.paths) is Progress.NOT_BEGUN:
-                self._forget(restore, NEW)
-            raise
-        finally:
-            # Also if the guest does not start, or Ctrl-C has waited for its start.
-            if is_exchanged:
-                self._write(restore._replace(done_s=time.time()))
+            return True
 
-    def _check_unused(self, restore: Restore) -> None:
-        """Raise Refused while any emulator of any node has an image open."""
-        for path in restore.paths:
-            exchange.check_present(path)
-            holder = images.lock(path) if os.path.exists(path) else ""
-            if holder:
-                raise Refused(f"{path} may still be in use: {holder}")
+    def _settled(self) -> Restore | None:
+        """Finish what a killed command has left outside of an exchange.
 
-    def revert(self) -> None:
-        """Give the guest the images back that it had before the restore."""
-        with exclusive(self._folder / LOCK):
-            restore = self._known()
-            with self._stopped(lambda: progress(restore.paths) is not Progress.PARTLY):
-                self._check_unused(restore)
-                exchange.take_back(restore.paths, self._say)
-                self._forget(restore, NEW)
-
-    def confirm(self) -> None:
-        """Delete the images that the guest had before the restore."""
-        with exclusive(self._folder / LOCK):
-            restore = self._known()
-            if not restore.done_s:
-                raise Refused(
-                    f"the restore of {restore.copy} has not ended: repeat it first"
-                )
-            if progress(restore.paths) is not Progress.DONE:
-                raise Refused("a revert was killed: repeat it first")
-            self._write(restore._replace(is_confirmed=True))
-            self._forget(restore, FORMER)
-
-    def _known(self) -> Restore:
+        Returns the restore that is left then.
+        """
+        self._downtime.check_free("backup")
         restore = self.state()
         if restore is None:
-            raise Refused("there is no restore to confirm or revert")
-        return restore
+            return None
+        self._now = restore
+        if (self._store.folder / FILE).exists():
+            self._write()
+            (self._store.folder / FILE).unlink()
+        elif restore.is_open and not self._downtime.ban():
+            self._write(may_have_run=True)
+        if restore.is_open:
+            return self._now
+        if self._is_whole():
+            self._downtime.release()
+        if restore.phase is Phase.RESTORED:
+            return restore
+        self._clean()
+        return None
 
-    def _forget(self, restore: Restore, suffix: str) -> None:
-        """Delete what the restore has left, when it is taken back or confirmed."""
-        exchange.remove(restore.paths, suffix)
-        (self._folder / STATE).unlink(missing_ok=True)
+    def _give_up(self) -> None:
+        """Put the record of an open exchange aside, with what it keeps."""
+        aside = self._store.folder / f"given-up-{name_of(time.time())}"
+        kept = [self._record.folder, self._store.folder / FILE]
+        kept += self._store.folder.glob(f"*{version1.DEVICE}*")
+        with _failing("the open restore cannot be given up"):
+            aside.mkdir(mode=0o700)
+            for one in filter(os.path.lexists, kept):
+                one.rename(aside / one.name)
 
-    def _write(self, restore: Restore) -> None:
+    def _begin(self, copy: Copy) -> None:
+        plan = self.plan(copy)
+        parts = tuple(source.part for source in plan.sources)
+        # Held without a record, it has an exchange that nobody can finish.
+        was_mixed = self._downtime.is_held()
+        restore = Restore(copy.name, Phase.PREPARING, parts, plan.notes)
+        self._now = self._record.write(restore._replace(was_mixed=was_mixed))
+        with _failing("the guest was not changed"):
+            prepare(plan, self._store.folder, copy.name, self._say)
+        with self._stopped(self._command()):
+            self._check_parts()
+            if plan.lost:
+                online, limit = self._hosts.online, Deadline(SPREADS_S)
+                nodes = self._hosts.nodes
+                definitions.spread(nodes, online, plan.lost, plan.definition, limit)
+            self._write(phase=Phase.EXCHANGING)
+            self._exchange()
+
+    def _resume(self) -> None:
+        folder, copy = self._store.folder, self._now.copy
+        with ExitStack() as stack:
+            if any(one.kind is Kind.DEVICE for one in self._now.parts):
+                stack.enter_context(held(folder, copy))
+                with verification.checked(folder, copy, self._say):
+                    self._say(f"verifying {copy}")
+            with self._stopped(self._command()):
+                self._check_parts()
+                self._exchange()
+
+    def _exchange(self) -> None:
+        """Keep all parts, then give each its new content; a failure takes it back."""
         try:
-            write_atomically(str(self._folder / STATE), json.dumps(restore._asdict()))
-        except OSError as error:
-            raise Refused(
-                f"{self._folder} cannot be written: {error.strerror}; repair that, and "
-                "repeat the command"
-            ) from error
+            for at, part in enumerate(self._now.parts):
+                if part.step is Step.OLD:
+                    has_former = self._steps[part.kind].keep(part)
+                    self._done(at, part._replace(step=Step.KEPT, has_former=has_former))
+            for at, part in enumerate(self._now.parts):
+                if part.step is Step.KEPT:
+                    note = self._steps[part.kind].put(part)
+                    self._done(at, part._replace(step=Step.NEW), note)
+            self._write(phase=Phase.RESTORED)
+        except (OSError, AgentError) as error:
+            if self._now.may_have_run:
+                raise Refused(f"{_MIXED}: {_reason(error)}") from error
+            self._take_back()
+            raise Refused(f"the guest was not changed: {_reason(error)}") from error
+
+    def _take_back(self) -> None:
+        with _failing(_MIXED):
+            self._write(phase=Phase.REVERTING)
+            for at, part in enumerate(self._now.parts):
+                note = self._steps[part.kind].take_back(part)
+                self._done(at, part._replace(step=Step.OLD, has_former=False), note)
+            self._write(phase=Phase.CLEANING)
+
+    def _check_reversible(self, restore: Restore) -> None:
+        """Raise Refused unless there are previous disks, and they are this guest's."""
+        disks = [one for one in restore.parts if one.kind is not Kind.FIRMWARE]
+        if restore.phase is Phase.RESTORED:
+            keep = (
+                f"to keep the restored disks: vmha backup confirm {self._store.guest}"
+            )
+            if not any(one.has_former for one in disks):
+                raise Refused(f"there are no previous disks to go back to; {keep}")
+            for one in restore.parts:
+                if _has_lost_former(one):
+                    raise Refused(f"this node does not find {one.former}; {keep}")
+        taken = self._other_disks()
+        for path in {os.path.realpath(one.path) for one in disks} & {*taken}:
+            raise Refused(f"{path} is a disk of {taken[path]} now")
+
+    def _check_parts(self) -> None:
+        for part in self._now.parts:
+            self._steps[part.kind].check(part)
+
+    @contextmanager
+    def _stopped(self, command: str) -> Iterator[None]:
+        self._say("stopping the guest")
+        with self._downtime.stopped(self._is_whole, command):
+            yield
+
+    def _command(self) -> str:
+        return f"backup restore {self._store.guest} --at {self._now.copy}"
+
+    def _is_whole(self) -> bool:
+        """Return whether the guest's disks belong together, by the record."""
+        if self._now.phase is Phase.RESTORED:
+            return True
+        return not (self._now.is_open or self._now.was_mixed)
+
+    def _done(self, at: int, part: Part, note: str = "") -> None:
+        parts = (*self._now.parts[:at], part, *self._now.parts[at + 1 :])
+        self._write(parts=parts, notes=(*self._now.notes, *filter(None, [note])))
+
+    def _write(self, **changes: object) -> None:
+        changed = self._now._replace(**changes)  # type: ignore[arg-type]
+        try:
+            self._now = self._record.write(changed)
+        except Refused:
+            with suppress(Refused):  # it may be there all the same
+                self._now = self._record.read() or self._now
+            raise
+
+    def _clean(self) -> None:
+        """Delete the files that nobody needs any more, and then the record."""
+        with _failing("files of the restore are left"):
+            for part in self._now.parts:
+                if part.kind is Kind.IMAGE:
+                    Path(part.new).unlink(missing_ok=True)
+                # Without the image, the previous one is the last that there is.
+                if self._now.phase is Phase.CLEANING and os.path.exists(part.path):
+                    Path(part.former).unlink(missing_ok=True)
+            version1.remove_links(self._store.folder)
+        self._record.remove()
+        self._now = self._now._replace(copy="")
 
 
-def _firmware(place: Path, definition: Document) -> Iterator[tuple[str, Path]]:
-    """Yield the files of UEFI variables and TPM state, each with that of the copy.
-
-    A key to the old disks may be sealed in the old state. A state that is not
-    persistent is deleted by the stop.
-    """
-    yield firmware.nvram_path(definition), place / NVRAM
-    if firmware.keeps_tpm_state(firmware.with_kept_tpm(definition)):
-        own = Path(firmware.TPM_FOLDER, definition.text_at("uuid"))
-        for copied in (place / TPM).glob("*/*.permall"):
-            yield str(own / copied.relative_to(place / TPM)), copied
+def _has_lost_former(part: Part) -> bool:
+    return part.has_former and not os.path.lexists(part.former)
 
 
-def _check_fit(copy: Copy, definition: Document) -> None:
-    """Raise Refused unless the guest has the same disks as when it was copied.
-
-    An old path may be another guest's by now. A restored image is neither encrypted nor
-    an overlay: a backing store would show through where the guest had zeros.
-    """
-    now = {(one.target, one.source, one.kind) for one in disks.chosen(definition)[0]}
-    then = {(one.target, one.source, one.kind) for one in copy.disks}
-    instead = "restore the guest beside this one with --as"
-    for target, _, _ in sorted(now ^ then):
-        raise Refused(
-            f"disk {target} was added, removed, moved or converted since {copy.name}: "
-            f"give the guest the disks in that copy's domain.xml, or {instead}"
-        )
-    for disk in copy.disks:
-        for part in (".//encryption", "backingStore/source"):
-            if definition.parts(f"devices/disk/target[@dev='{disk.target}']/../{part}"):
-                raise Refused(
-                    f"the definition of disk {disk.target} has <encryption> or "
-                    f"<backingStore>, and a restored image has neither: {instead}"
-                )
-
-
-def _like(old: str, source: Path, new: str) -> None:
-    Path(new).touch(0o600)
-    shutil.copyfile(source, new)
-    _owned_like(old, new)
-
-
-def _owned_like(old: str, new: str) -> None:
-    """Give a file the owner and mode of the one that it replaces."""
-    status = os.stat(old)
-    os.chown(new, status.st_uid, status.st_gid)
-    os.chmod(new, status.st_mode & 0o7777)
+@contextmanager
+def _failing(result: str) -> Iterator[None]:
+    """Raise Refused for any error, with what it means for the guest."""
+    try:
+        yield
+    except (OSError, AgentError) as error:
+        raise Refused(f"{result}: {_reason(error)}") from error
 
 
 def _reason(error: Exception) -> str:
-    return error.strerror or "" if isinstance(error, OSError) else str(error)
+    if isinstance(error, OSError):
+        return ": ".join(str(one) for one in (error.filename, error.strerror) if one)
+    return str(error)

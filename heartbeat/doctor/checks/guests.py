@@ -15,6 +15,7 @@ from vmha.heartbeat.doctor.check import (
     Severity,
     check,
 )
+from vmha.heartbeat.doctor.down import why_held
 from vmha.heartbeat.doctor.evidence import Evidence
 from vmha.heartbeat.render import listener, timeouts
 
@@ -239,3 +240,19 @@ def virtualdomain_leftovers(evidence: Evidence) -> Iterator[Finding]:
             if guest.agent == OURS:
                 text = f"parameter {name}: {deprecated[name]}"
                 yield Finding(f"guest {guest.id}", text, Severity.INFO)
+
+
+@check(
+    "guest-held",
+    "Guest whose disks are partly restored or reverted",
+    Severity.ERROR,
+    "While vmha exchanges a guest's disks, it keeps the guest from starting. If that "
+    "command was killed, the guest stays down.",
+    "Wait for the command. If it does not run any more, run it again on any node.",
+    (CIB,),
+)
+def guest_held(evidence: Evidence) -> Iterator[Finding]:
+    """Look for the marks that such a command leaves at the guest's resource."""
+    for guest in evidence.cib.guests:
+        if why := why_held(guest):
+            yield Finding(f"guest {guest.id}", why)

@@ -135,7 +135,7 @@ TIERS = (
     Tier(
         "heartbeat",
         2,
-        (*CONFIGURED, "iputils-ping", "qemu-utils", "restic"),
+        (*CONFIGURED, "iputils-ping", "qemu-system-common", "qemu-utils", "restic"),
         verbose=True,
         workers=2,
     ),

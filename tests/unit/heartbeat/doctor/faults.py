@@ -311,6 +311,12 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
         (lambda ill: ill.in_file(warnings=("rule 1 names db1",)), "rule 1 names db1")
     ],
     "running-twice": [(twice, "runs on n1 and on n2")],
+    "guest-held": [
+        (
+            lambda ill: ill.meta("db1", "vmha-exchange", "backup revert db1"),
+            "run vmha backup revert db1",
+        )
+    ],
     "guest-shared": [
         (same_definition, "the same as web1"),
         (same_uuid, "UUID "),

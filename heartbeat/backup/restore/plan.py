@@ -1,0 +1,277 @@
+"""What a restore of a copy replaces in the guest, or why it cannot be done.
+
+Called before the question, and again by ``restoring``. It changes nothing. What is
+missing on this node counts as lost only if no other node has it.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Callable, NamedTuple
+
+from vmha.agents.domainxml import document, firmware
+from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.backup import disks, images
+from vmha.heartbeat.backup.definition import URI, definition_of, disks_of, resolved
+from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
+from vmha.heartbeat.cluster.definitions import File, Persistent
+from vmha.heartbeat.records import protection
+from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
+from vmha.heartbeat.records.restores import Kind, Part
+from vmha.heartbeat.text.sizes import size
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.agents.cib import Configuration
+    from vmha.agents.domainxml.document import Document
+    from vmha.heartbeat.backup.disks import Disk
+    from vmha.heartbeat.backup.restore.hosts import Hosts
+    from vmha.heartbeat.backup.store import Store
+    from vmha.heartbeat.records.copies import CopiedDisk, Copy
+
+HAS_FILE = "[ ! -e {} ] || echo yes"
+DEFINED = "virsh -q -c {} list --all --persistent --name --uuid"
+BESIDE = "restore the guest beside this one with --as NAME"
+
+OtherDisks = Callable[[], Mapping[str, str]]
+"""Returns what ``disks_of_others`` does; that takes a while."""
+
+
+class Source(NamedTuple):
+    """A part of the guest, the file of the copy for it, and how its image is made."""
+
+    part: Part
+    file: Path
+    image_format: str = ""
+    options: str = ""
+
+
+class Plan(NamedTuple):
+    """A restore that can be done; ``notes`` say what is not as the user may expect.
+
+    ``lost`` is where the copy's ``definition`` goes, None if the guest has its own.
+    """
+
+    sources: tuple[Source, ...]
+    notes: tuple[str, ...]
+    definition: str
+    lost: File | Persistent | None
+
+
+class Planner:
+    """Plans the restore of one copy; ``work`` is the folder of the restore's record."""
+
+    def __init__(self, store: Store, copy: Copy, work: Path, hosts: Hosts) -> None:
+        self._store = store
+        self._copy = copy
+        self._place = store.folder / copy.name
+        self._work = work
+        self._hosts = hosts
+        self._notes = [f"the copy lacks {copy.left_out}"] if copy.left_out else []
+
+    def plan(self, other_disks: OtherDisks) -> Plan:
+        """Return the plan; raises OSError or AgentError."""
+        parameters = self._store.parameters
+        text = (self._place / DEFINITION).read_text("utf-8")
+        uri = parameters.get("hypervisor") or URI
+        then = resolved(document.parse(text, str(self._place / DEFINITION)), uri)
+        lost = self._lost_definition(then, uri)
+        now = then if lost else definition_of(self._store.guest, parameters)
+        pairs = list(self._pairs(then, now))
+        taken = other_disks() if lost else {}  # the copy's paths may be others' by now
+        for _, disk in pairs:
+            guest = taken.get(os.path.realpath(disk.source))
+            if guest:
+                raise Refused(f"{disk.source} is a disk of {guest} now: {BESIDE}")
+        sources = [self._disk(copied, disk, now) for copied, disk in pairs]
+        sources += [*self._nvram(now), *self._tpm(then, now)]
+        return Plan(tuple(sources), tuple(self._notes), text, lost)
+
+    def _lost_definition(self, then: Document, uri: str) -> File | Persistent | None:
+        """Return the place of the guest's definition if no node has one."""
+        path = self._store.parameters.get("config", "")
+        name = self._store.parameters.get("domain", "")
+        if path and not self._is_lost(path):
+            return None
+        if not path:
+            with suppress(Refused):
+                definition_of(self._store.guest, self._store.parameters)
+                return None
+            answers = self._hosts.ask(DEFINED.format(shlex.quote(uri)))
+            has = [node for node, said in answers.items() if _lists(said, name)]
+            if has:
+                return None  # if this node is not among them, it says so itself
+        self._notes.append("the guest's definition is lost: it gets that of the copy")
+        return File(path, path) if path else Persistent(then.text_at("uuid"), uri)
+
+    def _is_lost(self, path: str) -> bool:
+        """Return whether no node has a file; raises Refused if only others have it."""
+        with suppress(FileNotFoundError):
+            os.stat(path)
+            return False
+        protection.check_declared_mounts(path)
+        answers = self._hosts.ask(HAS_FILE.format(shlex.quote(path)))
+        has = sorted(node for node, said in answers.items() if said.strip())
+        if has:
+            raise Refused(
+                f"{path} is missing on this node, but {has[0]} has it: mount its "
+                "storage here, or run the command there"
+            )
+        folder = os.path.dirname(os.path.realpath(path))
+        if not os.path.isdir(folder):
+            raise Refused(f"{folder} does not exist: mount or create it on every node")
+        if silent := ", ".join(self._hosts.without(answers)):
+            self._notes.append(f"{silent} could not be asked for {path}")
+        return True
+
+    def _pairs(
+        self, then: Document, now: Document
+    ) -> Iterator[tuple[CopiedDisk, Disk]]:
+        """Yield each disk of the copy with the guest's own; raises Refused.
+
+        A disk may have another path or format by now only if there is nothing to lose.
+        """
+        own = {disk.target: disk for disk in disks.chosen(now)[0]}
+        paths = {disk.target: disk.source for disk in disks.chosen(then)[0]}
+        changed = {*own} ^ {copied.target for copied in self._copy.disks}
+        for copied in () if changed else self._copy.disks:
+            disk = own[copied.target]
+            was = (copied.source or paths.get(disk.target, ""), copied.kind)
+            if was != (disk.source, disk.kind) and os.path.exists(disk.source):
+                changed = {disk.target}
+                break
+            yield copied, disk
+        if changed:
+            raise Refused(
+                f"disk {min(changed)} was added, removed, moved or converted since "
+                f"{self._copy.name}: give the guest the disks in that copy's "
+                f"domain.xml, or {BESIDE}"
+            )
+
+    def _disk(self, copied: CopiedDisk, disk: Disk, now: Document) -> Source:
+        element = f"devices/disk/target[@dev='{disk.target}']/.."
+        # A backing store would show through where the guest had zeros.
+        if now.parts(f"{element}//encryption") or now.parts(
+            f"{element}/backingStore/source"
+        ):
+            raise Refused(
+                f"the definition of disk {disk.target} has <encryption> or "
+                f"<backingStore>, and a restored image has neither: {BESIDE}"
+            )
+        if is_device(disk.source) and disk.kind == RAW:
+            return self._device(copied, disk.source)
+        is_block = is_device(disk.source) or now.parts(f"{element}/source[@dev]")
+        if is_block or not disk.source:
+            raise Refused(
+                f"disk {disk.target} ({disk.source or 'on the network'}) is no file or "
+                f"raw block device on this node and cannot be exchanged; {BESIDE} "
+                "--disks FOLDER, or write the copy into the disk with qemu-img (RBD: "
+                "docs/storage.md)"
+            )
+        return self._image(copied, disk)
+
+    def _device(self, copied: CopiedDisk, device: str) -> Source:
+        with open(device, "rb") as file:
+            has_bytes = file.seek(0, os.SEEK_END)
+        if has_bytes < copied.size_bytes:
+            raise Refused(
+                f"{device} has {has_bytes} bytes, and the disk in the copy "
+                f"{copied.size_bytes}: grow the device first"
+            )
+        free = shutil.disk_usage(self._store.folder).free
+        if free < has_bytes:
+            raise Refused(
+                f"{self._store.folder} has {size(free)} free, and to keep what "
+                f"{device} has now may need {size(has_bytes)}"
+            )
+        file_in_copy = self._place / copied.file
+        former = self._work / f"{copied.target}.{FORMER}"
+        part = Part(Kind.DEVICE, device, str(file_in_copy), str(former))
+        return Source(part, file_in_copy)
+
+    def _image(self, copied: CopiedDisk, disk: Disk) -> Source:
+        path = os.path.realpath(disk.source)  # a link may be this node's alone
+        part = Part(Kind.IMAGE, path, f"{path}.{images.NEW}", f"{path}.{FORMER}")
+        if os.path.lexists(part.former):
+            raise Refused(
+                f"{part.former} is from a restore whose record is lost: move it away, "
+                "or delete it"
+            )
+        origin = self._copy.origins.get(copied.file)
+        options = origin.options if origin and copied.kind == disk.kind else ""
+        if self._is_lost(disk.source):
+            self._notes.append(f"{disk.source} is lost: there is no previous disk")
+        else:
+            try:
+                options = images.options(path, disk.kind)
+            except Refused as error:  # a damaged image is a reason for a restore
+                self._notes.append(f"the options of {path} are not kept: {error}")
+        part = self._owned(part, copied.file)
+        return Source(part, self._place / copied.file, disk.kind, options)
+
+    def _owned(self, part: Part, file: str) -> Part:
+        """Return a part with the owner and mode that it had when it was copied."""
+        origin = self._copy.origins.get(file)
+        if origin is None:
+            return part
+        return part._replace(owner=f"{origin.user}:{origin.group}", mode=origin.mode)
+
+    def _firmware(self, file: str, path: str) -> Source:
+        kept = self._work / file.replace("/", "-")
+        part = Part(Kind.FIRMWARE, path, f"{kept}.{images.NEW}", f"{kept}.{FORMER}")
+        return Source(self._owned(part, file), self._place / file)
+
+    def _nvram(self, now: Document) -> Iterator[Source]:
+        path, is_copied = firmware.nvram_path(now), (self._place / NVRAM).exists()
+        origin = self._copy.origins.get(NVRAM)
+        # Where libvirt chooses the firmware, it also chooses the file's format.
+        is_chosen = not (now.text_at("os/nvram") or now.parts("os/nvram/source"))
+        if is_chosen and origin and origin.path == f"{path.removesuffix('.fd')}.qcow2":
+            path = origin.path
+        if path and is_copied:
+            yield self._firmware(NVRAM, path)
+        elif path or is_copied:
+            why = "the copy has none" if path else "the guest has no file for them now"
+            self._notes.append(f"the UEFI variables are not restored: {why}")
+
+    def _tpm(self, then: Document, now: Document) -> Iterator[Source]:
+        """Yield the files of the TPM's state: a disk's key may be sealed there."""
+        found = [one for one in (self._place / TPM).rglob("[!.]*") if one.is_file()]
+        why = ""
+        if not firmware.keeps_tpm_state(firmware.with_kept_tpm(now)):
+            why = "the guest keeps none now" if found else ""
+        elif not found:
+            why = "the copy has none"
+        elif firmware.tpm_source(then) != firmware.tpm_source(now):
+            why = "its <source> has changed"
+        else:
+            own = firmware.tpm_path(now)
+            is_file = "file" in now.attributes("devices/tpm/backend/source", "type")
+            for one in sorted(found):
+                # A copy has the layout of libvirt's folder, whatever the <source> is.
+                inside = one.relative_to(self._place / TPM)
+                path = Path(own, inside.name if firmware.tpm_source(now) else inside)
+                path = Path(own) if is_file else path
+                yield self._firmware(str(one.relative_to(self._place)), str(path))
+        if why:
+            self._notes.append(f"the TPM state is not restored: {why}")
+
+
+def _lists(said: str, domain: str) -> bool:
+    """Return whether virsh has listed a domain, each as "UUID NAME"."""
+    return any(domain in line.strip().split(" ", 1) for line in said.splitlines())
+
+
+def disks_of_others(cib: Configuration, guest: str) -> dict[str, str]:
+    """Return the real paths of the disks of all other guests, each with its guest."""
+    found = {}
+    for other in {*cib.guests("vmha", "VirtualMachine")} - {guest}:
+        with suppress(AgentError):  # its definition may be lost as well
+            for disk in disks_of(other, cib.parameters(other) or {}):
+                found[os.path.realpath(disk.source)] = other
+    return found

@@ -1,0 +1,42 @@
+"""Writes the new files of a restore, while the guest still runs.
+
+Called by ``restoring``. Only root can read them until they are put in place.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+from vmha.heartbeat.backup import images, verification
+from vmha.heartbeat.backup.progress import Say, Watch
+from vmha.heartbeat.backup.restore.plan import Plan
+from vmha.heartbeat.records.restores import Kind
+
+
+def prepare(plan: Plan, folder: Path, name: str, say: Say) -> None:
+    """Write them from a copy, whose checksums are compared meanwhile.
+
+    Raises OSError or AgentError.
+    """
+    with verification.checked(folder, name, say):
+        for part, file, image_format, options in plan.sources:
+            if part.kind is Kind.DEVICE:
+                continue  # it can only be written while the guest is stopped
+            Path(part.new).unlink(missing_ok=True)  # somebody may have it open
+            if part.kind is Kind.FIRMWARE:
+                _copy_file(file, part.new)
+            else:
+                watch = Watch(part.path, say, os.path.dirname(part.path))
+                watch(0.0)  # there may be no room to begin with
+                source = (str(file), images.COPIED)
+                images.copy(*source, part.new, watch, image_format, options)
+
+
+def _copy_file(source: Path, target: str) -> None:
+    descriptor = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with open(descriptor, "wb") as file, source.open("rb") as content:
+        shutil.copyfileobj(content, file)
+        file.flush()
+        os.fsync(descriptor)

@@ -1,0 +1,98 @@
+"""Reads a restore that was begun with the first format, and gives it today's record.
+
+Called by ``restoring``. That format has the copy, the paths and whether the command had
+ended. How far it came shows only in its files, so they are looked at this once. No
+agent kept the guest from starting meanwhile.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.backup.images import NEW
+from vmha.heartbeat.backup.restore.exchange import FORMER
+from vmha.heartbeat.records.restores import FILE, Kind, Part, Phase, Restore, Step
+
+DEVICE = ".vmha-device"
+"""A block device had a link with this ending in the guest's folder of copies."""
+TPM_STATE = ".permall"
+
+
+def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
+    """Return the restore in a guest's folder, None if there is none; raises Refused.
+
+    ``nvram`` is the file of the guest's UEFI variables. ``is_held``: a killed command
+    has left the guest stopped.
+    """
+    try:
+        pairs = json.loads((folder / FILE).read_text("utf-8"))
+        copy, paths = str(pairs["copy"]), [str(path) for path in pairs["paths"]]
+        parts = [_part(path) for path in paths]
+    except FileNotFoundError as error:
+        if error.filename == str(folder / FILE):
+            return None
+        raise _unreadable(folder) from error
+    except (OSError, ValueError, TypeError, KeyError) as error:
+        raise _unreadable(folder) from error
+    local = [one for one in parts if one.path == nvram or one.path.endswith(TPM_STATE)]
+    disks = [one for one in parts if one not in local]
+    is_done = bool(pairs.get("done_s"))
+    if pairs.get("is_confirmed"):
+        return Restore(copy, Phase.CLEANING, tuple(parts))
+    if is_held or not is_done:
+        _check_present(disks)
+    # Firmware files were exchanged on one node alone, which may be another one.
+    unseen = [one for one in local if not (one.has_former or os.path.exists(one.new))]
+    return Restore(
+        copy,
+        _phase(disks, is_done, is_held),
+        tuple(one for one in parts if one not in unseen),
+        tuple(f"{one.path} was exchanged on another node only" for one in unseen),
+        may_have_run=not is_held,
+    )
+
+
+def _unreadable(folder: Path) -> Refused:
+    return Refused(
+        f"{folder / FILE} cannot be read; to begin a new restore, add --force"
+    )
+
+
+def _part(path: str) -> Part:
+    new, former = f"{path}.{NEW}", f"{path}.{FORMER}"
+    has_former = os.path.lexists(former)
+    step = Step.KEPT if os.path.lexists(new) else Step.NEW
+    part = Part(Kind.IMAGE, path, new, former)
+    if path.endswith(DEVICE):
+        part = Part(Kind.DEVICE, os.readlink(path), os.path.realpath(new), former)
+    return part._replace(step=step if has_former else Step.OLD, has_former=has_former)
+
+
+def _check_present(disks: Sequence[Part]) -> None:
+    for one in disks:
+        if not (one.has_former or os.path.exists(one.path)):
+            raise Refused(
+                f"this node does not have {one.path} of the open restore: mount its "
+                "storage; if that is lost, begin a new restore with --force"
+            )
+
+
+def _phase(disks: Sequence[Part], is_done: bool, is_held: bool) -> Phase:
+    steps = {one.step for one in disks}
+    if steps == {Step.NEW}:
+        return Phase.RESTORED
+    if not is_done:
+        return Phase.PREPARING if steps == {Step.OLD} else Phase.EXCHANGING
+    # A killed revert leaves the guest stopped, or a device half written. Otherwise
+    # somebody has deleted previous images by hand.
+    return Phase.REVERTING if is_held or Step.KEPT in steps else Phase.RESTORED
+
+
+def remove_links(folder: Path) -> None:
+    """Delete what stood for block devices, when the restore has ended."""
+    for link in folder.glob(f"*{DEVICE}*"):
+        link.unlink()

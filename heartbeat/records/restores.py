@@ -1,0 +1,160 @@
+"""The record of a guest's open restore, in its folder of copies: any node can read it.
+
+Written and read by ``vmha backup restore``, ``confirm`` and ``revert``. Each cluster
+has its own folder there, which also keeps the previous content of block devices and
+firmware files:
+
+    db1/restore-CLUSTER/restore.json ...
+"""
+
+from __future__ import annotations
+
+import enum
+import errno
+import json
+import os
+import shutil
+from pathlib import Path
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.files import name_for, write_atomically
+
+FILE = "restore.json"
+FORMAT = 2
+
+
+class Phase(str, enum.Enum):
+    """Where a restore is. Each phase is recorded before its work begins."""
+
+    PREPARING = "preparing"  # new images are written; the guest has its own disks
+    EXCHANGING = "exchanging"  # the guest must not start
+    RESTORED = "restored"  # the guest may have run on the new disks
+    REVERTING = "reverting"  # the guest must not start
+    CLEANING = "cleaning"  # confirmed or reverted: only unused files are left
+
+
+class Step(str, enum.Enum):
+    """What is finished for one part. The next step may have begun."""
+
+    OLD = "old"
+    KEPT = "kept"
+    NEW = "new"
+
+
+class Kind(str, enum.Enum):
+    """How a part is exchanged."""
+
+    IMAGE = "image"
+    DEVICE = "device"
+    FIRMWARE = "firmware"
+
+
+class Part(NamedTuple):
+    """A disk or a firmware file of the guest, at ``path``.
+
+    ``new`` is the file with what it gets, ``former`` the one that keeps what it had.
+    ``has_former`` is False if it was lost before the restore. Then it gets ``owner``
+    (user:group) and ``mode``.
+    """
+
+    kind: Kind
+    path: str
+    new: str
+    former: str
+    owner: str = "0:0"
+    mode: int = 0o600
+    step: Step = Step.OLD
+    has_former: bool = False
+
+
+class Restore(NamedTuple):
+    """A restore of a copy; ``notes`` say what it does not give back.
+
+    ``may_have_run``: the agent could start the guest while the exchange was open.
+    ``was_mixed``: the disks from before the restore do not belong together either.
+    """
+
+    copy: str
+    phase: Phase
+    parts: tuple[Part, ...]
+    notes: tuple[str, ...] = ()
+    may_have_run: bool = False
+    was_mixed: bool = False
+
+    @property
+    def is_open(self) -> bool:
+        """Return whether an exchange has begun and not ended."""
+        return self.phase in (Phase.EXCHANGING, Phase.REVERTING)
+
+
+class RestoreRecord:
+    """The record of one cluster in a guest's folder; each method raises Refused."""
+
+    def __init__(self, guest_folder: Path, cluster: str) -> None:
+        self.folder = guest_folder / f"restore-{name_for(cluster)}"
+        self._file = self.folder / FILE
+
+    def read(self) -> Restore | None:
+        """Return the open restore, None if there is none."""
+        try:
+            pairs = json.loads(self._file.read_text("utf-8"))
+            if pairs.pop("format") != FORMAT:
+                raise Refused(f"{self._file} is from a newer vmha: upgrade this node")
+            parts = [Part(**one) for one in pairs["parts"]]
+            return Restore(**pairs)._replace(
+                phase=Phase(pairs["phase"]),
+                parts=tuple(
+                    one._replace(kind=Kind(one.kind), step=Step(one.step))
+                    for one in parts
+                ),
+                notes=tuple(pairs["notes"]),
+            )
+        except FileNotFoundError:
+            return None
+        except OSError as error:
+            raise Refused(f"{self._file} cannot be read: {error.strerror}") from error
+        except (ValueError, TypeError, KeyError, AttributeError) as error:
+            raise Refused(
+                f"{self._file} is damaged; to begin a new restore, add --force"
+            ) from error
+
+    def write(self, restore: Restore) -> Restore:
+        """Store a restore so that it survives a loss of power, and return it."""
+        parts = [one._asdict() for one in restore.parts]
+        text = json.dumps({"format": FORMAT, **restore._asdict(), "parts": parts})
+        try:
+            self.folder.mkdir(mode=0o700, exist_ok=True)
+            write_atomically(str(self._file), f"{text}\n")
+            sync_folder(self.folder)
+            sync_folder(self.folder.parent)
+        except OSError as error:
+            raise Refused(
+                f"{self.folder} cannot be written: {error.strerror}; repair that, and "
+                "repeat the command"
+            ) from error
+        return restore
+
+    def remove(self) -> None:
+        """Delete all that is kept with the record, and the record last."""
+        try:
+            for file in self.folder.glob("*"):
+                if file != self._file:
+                    file.unlink()
+            self._file.unlink(missing_ok=True)
+        except OSError as error:
+            reason = f"{error.filename} cannot be deleted: {error.strerror}"
+            raise Refused(reason) from error
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def sync_folder(folder: Path | str) -> None:
+    """Write a folder's names to its storage; raises OSError."""
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # this file system has no such call: fsync(2)
+            raise
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,64 @@
+"""Copies and open restores that the release 2b4736ed has written are still good."""
+
+import json
+
+import pytest
+from lab.backups.commands import CONFIRM, RESTORE, REVERT, done, refused
+from lab.backups.recording import NOW, THEN, load
+from lab.backups.site import NVRAM
+
+
+def test_its_copies_are_listed_verified_continued_and_restored(nodes):
+    load(nodes, "copies")
+    listed = json.loads(nodes.vmha("backup", "list", "--json").out)["guests"]["db1"]
+    newest, first = listed["copies"]
+    assert newest["parent"] == first["name"]
+    assert len(done(nodes, "backup", "verify")["copies"]) == 2
+    assert nodes.copied(nodes.back_up()) == NOW
+    done(nodes, *RESTORE, "--at", newest["name"])
+    assert (nodes.starts(), nodes.local("n1", NVRAM).read_text()) == ([THEN], "2")
+
+
+def test_its_copies_are_foreign_to_another_guest_with_the_name(nodes):
+    load(nodes, "copies")
+    nodes.new_guest()
+    assert "--foreign" in refused(nodes, *RESTORE)
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+@pytest.mark.parametrize(
+    "case", ["prepared", "half-exchanged", "not-started", "device"]
+)
+def test_its_killed_restore_is_finished_on_any_node(nodes, device, case, node):
+    load(nodes, case, device if case == "device" else "")
+    done(nodes, *RESTORE, node=node)
+    assert nodes.starts() == [THEN]
+    done(nodes, *REVERT, node=node)
+    assert (nodes.starts(), nodes.leftovers()) == ([NOW], [])
+
+
+@pytest.mark.parametrize("case", ["half-exchanged", "restored", "half-reverted"])
+def test_its_restore_is_reverted(nodes, case):
+    load(nodes, case)
+    done(nodes, *REVERT)
+    assert (nodes.starts()[-1], nodes.leftovers()) == (NOW, [])
+    assert nodes.local("n1", NVRAM).read_text() == "3"
+
+
+@pytest.mark.parametrize("case", ["not-started", "restored"])
+def test_what_the_guest_has_written_on_another_node_is_kept(nodes, case):
+    load(nodes, case)
+    nodes.change(node="", home="n2")
+    nodes.enable()
+    nodes.write(3, 4)
+    newest = nodes.content()
+    assert "confirm or revert" in refused(nodes, *RESTORE)
+    done(nodes, *CONFIRM)
+    assert (nodes.content(), nodes.leftovers()) == (newest, [])
+
+
+def test_its_killed_revert_is_not_confirmed(nodes):
+    load(nodes, "half-reverted")
+    answer = nodes.vmha(*CONFIRM)
+    assert (answer.code, "backup revert db1" in answer.said) == (2, True)
+    assert nodes.vmha("status").code == 1
