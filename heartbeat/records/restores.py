@@ -15,7 +15,7 @@ import json
 import os
 import shutil
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for, write_atomically
@@ -99,10 +99,10 @@ class RestoreRecord:
         """Return the open restore, None if there is none."""
         try:
             pairs = json.loads(self._file.read_text("utf-8"))
-            if pairs.pop("format") != FORMAT:
+            if pairs["format"] != FORMAT:
                 raise Refused(f"{self._file} is from a newer vmha: upgrade this node")
-            parts = [Part(**one) for one in pairs["parts"]]
-            return Restore(**pairs)._replace(
+            parts = [Part(**_known(Part._fields, one)) for one in pairs["parts"]]
+            return Restore(**_known(Restore._fields, pairs))._replace(
                 phase=Phase(pairs["phase"]),
                 parts=tuple(
                     one._replace(kind=Kind(one.kind), step=Step(one.step))
@@ -146,6 +146,11 @@ class RestoreRecord:
             reason = f"{error.filename} cannot be deleted: {error.strerror}"
             raise Refused(reason) from error
         shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def _known(fields: tuple[str, ...], pairs: dict[str, Any]) -> dict[str, Any]:
+    """Leave out what a newer vmha has added within the same format."""
+    return {name: pairs[name] for name in fields if name in pairs}
 
 
 def sync_folder(folder: Path | str) -> None:

@@ -1,13 +1,17 @@
-"""Sites as the release 2b4736ed has left them, in tests/data/backup-version-1.tar.xz.
+"""Sites as the release 2b4736ed has left them, in tests/data/backup-version-1.json.
+
+It has each file as its text, or as a pair: "link" and its target, "xz" and base64.
 
 To record them again, as root, with that release checked out in OLD:
 
     PYTHONPATH=OLD/tests/path:tests python3 -m lab.backups.recording
 """
 
+import base64
+import json
+import lzma
 import os
 import shutil
-import tarfile
 import tempfile
 from pathlib import Path
 
@@ -20,9 +24,9 @@ from lab.backups.commands import (
     done,
     interrupt,
 )
-from lab.backups.site import NVRAM, Site, loop_device, run
+from lab.backups.site import BLOCK, NVRAM, Site, loop_device
 
-FILE = Path(__file__).parents[2] / "data/backup-version-1.tar.xz"
+FILE = Path(__file__).parents[2] / "data/backup-version-1.json"
 THEN, NOW = ((1, 2, 0, 0),) * 2, ((1, 2, 3, 0),) * 2
 """The disks in the newest copy, which is an incremental one, and before the restore."""
 CASES = {
@@ -42,9 +46,15 @@ CASES = {
 def load(site, case, device=""):
     """Give a site what the release has left; a device takes the place of its own."""
     shutil.rmtree(site.config.parent)
-    with tempfile.TemporaryDirectory() as folder:
-        run("tar", "-xf", FILE, "-C", folder, case)
-        shutil.copytree(f"{folder}/{case}", site.root, True, dirs_exist_ok=True)
+    for name, content in json.loads(FILE.read_text())[case].items():
+        file = site.root / name
+        file.parent.mkdir(parents=True, exist_ok=True)
+        if isinstance(content, str):
+            file.write_text(content)
+        elif content[0] == "link":
+            file.symlink_to(content[1])
+        else:
+            file.write_bytes(lzma.decompress(base64.b64decode(content[1])))
     if device:
         link = site.folder / "vdb.vmha-device"
         site.edit(os.readlink(link), device)
@@ -54,7 +64,16 @@ def load(site, case, device=""):
     site.change()
 
 
-def _record(case, folder, archive):
+def _content(file):
+    if file.is_symlink():
+        return ["link", os.readlink(file)]
+    data = file.read_bytes()
+    if len(data) < BLOCK:
+        return data.decode()
+    return ["xz", base64.b64encode(lzma.compress(data)).decode()]
+
+
+def _record(case, folder):
     site = Site(folder / case)
     with loop_device(folder / "disk") as device:
         site.edit("<nvram template='/srv/vars.fd'/>", f"<nvram>/{NVRAM}</nvram>")
@@ -66,12 +85,16 @@ def _record(case, folder, archive):
         site.write(2, 3)
         site.starts()
         CASES[case](site)
-    for part in ("srv", "state", "n1/var/lib/libvirt", "n2/var/lib/libvirt"):
-        archive.add(site.root / part, f"{case}/{part}")
+    patterns = ("srv/**/*", "state", "n?/var/lib/libvirt/**/*")
+    files = sorted(file for one in patterns for file in site.root.glob(one))
+    found = {
+        str(f.relative_to(site.root)): _content(f) for f in files if not f.is_dir()
+    }
     site.close()
+    return found
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as work, tarfile.open(FILE, "w:xz") as tar:
-        for name in CASES:
-            _record(name, Path(work), tar)
+    with tempfile.TemporaryDirectory() as work:
+        sites = {name: _record(name, Path(work)) for name in CASES}
+    FILE.write_text(f"{json.dumps(sites, indent=1)}\n")
