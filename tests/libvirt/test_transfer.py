@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import signal
 import subprocess
 from contextlib import contextmanager
 
@@ -164,6 +165,15 @@ def test_only_the_changed_parts_are_compared(tmp_path):
     write(tmp_path / "first", "write -P 9 0 64k", "write -P 9 128k 64k")
     write(disk, "write -P 2 64k 64k", "write -P 2 63G 64k")
     copied(disk, tmp_path / "second", "first")
+
+
+def test_a_copy_whose_source_stands_still_is_ended(tmp_path):
+    times = iter(range(0, 10**6, 100))
+    watch = Watch("db1", lambda _: None, clock=times.__next__)
+    with served(made(tmp_path / "disk")) as (shown, server):
+        server.send_signal(signal.SIGSTOP)
+        with pytest.raises(work.Stalled):
+            export.copy(shown, str(tmp_path / "new"), watch)
 
 
 def test_a_leaked_cluster_is_damage(tmp_path, monkeypatch):

@@ -129,6 +129,8 @@ def _copy_changes(work: Work, export: Export, target: str, compression: str) -> 
         mask = f"/proc/{os.getpid()}/fd/{file.fileno()}"
         _make_mask(work, mask, changed)
         over = {"driver": COPIED, "file": {"driver": "file", "filename": mask}}
+        # For each piece that it compares, QEMU searches the rest of a cached table.
+        over["l2-cache-entry-size"] = "4096"
         both = [named({**over, "backing": one}) for one in (source, image)]
         with images.comparing(work, target):
             return work.run_and_hash([*COMPARE, *both], target)

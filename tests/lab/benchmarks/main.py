@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import shutil
 import sys
 import tempfile
 from dataclasses import asdict
@@ -19,6 +20,7 @@ from lab.hosts.host import Host
 
 ROUNDS, LONG_ROUNDS = 15, 51
 FENCINGS, LONG_FENCINGS = 5, 21
+BACKUPS, LONG_BACKUPS = 3, 9
 NODES = (1, 100, 300)
 OF_THE_PEER = 0.33
 OF_PYTHON = 1.5
@@ -51,6 +53,11 @@ def _arguments() -> argparse.Namespace:
     times = which.add_parser("fencing", help="how long status, off and reboot take")
     times.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     times.add_argument("--only", metavar="TEXT", help="BMCs named like this")
+    copies = which.add_parser(
+        "backup", help="copies and a restore; needs virtnbdbackup"
+    )
+    copies.add_argument("--mib", type=int, default=2048, help="the size of the disk")
+    copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     which.add_parser("forecast", help="vmha plan on large clusters")
     speed = which.add_parser("speed", help="the tests that assert times, one by one")
     speed.add_argument("tiers", nargs="*", metavar="TIER", help="only those of these")
@@ -221,6 +228,29 @@ def _forecast(options: argparse.Namespace) -> int:
     return int(not all(timing.is_kept for timing in timings))
 
 
+def _backup(options: argparse.Namespace) -> int:
+    """Print what copies and a restore take; 1 when it is longer than is promised."""
+    from lab.benchmarks import backup
+
+    if not shutil.which(backup.THEIRS):
+        print(f"tests/bench: install the package {backup.THEIRS}")
+        return 2
+    with tempfile.TemporaryDirectory() as folder:
+        host = Host("alpha", Path(folder), "127.0.0.1 localhost alpha\n")
+        try:
+            host.start_libvirtd()
+            rounds = options.runs or (LONG_BACKUPS if options.long else BACKUPS)
+            rows = backup.compared(host, Path(folder), options.mib, rounds)
+        finally:
+            host.end()
+    for line in table.lines([backup.HEADING, *(row.cells() for row in rows)], 1):
+        print(line)
+    if options.json:
+        told = [row._asdict() for row in rows]
+        options.json.write_text(json.dumps(told, indent=2) + "\n")
+    return int(not all(row.is_kept for row in rows))
+
+
 def _speed(options: argparse.Namespace) -> int:
     from lab.benchmarks import speed
 
@@ -229,6 +259,7 @@ def _speed(options: argparse.Namespace) -> int:
 
 COMMANDS = {
     "agents": _agents,
+    "backup": _backup,
     "behaviour": _behaviour,
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,

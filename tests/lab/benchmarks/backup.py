@@ -1,0 +1,161 @@
+"""A full copy, an incremental one and a restore, by vmha and by virtnbdbackup.
+
+Each tool has its own running guest with the same disk: half random, half text. Between
+the copies 1 % changes, in scattered pieces. All files are in memory, so the tools are
+measured and not a storage. Each restored image must equal the guest's disk.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import statistics
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+from lab.benchmarks import meter
+from lab.benchmarks.meter import Command
+from lab.checkout import ocf_root
+from lab.hosts import guests
+from lab.hosts.backups import DEVICE, STORE, configure
+from lab.hosts.command import CIB, words
+from lab.hosts.host import PATH, Host
+from lab.images.guest import Guest
+
+OURS, THEIRS = "vmha", "virtnbdbackup"
+PROMISED = {"full": 1.0, "incremental": 1.0, "restore": 0.6}
+HEADING = ("", "vmha s", "CPU s", f"{THEIRS} s", "CPU s", "ratio", "promised", "")
+MIB, PIECE = 1024**2, 64 * 1024
+OUT, FAR, DATA = "/run/restored", "/run/theirs", "/run/guests/data"
+RESTORE = f"""
+import sys
+sys.path.insert(0, {str(ocf_root.CHECKOUT / "tests/path")!r})
+from pathlib import Path
+from vmha.heartbeat.backup import images, progress, verification
+folder, say = Path("{STORE}/{OURS}"), lambda _: None
+place = max(folder.glob("*Z"))
+with verification.checked(folder, place.name, say):
+    watch = progress.Watch("vda", say)
+    images.copy(str(place / "vda.qcow2"), "qcow2", "{OUT}/vda.qcow2", watch)
+"""
+STEPS = {
+    OURS: {
+        "full": words("backup", "create", "--full", OURS),
+        "incremental": words("backup", "create", OURS),
+        "restore": ["/usr/bin/python3", "-I", "-c", RESTORE],
+    },
+    THEIRS: {
+        "full": f"/usr/bin/{THEIRS} -n -d {THEIRS} -l full -o {FAR}".split(),
+        "incremental": f"/usr/bin/{THEIRS} -n -d {THEIRS} -l inc -o {FAR}".split(),
+        "restore": f"/usr/bin/virtnbdrestore -n -i {FAR} -o {OUT}".split(),
+    },
+}
+
+
+class Row(NamedTuple):
+    """Medians of a step, in seconds.
+
+    The processor time includes the guest's QEMU, but not the qemu-nbd through which
+    virtnbdrestore writes.
+    """
+
+    step: str
+    ours_s: float
+    ours_cpu_s: float
+    theirs_s: float
+    theirs_cpu_s: float
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether vmha is as fast as is promised."""
+        return self.ours_s / self.theirs_s <= PROMISED[self.step]
+
+    def cells(self) -> tuple[str, ...]:
+        """Return it as a row below ``HEADING``."""
+        numbers = (*self[1:], self.ours_s / self.theirs_s, PROMISED[self.step])
+        verdict = "" if self.is_kept else "NOT KEPT"
+        return (self.step, *(f"{number:.2f}" for number in numbers), verdict)
+
+
+def compared(host: Host, folder: Path, size_mib: int, rounds: int) -> list[Row]:
+    """Measure each step of both tools; they take turns in going first."""
+    both = _started(host, folder, size_mib)
+    costs: dict[tuple[str, str], list[meter.Cost]] = {}
+    for number in range(rounds):
+        print(f"round {number + 1} of {rounds} ...", file=sys.stderr)
+        host.run("rm", "-rf", STORE, FAR)
+        host.run("mkdir", STORE)
+        for step in PROMISED:
+            if step == "incremental":
+                _change(host, size_mib)
+            for tool in (THEIRS, OURS) if number % 2 else (OURS, THEIRS):
+                cost = _measured(host, both[tool], step)
+                costs.setdefault((step, tool), []).append(cost)
+    return [
+        Row(step, *_medians(costs[step, OURS]), *_medians(costs[step, THEIRS]))
+        for step in PROMISED
+    ]
+
+
+def _medians(costs: list[meter.Cost]) -> tuple[float, float]:
+    wall_s = statistics.median(cost.wall_s for cost in costs)
+    return wall_s, statistics.median(cost.cpu_s + cost.daemon_cpu_s for cost in costs)
+
+
+def _measured(host: Host, guest: Guest, step: str) -> meter.Cost:
+    host.run("mkdir", OUT)
+    environ = {"PATH": PATH, "CIB_file": CIB, "HOME": FAR}
+    command = Command(tuple(STEPS[guest.name][step]), environ)
+    (cost,) = meter.measured(host, 1, [[command]], [f"/usr/bin/qemu.*={guest.name},"])
+    if step == "restore":
+        (image,) = (one.name for one in host.path(OUT).glob("*.qcow2"))
+        compare = ("qemu-img", "compare", "-U", f"{OUT}/{image}", str(guest.disk))
+        host.run(*compare, timeout_s=meter.LIMIT_S)
+    if step == "incremental":  # else a tool has copied all, or nothing
+        files = [*host.path(STORE).glob("*/*/vda.qcow2")]
+        if guest.name == THEIRS:
+            files = [*host.path(FAR).glob("vda.*.data")]
+        small, large = sorted(file.stat().st_size for file in files)
+        assert 0.009 < small / large < 0.05, (guest.name, small, large)
+    host.run("rm", "-r", OUT)
+    return cost
+
+
+def _started(host: Host, folder: Path, size_mib: int) -> dict[str, Guest]:
+    """Start both guests, and pause them: they take no processor time."""
+    agent = ocf_root.build(folder / "ocf") / "resource.d/vmha/VirtualMachine"
+    text = b"".join(map(Path.read_bytes, sorted(ocf_root.CHECKOUT.glob("docs/*.md"))))
+    text = (text * (1 + MIB // len(text)))[:MIB]
+    with host.path(DATA).open("wb") as file:
+        for number in range(size_mib):
+            file.write(text if number % 2 else os.urandom(MIB))
+    both = {}
+    for tool in STEPS:
+        disk = f"/run/guests/{tool}.qcow2"
+        convert = ("qemu-img", "convert", "-f", "raw", "-O", "qcow2", DATA, disk)
+        host.run(*convert, timeout_s=meter.LIMIT_S)
+        guest = both[tool] = replace(guests.define(tool), disk=disk)
+        xml = guest.xml().replace("type='raw'", "type='qcow2'")
+        guests.put_config(host, guest, xml)
+        answer = guests.resource(agent, guest).call(host, "start")
+        assert answer.code == 0, answer
+        host.virsh("suspend", tool)
+    configure(host, both[OURS])
+    return both
+
+
+def _change(host: Host, size_mib: int) -> None:
+    """Write the same 1 % to both disks, from inside their emulators."""
+    host.path(DATA).write_bytes(os.urandom(PIECE))
+    host.path(DATA).chmod(0o644)
+    pieces = size_mib * MIB // PIECE
+    chosen = random.sample(range(pieces), pieces // 100)
+    writes = [*(f"write -s {DATA} {one * PIECE} {PIECE}" for one in chosen), "flush"]
+    for tool in STEPS:
+        monitor = f"qemu-monitor-command {tool} --hmp"
+        said = host.virsh(
+            ";".join(f"{monitor} 'qemu-io -d {DEVICE} \"{one}\"'" for one in writes)
+        )
+        assert "rror" not in said, said
