@@ -1,13 +1,17 @@
 """After a backup each image has one bitmap of vmha, and the disk can grow."""
 
 import json
+import os
+import signal
 import subprocess
 from dataclasses import replace
 
 import pytest
 from lab.hosts import guests
-from lab.hosts.backups import STORE, back_up, configure
-from lab.hosts.command import words
+from lab.hosts.backups import STORE, back_up, configure, has_job
+from lab.hosts.command import CIB, words
+from lab.hosts.host import PATH
+from lab.waiting import until
 
 from vmha.heartbeat.operations.hardware.asking import Request
 
@@ -120,6 +124,32 @@ def test_bitmaps_whose_copies_are_lost_are_removed(subject, is_restarted):
         subject.start()
     newest = f"vmha-{subject.back_up()['name']}"
     assert subject.bitmaps() == [{newest}, {newest}]
+
+
+@pytest.mark.long
+def test_the_bitmaps_of_killed_backups_do_not_pile_up(subject):
+    host, name = subject.host, subject.guest.name
+    subject.start()
+    first = subject.back_up()
+    command = words("backup", "create", name)
+    listing = ("checkpoint-list", "--name", name)
+    for _ in range(2):
+        with subprocess.Popen(
+            host.inside(command), env={"PATH": PATH, "CIB_file": CIB}
+        ):
+            until(
+                60,
+                lambda: {*host.virsh(*listing).split()} - {f"vmha-{first['name']}"},
+                "no backup begins",
+            )
+            for pid in (pid for pid, argv in host.processes() if argv == command):
+                os.kill(pid, signal.SIGKILL)
+        until(120, lambda: not has_job(host, subject.guest), "a job stays")
+        subject.stop()
+        subject.start()
+    last = subject.back_up()
+    assert last["parent"] >= first["name"]
+    assert subject.bitmaps() == [{f"vmha-{last['name']}"}] * 2
 
 
 @pytest.mark.long
