@@ -19,6 +19,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 from vmha.heartbeat.command.resize import count, mib
+from vmha.heartbeat.text.times import both
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -73,6 +74,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name", metavar="NEW", help="the name of the new guest")
     at = f"use the newest copy up to {AT}"
     parser.add_argument("--at", metavar="TIME", default="", help=at)
+    foreign = "with --at: use a copy of another guest or cluster with this name"
+    parser.add_argument("--foreign", action="store_true", help=foreign)
     parser.add_argument("--cpu", type=count, metavar="N", help="number of processors")
     parser.add_argument("--memory", type=mib, metavar="SIZE", help="in MiB, or as 8G")
     address = "for cloud-init: the first card's address, as 192.0.2.7/24, or dhcp"
@@ -128,6 +131,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.command import backup, restoring
 
     network = _network(arguments)
+    if arguments.foreign and not arguments.at:
+        raise BadUsage("--foreign needs --at: a fresh copy is the guest's own", "--at")
     _check(arguments.name, streams)
     guest = arguments.guest
     cib = Configuration(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
@@ -135,7 +140,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.name in cib.primitives:
         raise CannotDo(f"there is already a guest {arguments.name}", "NEW")
     if arguments.at:
-        copy = restoring.chosen(store, arguments.at)
+        copy = restoring.chosen(store, arguments.at, arguments.foreign)
     else:
         copy = _fresh(store, streams)
     wishes = Wishes(
@@ -172,7 +177,7 @@ def restore_beside(
     from vmha.heartbeat.command import restoring
 
     _check(arguments.new, streams)
-    copy = restoring.chosen(store, arguments.at)
+    copy = restoring.chosen(store, arguments.at, arguments.foreign)
     wishes = Wishes(arguments.new, arguments.disks, is_connected=arguments.connected)
     return _create(copy, store.settings, wishes, arguments, streams, is_clone=False)
 
@@ -297,6 +302,7 @@ def _objections(
 
 def _describe(copy: Copy, guest: NewGuest, wanted: Wanted, streams: Streams) -> None:
     streams.line(f"{wanted.name}, from the copy {copy.name} of {copy.guest}:")
+    streams.line(f"  taken at {both(copy.at_s)}")
     streams.line(f"  processors: {wanted.cpu}, memory: {wanted.memory_mib} MiB")
     for file in guest.files:
         streams.line(f"  {file.path}")
