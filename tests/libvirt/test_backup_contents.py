@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from lab.hosts import guests
 from lab.hosts.backups import STORE, back_up, has_job, write
 from lab.hosts.command import CIB, vmha
 
@@ -67,3 +68,23 @@ def test_each_file_of_a_compressed_copy_has_a_checksum_and_is_for_root_alone(
     alpha.path(f"{place}/checkpoint.xml").unlink()
     answer = vmha(alpha, "backup", "verify", "--json", check=False)
     assert "checkpoint.xml" in json.loads(answer.stdout)["copies"][0]["damage"]
+
+
+@pytest.mark.long
+def test_the_files_of_real_uefi_firmware_and_of_swtpm_are_copied(alpha, protected):
+    resource, guest = protected
+    resource = resource.but(force_stop="yes")
+    assert resource.call(alpha, "stop").code == 0
+    tpm = "<tpm><backend type='emulator' version='2.0'/></tpm></devices>"
+    xml = alpha.path(guests.config_path(guest)).read_text().replace("</devices>", tpm)
+    guests.put_config(alpha, guest, xml.replace("<os>", "<os firmware='efi'>"))
+    assert resource.call(alpha, "start", 120).code == 0
+    alpha.virsh("suspend", guest.name)  # it writes neither file any more
+    copy = back_up(alpha, guest)
+    assert copy["left_out"] == ""
+    for file in ("nvram.fd", "tpm/tpm2/tpm2-00.permall"):
+        copied = alpha.path(f"{STORE}/{guest.name}/{copy['name']}/{file}")
+        own = alpha.path(copy["origins"][file]["path"])
+        assert copied.read_bytes() == own.read_bytes()
+        assert file in copy["checksums"]
+        assert copy["origins"][file]["user"] == own.owner()
