@@ -81,7 +81,7 @@ def run(
     try:
         out, err = child.communicate(stdin.encode(), timeout=timeout_s)
     except BaseException as error:
-        os.killpg(child.pid, signal.SIGKILL)
+        _kill_group(child.pid)
         child.wait()
         if isinstance(error, subprocess.TimeoutExpired):
             raise TimedOut(
@@ -95,6 +95,12 @@ def run(
         err.decode(errors="replace"),
     )
     return result.checked() if check else result
+
+
+def _kill_group(leader: int) -> None:
+    """Kill a process group. If it has just ended, no error may hide an interrupt."""
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(leader, signal.SIGKILL)
 
 
 def watched(
@@ -125,7 +131,7 @@ def watched(
 
     def kill() -> None:
         late.set()
-        os.killpg(child.pid, signal.SIGKILL)
+        _kill_group(child.pid)
 
     timer = threading.Timer(timeout_s, kill)
     timer.start()
@@ -135,7 +141,7 @@ def watched(
             seen(line)
         code = child.wait()
     except BaseException:
-        os.killpg(child.pid, signal.SIGKILL)
+        _kill_group(child.pid)
         child.wait()
         raise
     finally:
