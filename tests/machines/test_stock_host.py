@@ -14,6 +14,12 @@ grep -q '^wrote' /var/log/libvirt/qemu/*console0.log
 cd /proc/$(pgrep -f "^[^ ]*qemu-system.*$VMHA_UUID")
 { stat -c %U .; grep CapPrm status; cat attr/current; } >/run/seen
 """
+# /dev/watchdog is the chipset's, and QEMU 7.2 does not let that one reset the machine.
+STARVE = """
+    modprobe softdog
+    device=$(grep -lx 'Software Watchdog' /sys/class/watchdog/*/identity | cut -d/ -f5)
+    systemd-run -q sh -c "echo RESET | sbd -w /dev/$device -1 10 test-watchdog"
+"""
 
 
 @pytest.fixture(scope="module")
@@ -99,9 +105,7 @@ def test_a_stop_shuts_the_guest_down(node, web):
 @pytest.mark.long
 def test_the_software_watchdog_resets_a_machine_that_does_not_feed_it(node):
     boot = node.run("cat /proc/sys/kernel/random/boot_id")
-    node.run("""
-        modprobe softdog
-        systemd-run -q sh -c 'echo RESET | sbd -w /dev/watchdog -1 10 test-watchdog'""")
+    node.run(STARVE)
     node.hang_up()
     until(COMMAND_S, lambda: "softdog: Initiating" in node.console(), "no reset")
     node.wait_booted()
