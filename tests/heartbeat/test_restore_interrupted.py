@@ -66,6 +66,7 @@ def test_a_half_restored_guest_does_not_start_and_all_commands_say_why(nodes):
 
 def test_a_repeated_restore_keeps_what_the_guest_has_written_since(nodes):
     """The node dies before the start, and the guest goes on with the restored disks."""
+    nodes.name_variables()
     then_and_now(nodes)
     interrupt(nodes, BEFORE_THE_START)
     nodes.change(home="n2", offline=["n1"])
@@ -78,6 +79,7 @@ def test_a_repeated_restore_keeps_what_the_guest_has_written_since(nodes):
 
 
 def test_a_restore_is_confirmed_after_a_migration(nodes):
+    nodes.name_variables()
     then, _ = then_and_now(nodes)
     done(nodes, *RESTORE)
     nodes.migrate()

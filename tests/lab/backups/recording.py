@@ -24,7 +24,7 @@ from lab.backups.commands import (
     done,
     interrupt,
 )
-from lab.backups.site import BLOCK, NVRAM, Site, loop_device
+from lab.backups.site import BLOCK, Site, loop_device
 
 FILE = Path(__file__).parents[2] / "data/backup-version-1.json"
 THEN, NOW = ((1, 2, 0, 0),) * 2, ((1, 2, 3, 0),) * 2
@@ -76,7 +76,7 @@ def _content(file):
 def _record(case, folder):
     site = Site(folder / case)
     with loop_device(folder / "disk") as device:
-        site.edit("<nvram template='/srv/vars.fd'/>", f"<nvram>/{NVRAM}</nvram>")
+        site.name_variables()
         if case == "device":
             site.use_device(device)
         for block in range(2):

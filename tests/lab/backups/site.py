@@ -282,6 +282,10 @@ class Site:
         self.images["vdb"] = Path(device)
         self.edit("file='/srv/guests/vdb.img'", f"dev='{device}'")
 
+    def name_variables(self):
+        """Give the file of the UEFI variables in the definition; it is each node's."""
+        self.edit("<nvram template='/srv/vars.fd'/>", f"<nvram>/{NVRAM}</nvram>")
+
     def edit(self, old, new):
         """Change the guest's definition."""
         assert old in self.config.read_text()
