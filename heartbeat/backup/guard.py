@@ -131,7 +131,7 @@ def main(
             release()
     if not said or {"thawed", "done"} <= {*said}:
         return  # it had not begun, or has ended
-    syslog.syslog(f"the backup of {uuid} has died or hangs: it is ended")
+    syslog.syslog(syslog.LOG_WARNING, f"the backup of {uuid} has died or hangs")
     if "thawed" not in said:
         guest.thaw()
         release()

@@ -61,9 +61,7 @@ class Store:
 
     def identified(self, may_wait: bool = True) -> Owner:
         """Look who the ``owner`` is; only the definition may keep us waiting."""
-        running, noted = _recorded(self.guest)
-        if running and noted:
-            return Owner(self.cluster, copies.uuid_in(noted) and running)
+        running = _recorded(self.guest)
         if may_wait:
             with suppress(AgentError, ImportError):
                 defined = declared_uuid(self._definition())
@@ -111,9 +109,32 @@ class Store:
                 return (
                     copy if is_allowed and copies.is_restorable(copy, found) else None
                 )
+        if name in self.unreadable(found):
+            return None
         own = [copy for copy in found if self.owner.owns(copy)]
         foreign = [copy for copy in found if is_foreign and copy not in own]
+        if self.unknown:  # then those of this cluster are probably its own
+            foreign = [c for c in foreign if c.cluster == self.cluster] or foreign
+        newest = {(copy.cluster, copy.uuid): copy for copy in reversed(foreign)}
+        if len(newest) > 1:
+            names = ", ".join(f"{c.name} ({whose(c)})" for c in newest.values())
+            raise Refused(
+                f"several guests have had the name {self.guest}; choose a copy with "
+                f"--at NAME --foreign. The newest of each: {names}"
+            )
         return copies.up_to(foreign, until_s) or copies.up_to(own, until_s)
+
+    def unreadable(self, found: Sequence[Copy]) -> list[str]:
+        """Return the copies whose record is damaged; ``found`` were read just now."""
+        names = {copy.name for copy in found}
+        damaged = []
+        for record in sorted(self.folder.glob(f"????-??-??T??????Z/{copies.RECORD}")):
+            if record.parent.name not in names:
+                try:
+                    copies.at(record.parent)  # a backup may have ended since
+                except Refused:
+                    damaged += [record.parent.name] if record.exists() else []
+        return damaged
 
     def reread(self, copy: Copy, say: Callable[[str], None]) -> Copy:
         """Verify a copy again; raises Refused if it was deleted meanwhile."""
@@ -151,17 +172,20 @@ class Store:
         return trials.own(found.get(self.guest, []), self.owner, self.read())
 
 
-def _recorded(guest: str) -> tuple[str | None, str]:
-    """Return the UUID with which a guest runs here, and its noted definition."""
+def whose(copy: Copy) -> str:
+    """Return the guest of a copy, as a phrase."""
+    cluster = f" in cluster {copy.cluster}" if copy.cluster else ""
+    return f"the guest with UUID {copy.uuid or '(none)'}{cluster}"
+
+
+def _recorded(guest: str) -> str | None:
+    """Return the UUID with which a guest runs here."""
     try:
         from vmha.agents.vm.presence.record import RecordStore
     except ImportError:  # a node without vmha-agents runs no guests
-        return None, ""
-    records = RecordStore()
-    record = records.read(guest)
-    return record.uuid if record and record.uuid else None, records.noted_definition(
-        guest
-    )
+        return None
+    record = RecordStore().read(guest)
+    return record.uuid if record and record.uuid else None
 
 
 def in_folders(

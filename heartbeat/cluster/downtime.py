@@ -48,13 +48,30 @@ class Downtime:
         """Return whether a command has stopped the guest and not released it."""
         return is_held(self._meta())
 
+    def may_have_started(self) -> bool:
+        """Return whether the guest may have run since a killed command stopped it.
+
+        It has not if it is still disabled, or if its start has failed. An older agent
+        does not know the ban.
+        """
+        state, seen = self._state(), observed.look(Deadline(ANSWERS_S), self._environ)
+        failed = {(one.resource, one.operation) for one in seen.failures}
+        is_down = _is_stopped(state.target_role) or (self._guest, "start") in failed
+        return bool(state.nodes) or not (is_down and self.ban())
+
+    def take_over(self, command: str) -> None:
+        """Make an open exchange that of another command."""
+        if self.ban():
+            self._set(EXCHANGE, command)
+
     def check_free(self, subcommand: str) -> None:
         """Raise Refused if another subcommand's exchange is open."""
         ban = self.ban()
         if ban and ban.split()[0] != subcommand:
             raise Refused(
                 f"the disks of {self._guest} are being exchanged; if that command was "
-                f"killed, finish it first: vmha {ban}"
+                f"killed, finish it first: vmha {ban}; if that fails, restore a copy: "
+                f"vmha backup restore {self._guest} --force"
             )
 
     @contextmanager
@@ -80,7 +97,7 @@ class Downtime:
                 raise
             if is_whole():
                 self._return_to(before)
-                self._await_start(before)
+                self._await_start()
 
     def release(self) -> None:
         """Start a guest that a killed command has left stopped, if it was to run."""
@@ -88,19 +105,22 @@ class Downtime:
             before = self._role_before()
             with _postponed():
                 self._return_to(before)
-            self._await_start(before)
+            self._await_start()
 
     def _meta(self) -> dict[str, str]:
-        cib = Cluster(self._environ).read(Deadline(ANSWERS_S))
-        return Configuration(cib).meta(self._guest)
+        """Return the guest's own meta attributes, without those of its group."""
+        cib = Configuration(Cluster(self._environ).read(Deadline(ANSWERS_S)))
+        return cib.pairs(cib.sources(self._guest), "meta_attributes")
 
     def _role_before(self) -> str:
-        """Return its target-role, "" for none; after a kill, the one from before.
+        """Return its own target-role, "" for none; after a kill, the one from before.
 
         A role that somebody has set since counts more.
         """
-        role, kept = self._state().target_role, self._meta().get(BEFORE, "")
-        return kept.replace(NONE, "") if kept and role == STOPPED else role
+        self._state()  # it raises if Pacemaker would not act
+        meta = self._meta()
+        role, kept = meta.get(TARGET_ROLE, ""), meta.get(BEFORE, "")
+        return kept.replace(NONE, "") if kept and _is_stopped(role) else role
 
     def _return_to(self, role: str) -> None:
         """Let the guest start; failed starts with its previous disks do not count."""
@@ -108,7 +128,8 @@ class Downtime:
         with suppress(AgentError):
             seen = observed.look(Deadline(ANSWERS_S), self._environ)
             if any(one.resource == self._guest for one in seen.failures):
-                words = ["crm_resource", "--refresh", "--resource", self._guest]
+                # Without --force, all resources of its group are refreshed.
+                words = ["crm_resource", "--refresh", "--force", "-r", self._guest]
                 pacemaker.answer(words, Deadline(ANSWERS_S), self._environ)
         self._set(TARGET_ROLE, role)
         self._set(BEFORE, "")
@@ -132,6 +153,8 @@ class Downtime:
         words = ["crm_resource", "--resource", self._guest, "--meta"]
         change = ["--set-parameter", name, "--parameter-value", value]
         if not value:
+            if name not in self._meta():
+                return  # Pacemaker 3.0 would fail
             change = ["--delete-parameter", name]
         pacemaker.answer([*words, *change], Deadline(ANSWERS_S), self._environ)
 
@@ -144,10 +167,11 @@ class Downtime:
                 )
             deadline.sleep(POLL_S)
 
-    def _await_start(self, role: str) -> None:
+    def _await_start(self) -> None:
         """Wait until the guest runs, or Pacemaker does not try any more."""
         deadline, idle = Deadline(STARTS_S), 0
-        while role != STOPPED and not self._is(STARTED):
+        is_to_run = not _is_stopped(self._state().target_role)
+        while is_to_run and not self._is(STARTED):
             is_idle = Cluster(self._environ).is_idle(Deadline(ANSWERS_S))
             idle = idle + 1 if is_idle else 0
             if deadline.expired() or idle > IDLE_LOOKS:
@@ -161,6 +185,10 @@ class Downtime:
         state = self._state()
         is_placed = bool(state.nodes) == (role == STARTED)
         return state.role == role and is_placed and not state.pending
+
+
+def _is_stopped(role: str) -> bool:
+    return role.lower() == STOPPED.lower()
 
 
 @contextmanager

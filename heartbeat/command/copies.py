@@ -48,6 +48,7 @@ def verify(
                 read = _all(store, streams)
                 is_failed = is_failed or not read or bool(store.unknown)
             every = store.read() if read else []
+            is_failed = bool(read and _unreadable(store, every, streams)) or is_failed
         except AgentError as error:
             if len(chosen) == 1:
                 raise
@@ -63,6 +64,17 @@ def verify(
             streams.line(f"{copy.guest}: the copy {copy.name} is damaged: {reason}")
         streams.line(f"{len(found) - len(damaged)} of {len(found)} copies are intact")
     return int(is_failed or bool(damaged))
+
+
+def _unreadable(store: Store, every: Sequence[Copy], streams: Streams) -> list[str]:
+    """Name the copies whose record is damaged, and return them."""
+    names = store.unreadable(every)
+    for name in names:
+        streams.say(
+            f"{store.guest}: the record of the copy {name} is damaged, so it cannot be "
+            f"verified; move {store.folder / name} away"
+        )
+    return names
 
 
 def _all(store: Store, streams: Streams) -> list[Copy]:
@@ -98,6 +110,7 @@ def listed(
         far = [now_s - c.at_s for c in own if c.offsite_s and c.at_s < now_s + AHEAD_S]
         is_late = age_s is None or age_s > backup.allowed_age_s
         is_wrong = is_wrong or is_late or any(copy.damage for copy in own)
+        is_wrong = bool(_unreadable(store, every, streams)) or is_wrong
         why = kept(own, backup, now_s)
         if store.invalid:
             why = {copy.name: why.get(copy.name, "invalid setting") for copy in own}

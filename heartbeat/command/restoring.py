@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
 from vmha.heartbeat.text import times
@@ -84,7 +85,10 @@ def run(
     if there:
         return _relayed(there, guest, request.name, arguments, streams)
     began_s = time.monotonic()
+    is_foreign = request.copy and not store.owner.owns(request.copy)
     notes = _done(restoring, request, arguments)
+    if request.copy and is_foreign:
+        notes += (f"the copy is of {whose(request.copy)}",)
     if arguments.json:
         answer = {"guest": guest, "copy": request.name or None, "notes": list(notes)}
         streams.json({**answer, "took_s": round(time.monotonic() - began_s, 1)})
@@ -127,10 +131,10 @@ def _request(
         raise Refused(obstacle(guest, before))
     copy = chosen(store, at, arguments.foreign)
     age = times.duration(time.time() - copy.at_s)
-    whose = "" if store.owner.owns(copy) else f" It is a copy of {_whose(copy)}."
+    foreign = "" if store.owner.owns(copy) else f" It is a copy of {whose(copy)}."
     question = (
-        f"The copy {copy.name} was taken at {times.both(copy.at_s)}, {age} ago.{whose}"
-        f"\nStop {guest} and restore its disks from it?"
+        f"The copy {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
+        f"{foreign}\nStop {guest} and restore its disks from it?"
     )
     return Request(question, copy.name, copy)
 
@@ -153,17 +157,12 @@ def chosen(store: Store, at: str, is_foreign: bool = False) -> Copy:
         return copy
     other = store.up_to(until_s, True, at.strip())
     if other is not None:
-        why = store.unknown or f"the copy {other.name} is of {_whose(other)}"
+        why = store.unknown or f"the copy {other.name} is of {whose(other)}"
         raise CannotDo(f"{why}; to use {other.name}, add --foreign", "--foreign")
     raise CannotDo(
         f"guest {store.guest} has no verified copy{f' for --at {at}' if at else ''}: "
         f"vmha backup list {store.guest}"
     )
-
-
-def _whose(copy: Copy) -> str:
-    cluster = f" in cluster {copy.cluster}" if copy.cluster else ""
-    return f"the guest with UUID {copy.uuid or '(none)'}{cluster}"
 
 
 def _until_s(at: str) -> float:

@@ -55,7 +55,7 @@ class Part(NamedTuple):
 
     ``new`` is the file with what it gets, ``former`` the one that keeps what it had.
     ``has_former`` is False if it was lost before the restore. Then it gets ``owner``
-    (user:group) and ``mode``.
+    (user:group) and ``mode``. ``node`` is where the guest ran until the restore.
     """
 
     kind: Kind
@@ -66,6 +66,7 @@ class Part(NamedTuple):
     mode: int = 0o600
     step: Step = Step.OLD
     has_former: bool = False
+    node: str = ""
 
 
 class Restore(NamedTuple):
@@ -73,6 +74,8 @@ class Restore(NamedTuple):
 
     ``may_have_run``: the agent could start the guest while the exchange was open.
     ``was_mixed``: the disks from before the restore do not belong together either.
+    ``uuid`` is that in the guest's definition, None if it is not known. ``converted``
+    is the text of the record in the first format from which this one was made.
     """
 
     copy: str
@@ -81,6 +84,8 @@ class Restore(NamedTuple):
     notes: tuple[str, ...] = ()
     may_have_run: bool = False
     was_mixed: bool = False
+    uuid: str | None = None
+    converted: str = ""
 
     @property
     def is_open(self) -> bool:

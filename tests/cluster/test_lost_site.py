@@ -64,7 +64,8 @@ def counts(lab):
     """Return the number that the guest has found on its disk at each boot."""
     node = lab.node(lab.cluster.wait_running(GUEST))
     console = node.path(f"{files.SERIALS}/{GUEST}.serial")
-    return [int(one) for one in COUNT.findall(console.read_text(errors="replace"))]
+    text = console.read_text(errors="replace") if console.exists() else ""
+    return [int(one) for one in COUNT.findall(text)]
 
 
 @pytest.mark.long

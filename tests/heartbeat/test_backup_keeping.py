@@ -85,7 +85,8 @@ def test_without_its_definition_a_guest_is_known_only_where_it_runs(
         back_up(site)
     records.write("db1", Record("db1", UUID, "qemu", "qemu:///system", ""))
     assert db1(site).owner == OWN
-    records.note_definition("db1", "<domain><name>db1</name></domain>")
+    site.config.write_text("<domain><name>db1</name></domain>")
+    records.note_definition("db1", f"<domain><uuid>{UUID}</uuid></domain>")
     assert db1(site).owner == Owner("demo", ""), "libvirt has invented that UUID"
 
 

@@ -26,7 +26,7 @@ def test_a_restore_can_be_reverted_or_confirmed(nodes):
     assert "no restore" in refused(nodes, *REVERT)
 
 
-def test_uefi_variables_return_on_every_node_and_a_revert_gives_each_its_own(nodes):
+def test_uefi_variables_return_on_every_node_in_a_restore_and_a_revert(nodes):
     def variables():
         files = (nodes.local(node, NVRAM) for node in nodes.NODES)
         return [file.read_text() if file.exists() else None for file in files]
@@ -36,7 +36,7 @@ def test_uefi_variables_return_on_every_node_and_a_revert_gives_each_its_own(nod
     assert variables() == ["1", "1"]
     nodes.migrate()
     done(nodes, *REVERT)
-    assert variables() == ["2", None]
+    assert variables() == ["2", "2"]
 
 
 def test_a_node_that_does_not_get_the_variables_is_named(nodes):
@@ -135,6 +135,21 @@ def test_a_block_device_that_is_too_small_is_refused(nodes, device, tmp_path):
     assert "grow the device" in refused(nodes, *RESTORE)
 
 
+def test_a_folder_that_fills_while_a_device_is_kept_costs_only_a_restart(nodes, device):
+    def fill():
+        def hook(event, words):
+            if event == "os.rename" and str(words[1]).endswith("img.vmha-former"):
+                nodes.fill(2 * BLOCK)
+
+        sys.addaudithook(hook)
+
+    nodes.use_device(device)
+    _, now = then_and_now(nodes)
+    assert nodes.vmha(*RESTORE, prepare=fill).code == 2
+    assert (nodes.starts(), nodes.leftovers()) == ([now], [])
+    assert "may need" in refused(nodes, *RESTORE)
+
+
 def test_a_disk_behind_a_link_is_restored_where_the_link_leads(nodes):
     link = nodes.images["vda"]
     link.rename(nodes.shared / "real.img")
@@ -212,6 +227,35 @@ def test_the_copy_of_another_guest_with_this_name_needs_its_own_consent(nodes):
     assert "--foreign" in refused(nodes, *RESTORE)
     done(nodes, *RESTORE, "--foreign", node="n2")
     assert nodes.content() == then
+
+
+def test_a_revert_leaves_another_guest_with_this_name_alone(nodes):
+    then_and_now(nodes)
+    done(nodes, *RESTORE)
+    nodes.new_guest()
+    assert "another guest" in refused(nodes, *REVERT)
+
+
+def test_without_a_definition_no_other_clusters_guest_is_chosen(nodes):
+    then, _ = then_and_now(nodes)
+    nodes.new_guest()
+    record = nodes.folder / nodes.back_up() / "record.json"
+    text = record.read_text()
+    lose(nodes, nodes.config)
+    assert "several guests" in refused(nodes, *RESTORE, "--foreign")
+    record.write_text(json.dumps({**json.loads(text), "cluster": "another"}))
+    done(nodes, *RESTORE, "--foreign")
+    assert nodes.content() == then
+
+
+def test_a_copy_with_a_damaged_record_is_reported_and_no_other_is_restored(nodes):
+    then_and_now(nodes)
+    name = nodes.back_up()
+    (nodes.folder / name / "record.json").write_bytes(bytes(100))
+    for action in ("list", "verify"):
+        answer = nodes.vmha("backup", action)
+        assert (answer.code, name in answer.said) == (1, True)
+    refused(nodes, *RESTORE, "--at", name)
 
 
 def test_a_time_from_the_list_chooses_its_copy_and_the_question_shows_both(nodes):

@@ -20,7 +20,7 @@ from lab.backups.commands import (
     then_and_now,
 )
 from lab.backups.killing import KILLED
-from lab.backups.site import NVRAM
+from lab.backups.site import NVRAM, blocks
 
 BAN = "vmha-exchange"
 
@@ -141,25 +141,26 @@ def test_an_image_that_somebody_has_put_there_meanwhile_is_not_overwritten(nodes
     assert (nodes.images["vdb"].read_text(), nodes.starts()) == ("by hand", [])
 
 
-def test_a_device_on_which_the_guest_may_have_run_is_not_overwritten(nodes, device):
+@pytest.mark.parametrize("why", ["the ban is removed", "an older agent"])
+def test_a_device_on_which_the_guest_has_run_is_not_overwritten(nodes, device, why):
     nodes.use_device(device)
-    then, _ = then_and_now(nodes)
+    then, now = then_and_now(nodes)
     interrupt(nodes, at("subprocess.Popen", "'-n'"))
-    nodes.set_meta(BAN, "")
-    nodes.change(failed=False)
+    if why == "the ban is removed":
+        nodes.set_meta(BAN, "")
     nodes.enable()
+    nodes.change(failed=False, node="n1")
     nodes.write(2, 3)
     newest = nodes.content()
     answer = nodes.vmha(*RESTORE)
     assert (answer.code, "--force" in answer.said, nodes.content()) == (2, True, newest)
-    former = nodes.config.with_name("vda.img.vmha-former")
-    assert "move it away" in nodes.vmha(*RESTORE, "--force").said
-    former.rename(nodes.shared / "kept")
-    done(nodes, *RESTORE)
+    assert len(done(nodes, *RESTORE, "--force")["notes"]) == 2
     assert nodes.content() == then
     done(nodes, *REVERT)
     assert nodes.content() == newest
-    assert [*nodes.folder.glob("given-up-*/*/vdb.vmha-former")]
+    (first,) = nodes.config.parent.glob("*given-up*")
+    (second,) = nodes.folder.glob("given-up-*/vdb.vmha-former")
+    assert (blocks(first, "qcow2"), blocks(second, "qcow2")) == now
 
 
 @pytest.mark.parametrize("lost", ["record", "damaged record", "storage"])
@@ -167,7 +168,8 @@ def test_an_exchange_that_nobody_can_finish_is_replaced_by_a_new_restore(nodes, 
     then, _ = then_and_now(nodes)
     interrupt(nodes, SECOND_DISK)
     (record,) = nodes.folder.glob("restore-*/restore.json")
-    for file in nodes.config.parent.glob("*.img*" if lost == "storage" else "*-former"):
+    files = {"record": "*-former", "storage": "*.img*"}.get(lost, "nothing")
+    for file in nodes.config.parent.glob(files):
         file.unlink()
     if lost == "record":
         shutil.rmtree(record.parent)
@@ -191,6 +193,13 @@ def test_a_role_that_was_set_after_a_killed_restore_counts(nodes):
     assert nodes.node()
 
 
+def test_a_restore_that_dies_before_the_start_is_finished(nodes):
+    then, _ = then_and_now(nodes)
+    interrupt(nodes, BEFORE_THE_START)
+    done(nodes, *RESTORE, node="n2")
+    assert nodes.starts() == [then]
+
+
 def test_a_killed_confirmation_cannot_be_reverted(nodes):
     then, _ = then_and_now(nodes)
     done(nodes, *RESTORE)
@@ -200,8 +209,18 @@ def test_a_killed_confirmation_cannot_be_reverted(nodes):
 
 
 def test_a_restore_waits_for_a_killed_revert_of_a_snapshot(nodes):
-    then_and_now(nodes)
+    then, _ = then_and_now(nodes)
     nodes.set_meta("target-role", "Stopped")
     nodes.set_meta(BAN, "snapshot revert db1 old")
     answer = refused(nodes, *RESTORE, "--json")
     assert "vmha snapshot revert db1 old" in json.loads(answer)["errors"][0]["message"]
+    done(nodes, *RESTORE, "--force")
+    nodes.enable()
+    assert nodes.starts() == [then]
+
+
+def test_a_second_restore_by_an_older_vmha_is_not_deleted(nodes):
+    then_and_now(nodes)
+    done(nodes, *RESTORE)
+    (nodes.folder / "restore.json").write_text('{"copy": "c", "paths": []}')
+    assert "older vmha" in refused(nodes, *CONFIRM)

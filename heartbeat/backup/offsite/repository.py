@@ -270,13 +270,13 @@ class Repository:
         if code == 12 or "wrong password" in said:
             return Refused(f"{self._place} does not take the password in {self._file}")
         if code == 11 or "already locked" in said:
-            return Busy(f"{self._place} is locked by another node, which cleans it up")
+            return Busy(f"{self._place} is locked: another node uses it")
         for secret in filter(None, self._secrets):
             said = said.replace(secret, "***")
         reason = _LOGIN.sub("://", _reason(said)) or f"restic ended with {code}"
         if _SILENT.search(said):
             return Unreachable(f"{self._place} does not answer: {reason}")
-        if code == 10 or "Is there a repository" in said:
+        if code == 10 or ("Is there a repository" in said and _ABSENT.search(said)):
             return Refused(
                 f"{self._place} has no repository yet; create it: "
                 f"(set -a; . {self._file}; restic init)"
@@ -296,6 +296,8 @@ def _reason(said: str) -> str:
     return (fatal or "".join(lines[-1:])).removeprefix("Fatal: ").partition("\n")[0]
 
 
+# restic asks whether there is a repository also if the server refuses the login.
+_ABSENT = re.compile(r"does not exist|no such file|not found", re.IGNORECASE)
 _SILENT = re.compile(
     r"connection (refused|reset|timed out)|no route to host|no such host|i/o timeout"
     r"|network is unreachable|could not resolve|unable to start the sftp session",

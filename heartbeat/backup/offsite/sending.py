@@ -149,9 +149,12 @@ def _stored(
     unread = {*map(os.path.basename, parent.places)} if parent else set()
     try:
         _check(store, [one for one in chain if one.name not in unread], say)
-    except AgentError:
-        with suppress(AgentError):
+    except AgentError as error:
+        try:
             repository.forget([made])
+        except AgentError as reason:
+            stays = f"its snapshot {made} stays off site, and is no use: {reason}"
+            raise Refused(f"{error}; {stays}") from error
         raise
     with suppress(Refused):  # on storage without locks it may be deleted by now
         place = store.folder / copy.name

@@ -3,6 +3,7 @@
 - ``plan``         what a copy replaces in the guest, or why it cannot
 - ``restoring``    the state machine
 - ``obstacles``    whether a recorded restore can be finished; pure
+- ``abandon``      gives up an exchange that nobody can finish
 - ``preparation``  writes the new files while the guest runs
 - ``exchange``     the steps for an image and for a block device
 - ``firmware``     the steps for UEFI variables and TPM state, on every node

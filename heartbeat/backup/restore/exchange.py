@@ -23,7 +23,7 @@ from vmha.heartbeat.records.restores import Part, Step, sync_folder
 
 FORMER = "vmha-former"
 RAW = "raw"
-ACL = "system.posix_acl_access"
+ACCESS = ("system.posix_acl_access", "system.nfs4_acl", "security.selinux")
 
 
 class Steps(Protocol):
@@ -100,7 +100,11 @@ class DeviceSteps:
         """Copy its content to an image in the folder of copies."""
         Path(part.former).unlink(missing_ok=True)
         watch = Watch(f"keeping what {part.path} has", self._say)
-        images.copy(part.path, RAW, part.former, watch)
+        try:
+            images.copy(part.path, RAW, part.former, watch)
+        except BaseException:
+            Path(part.former).unlink(missing_ok=True)  # the record needs the room
+            raise
         return True
 
     def put(self, part: Part) -> str:
@@ -144,7 +148,7 @@ def _rename(old: str, new: str) -> None:
 
 
 def _give_access(part: Part) -> None:
-    """Give the new image the owner, mode and ACL of the one that it replaces.
+    """Give the new image the owner, mode, ACL and label of the one that it replaces.
 
     Only now: while the guest ran, libvirt had given its image to QEMU's user.
     """
@@ -152,9 +156,11 @@ def _give_access(part: Part) -> None:
         status = os.stat(part.former)
         os.chown(part.new, status.st_uid, status.st_gid)
         # With an ACL, the group's bits of the mode are the ACL's mask (acl(5)).
-        with suppress(OSError):
-            os.setxattr(part.new, ACL, os.getxattr(part.former, ACL))
-        os.chmod(part.new, stat.S_IMODE(status.st_mode))
+        for name in ACCESS:
+            with suppress(OSError):  # it has none
+                os.setxattr(part.new, name, os.getxattr(part.former, name))
+        if os.stat(part.new).st_mode != status.st_mode:  # NFS 4 would drop the ACL
+            os.chmod(part.new, stat.S_IMODE(status.st_mode))
         return
     user, group = (int(n) if n.isdecimal() else n for n in part.owner.split(":"))
     try:

@@ -85,10 +85,15 @@ class FirmwareSteps:
         return self._undone(part, done)
 
     def take_back(self, part: Part) -> str:
-        """Give each node its own file again."""
+        """Give all nodes the file with which the guest ran last.
+
+        If it was stopped before the restore, each node gets its own one again.
+        """
         if part.step is Step.OLD:
             return ""
         kept, remove = _kept(part), REMOVE.format(path=shlex.quote(part.path))
+        if last := kept.get(part.node):
+            kept = dict.fromkeys(kept, last)
         # Removals come first: a node that did not see a shared file may see it by now.
         done = [n for n in kept if not kept[n] and self._hosts.run(n, remove, "")]
         done += [n for n, had in kept.items() if had and self._write(n, part, had)]

@@ -15,7 +15,9 @@ from pathlib import Path
 from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import disks, images
 from vmha.heartbeat.backup.definition import URI, definition_of, disks_of, resolved
 from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
 
 HAS_FILE = "[ ! -e {} ] || echo yes"
 DEFINED = "virsh -q -c {} list --all --persistent --name --uuid"
+RECORD_BYTES = 1024**2
 BESIDE = "restore the guest beside this one with --as NAME"
 
 OtherDisks = Callable[[], Mapping[str, str]]
@@ -59,6 +62,7 @@ class Plan(NamedTuple):
 
     sources: tuple[Source, ...]
     notes: tuple[str, ...]
+    uuid: str
     definition: str
     lost: File | Persistent | None
 
@@ -72,10 +76,14 @@ class Planner:
         self._place = store.folder / copy.name
         self._work = work
         self._hosts = hosts
+        self._needed_bytes = RECORD_BYTES
         self._notes = [f"the copy lacks {copy.left_out}"] if copy.left_out else []
 
-    def plan(self, other_disks: OtherDisks) -> Plan:
-        """Return the plan; raises OSError or AgentError."""
+    def plan(self, other_disks: OtherDisks, is_forced: bool) -> Plan:
+        """Return the plan; raises OSError or AgentError.
+
+        ``is_forced``: previous images of an interrupted restore will be put aside.
+        """
         parameters = self._store.parameters
         text = (self._place / DEFINITION).read_text("utf-8")
         uri = parameters.get("hypervisor") or URI
@@ -89,8 +97,14 @@ class Planner:
             if guest:
                 raise Refused(f"{disk.source} is a disk of {guest} now: {BESIDE}")
         sources = [self._disk(copied, disk, now) for copied, disk in pairs]
+        for part, *_ in () if is_forced else sources:
+            if part.kind is Kind.IMAGE and os.path.lexists(part.former):
+                raise Refused(
+                    f"{part.former} is from a restore whose record is lost, and may "
+                    "have the guest's newest data: move it away"
+                )
         sources += [*self._nvram(now), *self._tpm(then, now)]
-        return Plan(tuple(sources), tuple(self._notes), text, lost)
+        return Plan(tuple(sources), tuple(self._notes), declared_uuid(now), text, lost)
 
     def _lost_definition(self, then: Document, uri: str) -> File | Persistent | None:
         """Return the place of the guest's definition if no node has one."""
@@ -184,10 +198,11 @@ class Planner:
                 f"{copied.size_bytes}: grow the device first"
             )
         free = shutil.disk_usage(self._store.folder).free
-        if free < has_bytes:
+        self._needed_bytes += has_bytes + has_bytes // 100  # with qcow2's tables
+        if free < self._needed_bytes:
             raise Refused(
                 f"{self._store.folder} has {size(free)} free, and to keep what "
-                f"{device} has now may need {size(has_bytes)}"
+                f"{device} has now may need {size(self._needed_bytes)}"
             )
         file_in_copy = self._place / copied.file
         former = self._work / f"{copied.target}.{FORMER}"
@@ -197,11 +212,6 @@ class Planner:
     def _image(self, copied: CopiedDisk, disk: Disk) -> Source:
         path = os.path.realpath(disk.source)  # a link may be this node's alone
         part = Part(Kind.IMAGE, path, f"{path}.{images.NEW}", f"{path}.{FORMER}")
-        if os.path.lexists(part.former):
-            raise Refused(
-                f"{part.former} is from a restore whose record is lost: move it away, "
-                "or delete it"
-            )
         origin = self._copy.origins.get(copied.file)
         options = origin.options if origin and copied.kind == disk.kind else ""
         if self._is_lost(disk.source):
@@ -224,6 +234,8 @@ class Planner:
     def _firmware(self, file: str, path: str) -> Source:
         kept = self._work / file.replace("/", "-")
         part = Part(Kind.FIRMWARE, path, f"{kept}.{images.NEW}", f"{kept}.{FORMER}")
+        if RecordStore().read(self._store.guest):
+            part = part._replace(node=self._hosts.nodes.own)
         return Source(self._owned(part, file), self._place / file)
 
     def _nvram(self, now: Document) -> Iterator[Source]:
@@ -231,7 +243,8 @@ class Planner:
         origin = self._copy.origins.get(NVRAM)
         # Where libvirt chooses the firmware, it also chooses the file's format.
         is_chosen = not (now.text_at("os/nvram") or now.parts("os/nvram/source"))
-        if is_chosen and origin and origin.path == f"{path.removesuffix('.fd')}.qcow2":
+        stem = os.path.splitext(path)[0]
+        if is_chosen and origin and os.path.splitext(origin.path)[0] == stem:
             path = origin.path
         if path and is_copied:
             yield self._firmware(NVRAM, path)

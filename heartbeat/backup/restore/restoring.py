@@ -16,26 +16,25 @@ have run: then nothing is overwritten, and nothing is taken back by itself.
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from vmha.agents.domainxml import firmware
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.hold import exclusive, held
 from vmha.heartbeat.backup.progress import Say
-from vmha.heartbeat.backup.restore import version1
+from vmha.heartbeat.backup.restore import abandon, version1
 from vmha.heartbeat.backup.restore.exchange import DeviceSteps, ImageSteps, Steps
 from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.plan import OtherDisks, Plan, Planner
 from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
-from vmha.heartbeat.records.copies import name_of
 from vmha.heartbeat.records.restores import (
     FILE,
     Kind,
@@ -85,6 +84,8 @@ class Restoring:
     def state(self) -> Restore | None:
         """Return the restore that is under way, or not confirmed yet."""
         found = self._record.read()
+        if found:
+            version1.check_converted(self._store.folder, found)
         if found or not (self._store.folder / FILE).exists():
             return found
         nvram = ""
@@ -100,16 +101,17 @@ class Restoring:
     def is_stuck(self) -> bool:
         """Return whether there is an open exchange, or a record that cannot be read."""
         try:
+            self._downtime.check_free("backup")
             restore = self.state()
         except Refused:
             return True
         return restore is not None and restore.is_open
 
-    def plan(self, copy: Copy) -> Plan:
+    def plan(self, copy: Copy, is_forced: bool = False) -> Plan:
         """Return what a new restore would do; nothing is changed."""
         planner = Planner(self._store, copy, self._record.folder, self._hosts)
         with _failing("nothing was changed"):
-            return planner.plan(self._other_disks)
+            return planner.plan(self._other_disks, is_forced)
 
     def restore(self, copy: Copy, is_forced: bool = False) -> tuple[str, ...]:
         """Give the guest the disks of a copy.
@@ -117,14 +119,18 @@ class Restoring:
         ``is_forced``: an open exchange is given up first; none of its files is lost.
         """
         with self._alone():
+            left = []
             if is_forced and self.is_stuck():
-                self._give_up()
+                plan = self.plan(copy, is_forced)
+                self._downtime.take_over(f"backup restore {self._store.guest}")
+                with _failing("the interrupted restore cannot be given up"):
+                    left = abandon.give_up(self._record, plan)
             before = self._settled()
             if before:
                 raise Refused(obstacle(self._store.guest, before))
             with held(self._store.folder, copy.name):
                 self._begin(copy)
-            return self._now.notes
+            return (*self._now.notes, *left)
 
     def finish(self, copy: str) -> tuple[str, ...]:
         """Finish the restore of a copy, which a killed command has begun."""
@@ -135,6 +141,7 @@ class Restoring:
             if restore.copy != copy or not can_finish(restore):
                 raise Refused(obstacle(self._store.guest, restore))
             if restore.phase is Phase.EXCHANGING:
+                self._check_same_guest(restore)
                 self._resume()
             return self._now.notes
 
@@ -198,7 +205,7 @@ class Restoring:
         if (self._store.folder / FILE).exists():
             self._write()
             (self._store.folder / FILE).unlink()
-        elif restore.is_open and not self._downtime.ban():
+        elif restore.is_open and self._downtime.may_have_started():
             self._write(may_have_run=True)
         if restore.is_open:
             return self._now
@@ -209,22 +216,12 @@ class Restoring:
         self._clean()
         return None
 
-    def _give_up(self) -> None:
-        """Put the record of an open exchange aside, with what it keeps."""
-        aside = self._store.folder / f"given-up-{name_of(time.time())}"
-        kept = [self._record.folder, self._store.folder / FILE]
-        kept += self._store.folder.glob(f"*{version1.DEVICE}*")
-        with _failing("the open restore cannot be given up"):
-            aside.mkdir(mode=0o700)
-            for one in filter(os.path.lexists, kept):
-                one.rename(aside / one.name)
-
     def _begin(self, copy: Copy) -> None:
         plan = self.plan(copy)
         parts = tuple(source.part for source in plan.sources)
         # Held without a record, it has an exchange that nobody can finish.
         was_mixed = self._downtime.is_held()
-        restore = Restore(copy.name, Phase.PREPARING, parts, plan.notes)
+        restore = Restore(copy.name, Phase.PREPARING, parts, plan.notes, uuid=plan.uuid)
         self._now = self._record.write(restore._replace(was_mixed=was_mixed))
         with _failing("the guest was not changed"):
             prepare(plan, self._store.folder, copy.name, self._say)
@@ -242,8 +239,7 @@ class Restoring:
         with ExitStack() as stack:
             if any(one.kind is Kind.DEVICE for one in self._now.parts):
                 stack.enter_context(held(folder, copy))
-                with verification.checked(folder, copy, self._say):
-                    self._say(f"verifying {copy}")
+                verification.check_chain(folder, copy, self._say)
             with self._stopped(self._command()):
                 self._check_parts()
                 self._exchange()
@@ -286,9 +282,24 @@ class Restoring:
             for one in restore.parts:
                 if _has_lost_former(one):
                     raise Refused(f"this node does not find {one.former}; {keep}")
+        self._check_same_guest(restore)
         taken = self._other_disks()
         for path in {os.path.realpath(one.path) for one in disks} & {*taken}:
             raise Refused(f"{path} is a disk of {taken[path]} now")
+
+    def _check_same_guest(self, restore: Restore) -> None:
+        """Raise Refused if the name and the paths are another guest's by now."""
+        guest = self._store.guest
+        try:
+            uuid = declared_uuid(definition_of(guest, self._store.parameters))
+        except AgentError:  # its definition is lost
+            return
+        if restore.uuid not in (None, uuid):
+            how = "restore --force" if restore.is_open else "confirm"
+            raise Refused(
+                f"the restore of {restore.copy} was of another guest with the name "
+                f"{guest}; to end it: vmha backup {how} {guest}"
+            )
 
     def _check_parts(self) -> None:
         for part in self._now.parts:
@@ -331,7 +342,8 @@ class Restoring:
                 # Without the image, the previous one is the last that there is.
                 if self._now.phase is Phase.CLEANING and os.path.exists(part.path):
                     Path(part.former).unlink(missing_ok=True)
-            version1.remove_links(self._store.folder)
+            if self._now.converted:
+                version1.remove_links(self._store.folder)
         self._record.remove()
         self._now = self._now._replace(copy="")
 

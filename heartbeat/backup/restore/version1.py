@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from vmha.agents.protocol.errors import Refused
@@ -29,7 +30,8 @@ def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
     has left the guest stopped.
     """
     try:
-        pairs = json.loads((folder / FILE).read_text("utf-8"))
+        text = (folder / FILE).read_text("utf-8")
+        pairs = json.loads(text)
         copy, paths = str(pairs["copy"]), [str(path) for path in pairs["paths"]]
         parts = [_part(path) for path in paths]
     except FileNotFoundError as error:
@@ -42,7 +44,7 @@ def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
     disks = [one for one in parts if one not in local]
     is_done = bool(pairs.get("done_s"))
     if pairs.get("is_confirmed"):
-        return Restore(copy, Phase.CLEANING, tuple(parts))
+        return Restore(copy, Phase.CLEANING, tuple(parts), converted=text)
     if is_held or not is_done:
         _check_present(disks)
     # Firmware files were exchanged on one node alone, which may be another one.
@@ -53,7 +55,18 @@ def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
         tuple(one for one in parts if one not in unseen),
         tuple(f"{one.path} was exchanged on another node only" for one in unseen),
         may_have_run=not is_held,
+        converted=text,
     )
+
+
+def check_converted(folder: Path, restore: Restore) -> None:
+    """Raise Refused if a node with an older vmha has begun a second restore."""
+    with suppress(FileNotFoundError):
+        if (folder / FILE).read_text("utf-8", "replace") != restore.converted:
+            raise Refused(
+                f"a node with an older vmha has begun another restore ({folder / FILE})"
+                ": confirm or revert that one there first"
+            )
 
 
 def _unreadable(folder: Path) -> Refused:

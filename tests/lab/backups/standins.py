@@ -37,6 +37,8 @@ def install(site, node):
             site.change(failed=False)
         else:
             name = words[5]
+            if words[4] == "--delete-parameter" and name not in site.state()["meta"]:
+                raise Refused("crm_resource failed: No such object")  # as 3.0.0 does
             site.set_meta(name, words[7] if words[4] == "--set-parameter" else "")
         killing.spared.pop()
         return ""

@@ -1,0 +1,33 @@
+"""Gives up an exchange that nobody can finish, and deletes nothing of it.
+
+Called by ``restoring`` for ``--force``, after the new restore is planned.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+
+from vmha.heartbeat.backup.restore.plan import Plan
+from vmha.heartbeat.backup.restore.version1 import DEVICE
+from vmha.heartbeat.records.copies import name_of
+from vmha.heartbeat.records.restores import FILE, Kind, RestoreRecord
+
+
+def give_up(record: RestoreRecord, plan: Plan) -> list[str]:
+    """Rename the previous images and the record; return notes. Raises OSError."""
+    suffix, folder = f"given-up-{name_of(time.time())}", record.folder.parent
+    moves = {
+        Path(one.part.former): Path(f"{one.part.path}.vmha-{suffix}")
+        for one in plan.sources
+        if one.part.kind is Kind.IMAGE
+    }
+    for one in (*folder.glob(f"*{DEVICE}*"), folder / FILE, record.folder):
+        moves[one] = folder / f"{suffix}-{one.name}"
+    moves = {old: new for old, new in moves.items() if os.path.lexists(old)}
+    for old, new in moves.items():
+        if os.path.lexists(new):
+            raise FileExistsError(0, "it exists already", str(new))
+        old.rename(new)
+    return [f"{new} is left from the interrupted restore" for new in moves.values()]
