@@ -9,6 +9,7 @@ import subprocess
 from typing import TYPE_CHECKING
 
 import pytest
+from lab.checkout import guide
 from lab.clusters.commanded import Vmha
 from lab.clusters.examples import empty
 from lab.clusters.mountstats import nfs
@@ -129,7 +130,9 @@ def test_add_and_plan_say_how_long_a_guest_on_nfs_waits(tmp_path, monkeypatch):
     config.write_text(DOMAIN)
     assert vmha("add", str(config), "--file", str(vmha.file), "--yes", "--force") == 0
     assert "web waits for /srv/guests" in vmha.said
-    assert "lease-time=10" in vmha.said
+    (page,) = (b for h, _, b in guide.blocks("storage.md") if h == "The server's lease")
+    for command in page.splitlines()[1:]:  # tests/machines runs them on a server
+        assert command in vmha.said
 
     vmha("plan")
     assert "/srv/guests" not in vmha.said, "these are not the mounts of a saved CIB"

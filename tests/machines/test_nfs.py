@@ -1,5 +1,6 @@
 """The recipe for NFS, with the kernel's client and server."""
 
+import re
 import time
 
 import pytest
@@ -15,8 +16,12 @@ HOLD = """
     qemu-img create -q -f qcow2 /srv/guests/held.qcow2 1M
     systemd-run -q qemu-io -n -c 'write 0 512' -c 'sleep 9000000' /srv/guests/held.qcow2
 """
-IS_LOCKED = 'grep "POSIX.*:$(cd /guests; stat -c %i held.qcow2) " /proc/locks'
+IS_LOCKED = 'grep "POSIX.*:$(stat -c %i /guests/{}.qcow2) " /proc/locks'
 OPEN = "qemu-io -c quit /srv/guests/held.qcow2"
+# The guest's BIOS spins while its disk waits. Its node's clock then runs at a fifteenth
+# of the server's (machine.CLOCK), and the node may miss the grace time.
+THROTTLE = "virsh schedinfo web --live --set vcpu_quota=10000"
+FAILURE = re.compile(r'<failure op_key="(.*?)_.* exitstatus="(.*?)"')
 
 
 @pytest.fixture(scope="module")
@@ -43,6 +48,7 @@ def test_with_the_default_lease_the_guest_survives_its_node(pair, web, figures):
 def test_the_guest_runs_on_while_the_lease_is_shortened(pair, web):
     node = web.home
     boots = web.said(node, "found")
+    node.run(THROTTLE)
     pair.type("The server's lease")
     # The server expires no client before its whole grace time is over. Only it is asked
     # meanwhile: a node that is kept busy would be too slow to reclaim its locks.
@@ -50,6 +56,10 @@ def test_the_guest_runs_on_while_the_lease_is_shortened(pair, web):
     for one in pair.nodes:
         one.until("grep -q lease_time=10, /proc/self/mountstats")
     web.wait_written(node, web.said(node, "wrote")[-1])
+    pair.server.run(IS_LOCKED.format("web"))
+    failures = FAILURE.findall(node.run("crm_mon --output-as xml"))
+    assert set(failures) <= {("guests-guard", "OCF_DEGRADED")}
+    node.run("crm_resource --cleanup --resource guests-guard")
     pair.settle()
     assert web.home is node
     assert web.said(node, "found") == boots
@@ -75,7 +85,7 @@ def failover(pair, web):
     dead = web.home
     survivor = pair.other(dead)
     dead.run(HOLD)
-    pair.server.until(IS_LOCKED)
+    pair.server.until(IS_LOCKED.format("held"))
 
     def free_s():
         while dead.is_on():
