@@ -33,8 +33,10 @@ from lab.waiting import until
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 CLONE, NEW_ADDRESS = "office2", "192.0.2.50"
+VIRTUALDOMAIN = "ocf:heartbeat:VirtualDomain"
 CHANGE = ("--file", FILE, "--yes", "--wait", "300")
 ADD = ("add", Lab.guest_file(GUEST), "--class", "gold", *CHANGE)
+AWAY = ("--yes", "--no-return", "--uncovered")  # of three nodes, no second may fail
 TOKEN_MS = 5000  # the firmware takes a whole processor while it boots
 
 
@@ -50,7 +52,7 @@ def own_lab(debs, suite):
         token_ms=TOKEN_MS,
         progress=Progress(sys.stderr),
         quick=True,
-        more_packages=(*uefi.PACKAGES, "xorriso"),
+        more_packages=(*uefi.PACKAGES, "python3-jinja2", "xorriso"),
     ) as made:
         usual.provide(made)
         yield made
@@ -81,8 +83,8 @@ def lab(own_lab, watch):
 
 def found(lab):
     """Return the checks of the doctor that have something to say about the guest."""
-    findings = answer(lab.nodes[-1], "check", FILE, "--live", codes=(0, 1))["findings"]
-    return {one["check"] for one in findings if GUEST in str(one)}
+    checked = answer(lab.nodes[-1], "check", FILE, "--live", codes=(0, 1, 2))
+    return {one["check"] for one in checked["findings"] if GUEST in str(one)}
 
 
 def test_with_a_local_tpm_it_is_added_only_by_force_and_migrates_live(own_lab, watch):
@@ -92,7 +94,7 @@ def test_with_a_local_tpm_it_is_added_only_by_force_and_migrates_live(own_lab, w
     try:
         kept, source, booted = mark(lab), home(lab), boot(lab)
         assert "guest-firmware" in found(lab)
-        vmha(desk, "maintain", source.name, "--yes", "--no-return", "--", "true")
+        vmha(desk, "maintain", source.name, *AWAY, "--", "true")
         assert home(lab) is not source
         assert (boot(lab), marks(lab)) == (booted, kept)
         await_address(lab, uefi.ADDRESS)
@@ -104,7 +106,8 @@ def test_the_commands_that_only_look_know_it(lab):
     desk, node, booted = lab.nodes[-1], home(lab).name, boot(lab)
     assert "guest-firmware" not in found(lab)
     assert answer(desk, "explain", GUEST)["node"] == node
-    vmha(desk, "metrics", "--write")  # as the ledger's timer does
+    for one in lab.nodes:
+        vmha(one, "metrics", "--write")  # as the ledger's timer does
     for words in (
         ("status", "--all"),
         ("plan", "--all"),
@@ -124,14 +127,15 @@ def test_the_commands_that_only_look_know_it(lab):
 
 
 def test_its_copy_boots_in_a_drill_and_as_a_clone_with_an_empty_tpm(lab):
-    copied, node = mark(lab), home(lab)
+    node = home(lab)
+    mark(lab)
     vmha(node, "backup", "create", GUEST)
     kept = mark(lab)
     (trial,) = answer(node, "backup", "drill", GUEST, "--timeout", "400")["trials"]
     assert trial["outcome"] == "passed"
     vmha(node, "clone", GUEST, CLONE, "--address", "192.0.2.6/24", "--yes")
     try:
-        assert marks(lab, CLONE) == copied._replace(tpm="")
+        assert marks(lab, CLONE) == kept._replace(tpm="")  # from a fresh copy
         uefi.remember(inside(lab, CLONE), "other")
         assert marks(lab) == kept
     finally:
@@ -153,7 +157,7 @@ def test_a_restore_brings_back_its_disk_variable_and_tpm(lab):
 def test_maintenance_restarts_it_only_with_consent(lab):
     """Only swtpm 0.8 and later can hand shared state over to another node."""
     desk, source, kept, booted = lab.nodes[-1], home(lab), mark(lab), boot(lab)
-    maintain = ("maintain", source.name, "--yes", "--no-return")
+    maintain = ("maintain", source.name, *AWAY)
     abilities = source.run(["swtpm", "socket", "--print-capabilities"]).stdout
     migrates = "cmdarg-migration" in abilities
     assert ("guest-immovable" in found(lab)) != migrates
@@ -171,10 +175,15 @@ def test_it_keeps_all_when_it_is_removed_and_comes_back_from_virtualdomain(lab):
     desk, kept = lab.nodes[-1], mark(lab)
     vmha(desk, "remove", GUEST, *CHANGE)
     assert not any(node.guests() for node in lab.nodes)
-    lab.cluster.add_guest(GUEST, lab.guest_file(GUEST), peers=True)
+    # VirtualDomain would ask for host_memory. No node has any: the guest would stop.
+    given = (f"config={lab.guest_file(GUEST)}", "autoset_utilization_host_memory=false")
+    lab.cluster.pcs("resource", "create", GUEST, VIRTUALDOMAIN, *given, "--disabled")
     try:
-        booted = boot(lab)
+        size = f"hv_memory={uefi.MEMORY_MIB}"
+        lab.cluster.pcs("resource", "utilization", GUEST, size)
+        lab.cluster.pcs("resource", "enable", GUEST)
         lab.wait_idle(WORKS_S)
+        booted = boot(lab)
         vmha(desk, "switch", GUEST)
         assert (boot(lab), marks(lab)) == (booted, kept)
     finally:

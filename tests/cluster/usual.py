@@ -54,6 +54,9 @@ def provide(lab: Lab) -> None:
     gluster = ("gluster", "--mode=script", "volume")
     brick = f"{server.name}:/var/lib/gluster-brick"
     server.run([*gluster, "create", VOLUME, brick, "force"], WORKS_S)
+    # OVMF writes its variables byte by byte. With write-behind, Gluster queues these
+    # writes, each takes longer than the one before, and a boot takes many minutes.
+    server.run([*gluster, "set", VOLUME, "performance.write-behind", "off"], WORKS_S)
     server.run([*gluster, "start", VOLUME], WORKS_S)
     definition = uefi.DOMAIN.format(
         name=GUEST,
