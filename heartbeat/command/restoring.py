@@ -43,6 +43,7 @@ RESULTS = {
     CONFIRM: "the disks of {0} from before the restore are deleted",
     "revert": "{0} has its disks from before the restore again",
 }
+ANEW = "{0} is restored from {1}.\nTo end the restore: vmha backup confirm {0}"
 
 
 class Request(NamedTuple):
@@ -93,7 +94,9 @@ def run(
         answer = {"guest": guest, "copy": request.name or None, "notes": list(notes)}
         streams.json({**answer, "took_s": round(time.monotonic() - began_s, 1)})
         return 0
-    streams.line(RESULTS[action].format(guest, request.name))
+    now = restoring.state()
+    text = ANEW if now and not now.has_former else RESULTS[action]
+    streams.line(text.format(guest, request.name))
     for note in notes:
         streams.say(f"warning: {note}")
     return 0

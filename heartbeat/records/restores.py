@@ -88,6 +88,11 @@ class Restore(NamedTuple):
     converted: str = ""
 
     @property
+    def has_former(self) -> bool:
+        """Return whether it keeps a previous disk."""
+        return any(p.has_former and p.kind is not Kind.FIRMWARE for p in self.parts)
+
+    @property
     def is_open(self) -> bool:
         """Return whether an exchange has begun and not ended."""
         return self.phase in (Phase.EXCHANGING, Phase.REVERTING)

@@ -289,7 +289,12 @@ def lose(site, *files):
 def test_a_lost_image_is_written_and_the_failed_starts_are_cleared(nodes):
     then, _ = then_and_now(nodes)
     lose(nodes, *nodes.images.values())
-    assert len(done(nodes, *RESTORE, node="n2")["notes"]) == 2
+    answer = nodes.vmha(*RESTORE, node="n2")
+    assert (answer.code, answer.said.count("is lost"), "revert" in answer.said) == (
+        0,
+        2,
+        False,
+    )
     assert nodes.starts() == [then]
     assert "no previous disks" in refused(nodes, *REVERT)
     done(nodes, *CONFIRM)

@@ -277,7 +277,7 @@ class Restoring:
             keep = (
                 f"to keep the restored disks: vmha backup confirm {self._store.guest}"
             )
-            if not any(one.has_former for one in disks):
+            if not restore.has_former:
                 raise Refused(f"there are no previous disks to go back to; {keep}")
             for one in restore.parts:
                 if _has_lost_former(one):
