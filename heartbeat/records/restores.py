@@ -72,7 +72,7 @@ class Part(NamedTuple):
 class Restore(NamedTuple):
     """A restore of a copy; ``notes`` say what it does not give back.
 
-    ``may_have_run``: the agent could start the guest while the exchange was open.
+    ``may_have_run``: the disks may have more than the restore has put there.
     ``was_mixed``: the disks from before the restore do not belong together either.
     ``uuid`` is that in the guest's definition, None if it is not known. ``converted``
     is the text of the record in the first format from which this one was made.

@@ -200,6 +200,14 @@ def test_a_restore_that_dies_before_the_start_is_finished(nodes):
     assert nodes.starts() == [then]
 
 
+def test_a_killed_revert_does_not_make_a_restore_look_unfinished(nodes):
+    then_and_now(nodes)
+    done(nodes, *RESTORE)
+    nodes.write(2, 3)
+    interrupt(nodes, at("subprocess.Popen", BAN), *REVERT)
+    assert "confirm or revert" in refused(nodes, *RESTORE)
+
+
 def test_a_killed_confirmation_cannot_be_reverted(nodes):
     then, _ = then_and_now(nodes)
     done(nodes, *RESTORE)

@@ -7,6 +7,7 @@ files of this node (``SCRATCH``). If these take too much room, the backup gives 
 
 from __future__ import annotations
 
+import hashlib
 import shutil
 import time
 from contextlib import suppress
@@ -161,8 +162,11 @@ class Copier:
         is defined on this node it keeps those whose changes were lost, too.
         """
         try:
-            text = (self._site.folder / last.name / CHECKPOINT).read_text("utf-8")
-            self._backups.restore_checkpoint(text)
+            content = (self._site.folder / last.name / CHECKPOINT).read_bytes()
+            digest = hashlib.sha256(content).hexdigest()
+            if last.checksums.get(CHECKPOINT, digest) != digest:
+                return chain.Base(None, f"{last.name} is damaged")
+            self._backups.restore_checkpoint(content.decode(errors="replace"))
         except (OSError, AgentError):
             reason = f"changes since {last.name} were lost, as when a node dies"
             return chain.Base(None, reason)

@@ -11,7 +11,7 @@ from vmha.heartbeat.records.restores import Kind, Phase, Restore, Step
 def can_finish(restore: Restore) -> bool:
     """Return whether to go on overwrites nothing that the guest may have written."""
     if restore.phase is not Phase.EXCHANGING:
-        return restore.phase is Phase.RESTORED
+        return restore.phase is Phase.RESTORED and not restore.may_have_run
     return not restore.may_have_run or not any(
         one.step is Step.KEPT and one.kind is not Kind.IMAGE for one in restore.parts
     )

@@ -168,6 +168,8 @@ class Restoring:
             if restore is None:
                 raise Refused("there is no restore to revert")
             self._check_reversible(restore)
+            if restore.phase is Phase.RESTORED:  # so the next stop is not the restore's
+                self._write(may_have_run=True)
             with self._stopped(f"backup revert {self._store.guest}"):
                 self._check_parts()
                 self._write(notes=())

@@ -120,7 +120,8 @@ class Model:
             assert self.is_full or self.damaged, self.log
         listed = self.site.vmha("backup", "list", self.site.GUEST, "--json")
         own = json.loads(listed.out)["guests"][self.site.GUEST]["copies"]
-        assert {one["name"] for one in own} == self._copies() - self.foreign, self.log
+        names = {one["name"] for one in own}
+        assert names == self._copies() - self.foreign, (names, self._copies(), self.log)
 
     def restore(self):
         """Ask for any copy: a sound, a damaged or a foreign one."""
