@@ -179,6 +179,8 @@ class Restoring:
     @contextmanager
     def _alone(self) -> Iterator[None]:
         """Keep other commands out, and leave no unused file, however the work ends."""
+        if not self._store.folder.is_dir():
+            raise Refused(f"there is no restore: {self._store.folder} does not exist")
         with exclusive(self._store.folder / LOCK):
             try:
                 yield

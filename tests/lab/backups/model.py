@@ -88,7 +88,7 @@ class Model:
         return answer
 
     def _copies(self):
-        return {one.parent.name for one in self.site.folder.glob("2*/record.json")}
+        return {one.parent.name for one in self.site.folder.glob("2*Z/record.json")}
 
     def _chain(self, name):
         file = self.site.folder / name / "record.json"
