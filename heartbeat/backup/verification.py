@@ -7,6 +7,7 @@ later. What is inside the guest's file systems only a restore drill can tell.
 
 from __future__ import annotations
 
+import hashlib
 import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -52,11 +53,13 @@ def verified(copy: Copy, folder: Path, say: Say = _quiet) -> Copy:
 
 
 @contextmanager
-def checked(folder: Path, name: str, say: Say) -> Iterator[None]:
+def checked(folder: Path, name: str, say: Say) -> Iterator[Say]:
     """Verify a copy and those that it needs while the body reads them.
 
     Raises Refused if one is damaged: before the body if a file is missing, else after
-    it. So nothing that the body has made may be used inside it.
+    it. So nothing that the body has made may be used inside it. The body shows its
+    progress through what is yielded, which raises as soon as damage is found: a damaged
+    image may claim any size.
     """
     chain = _chain(folder, name)
     for copy in reversed(chain):
@@ -69,10 +72,14 @@ def checked(folder: Path, name: str, say: Say) -> Iterator[None]:
         for copy in reversed(chain):
             _refuse(folder, copy, _changed(work, copy, folder / copy.name))
 
+    def shown(sentence: str) -> None:
+        work.check()
+        say(sentence)
+
     work, watch = Work(task), Watch(f"{chain[0].guest}: {name}", say)
     try:
         try:
-            yield
+            yield shown
         except Failed:
             work.wait(watch)  # damage may be why QEMU could not read it
             raise
@@ -85,6 +92,15 @@ def check_chain(folder: Path, name: str, say: Say = _quiet) -> None:
     """Verify a copy and those that it needs, before it is used; raises Refused."""
     with checked(folder, name, say):
         pass
+
+
+def definition(copy: Copy, place: Path) -> str:
+    """Return the definition in a copy; raises Refused if it is damaged, or OSError."""
+    content = (place / DEFINITION).read_bytes()
+    digest = hashlib.sha256(content).hexdigest()
+    if copy.checksums.get(DEFINITION, digest) != digest:
+        _refuse(place.parent, copy, f"{DEFINITION} has changed since it was written")
+    return content.decode(errors="replace")
 
 
 def _chain(folder: Path, name: str) -> list[Copy]:

@@ -90,6 +90,11 @@ class Work:
         if self._error is not None:
             raise self._error
 
+    def check(self) -> None:
+        """Raise the task's error if it has failed already."""
+        if not self._thread.is_alive() and self._error is not None:
+            raise self._error
+
     def end(self) -> None:
         """End the task and its program; do not wait for what hangs in the kernel."""
         with self._lock:

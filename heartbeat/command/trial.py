@@ -154,11 +154,12 @@ def _booted(
     copy: Copy, folder: Path, engine: Trials, sign: Sign, streams: Streams
 ) -> Result:
     """Boot a copy if this node has the memory; raises Refused if it has not."""
+    from vmha.heartbeat.backup import verification
     from vmha.heartbeat.backup.hold import held
     from vmha.heartbeat.clusterfile import sizes
     from vmha.heartbeat.records.copies import DEFINITION
 
-    definition = (folder / copy.name / DEFINITION).read_text("utf-8")
+    definition = verification.definition(copy, folder / copy.name)
     needs_mib = sizes.of_xml(definition, DEFINITION).memory_mib + OVERHEAD_MIB
     streams.progress(f"{copy.guest}: asking for memory that no other guest may need")
     spare_mib = _spare_mib(streams)

@@ -186,6 +186,13 @@ def test_a_copy_that_was_damaged_after_its_verification_is_refused(nodes, file):
     assert "damaged" in refused(nodes, *RESTORE)
 
 
+def test_a_damaged_definition_in_a_copy_is_not_used(nodes):
+    then_and_now(nodes)
+    (path,) = nodes.folder.glob("*/domain.xml")
+    path.write_text(path.read_text().replace("target dev", "target dew"))
+    assert "damaged" in refused(nodes, *RESTORE)
+
+
 def test_a_previous_disk_of_a_forgotten_restore_is_left_alone(nodes):
     then_and_now(nodes)
     Path(f"{nodes.images['vda']}.vmha-former").write_text("years ago")

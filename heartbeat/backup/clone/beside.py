@@ -15,13 +15,13 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import disks, identity, images
+from vmha.heartbeat.backup import disks, identity, images, verification
 from vmha.heartbeat.backup.clone import inside
 from vmha.heartbeat.backup.clone.sizing import sized
 from vmha.heartbeat.backup.definition import URI, resolved
 from vmha.heartbeat.backup.images import NEW
 from vmha.heartbeat.backup.progress import SPARE_BYTES, Watch
-from vmha.heartbeat.records.copies import DEFINITION, NVRAM
+from vmha.heartbeat.records.copies import NVRAM
 from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
@@ -79,7 +79,7 @@ class NewGuest(NamedTuple):
 
 def planned(copy: Copy, place: Path, wishes: Wishes, uri: str = URI) -> NewGuest:
     """Return the guest that a copy in ``place`` can become; raises Refused."""
-    definition = (place / DEFINITION).read_text("utf-8")
+    definition = verification.definition(copy, place)
     original = document.parse(definition, copy.guest)
     files = [_image(copy, place, disk, wishes) for disk in _found(copy, original, uri)]
     nvram = ""
@@ -165,7 +165,7 @@ def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
 def make(
     guest: NewGuest,
     say: Callable[[str], None],
-    checked: AbstractContextManager[None] | None = None,
+    checked: AbstractContextManager[object] | None = None,
 ) -> None:
     """Make the guest's files; after an error none of them is left.
 

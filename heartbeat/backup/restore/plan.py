@@ -18,7 +18,7 @@ from vmha.agents.domainxml import document, firmware
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup import disks, images
+from vmha.heartbeat.backup import disks, images, verification
 from vmha.heartbeat.backup.definition import URI, definition_of, disks_of, resolved
 from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
 from vmha.heartbeat.cluster.definitions import File, Persistent
@@ -85,7 +85,7 @@ class Planner:
         ``is_forced``: previous images of an interrupted restore will be put aside.
         """
         parameters = self._store.parameters
-        text = (self._place / DEFINITION).read_text("utf-8")
+        text = verification.definition(self._copy, self._place)
         uri = parameters.get("hypervisor") or URI
         then = resolved(document.parse(text, str(self._place / DEFINITION)), uri)
         lost = self._lost_definition(then, uri)

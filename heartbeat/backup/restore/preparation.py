@@ -20,7 +20,7 @@ def prepare(plan: Plan, folder: Path, name: str, say: Say) -> None:
 
     Raises OSError or AgentError.
     """
-    with verification.checked(folder, name, say):
+    with verification.checked(folder, name, say) as shown:
         for part, file, image_format, options in plan.sources:
             if part.kind is Kind.DEVICE:
                 continue  # it can only be written while the guest is stopped
@@ -28,7 +28,7 @@ def prepare(plan: Plan, folder: Path, name: str, say: Say) -> None:
             if part.kind is Kind.FIRMWARE:
                 _copy_file(file, part.new)
             else:
-                watch = Watch(part.path, say, os.path.dirname(part.path))
+                watch = Watch(part.path, shown, os.path.dirname(part.path))
                 watch(0.0)  # there may be no room to begin with
                 source = (str(file), images.COPIED)
                 images.copy(*source, part.new, watch, image_format, options)
