@@ -2,19 +2,20 @@
 
 import json
 
+import pytest
 from lab.backups.model import Model
-from lab.backups.site import Site
 
-EFFECTS = 70
+EFFECTS, STEPS = 70, 60
+QUICK = 3
+"""This seed kills restores in the middle of an exchange, which not every one does."""
 
 
-def test_no_order_of_events_breaks_an_invariant(tmp_path, seed, is_long):
-    for number in range(12 if is_long else 1):
-        site = Site(tmp_path / str(number))
-        try:
-            Model(site, seed + number, EFFECTS).play(100 if is_long else 50)
-        finally:
-            site.close()
+@pytest.mark.parametrize(
+    "number", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, 13))]
+)
+def test_no_order_of_events_breaks_an_invariant(nodes, device, seed, number):
+    nodes.use_device(device)
+    Model(nodes, seed + number if number else QUICK, EFFECTS).play(STEPS)
 
 
 def test_after_damage_to_the_last_checkpoint_the_next_copy_is_a_full_one(nodes):

@@ -13,14 +13,14 @@ from lab.backups.killing import KILLED
 YEAR_S = 365 * 86400.0
 BLOCKS = 4
 WEIGHTS = {
-    "back_up": 7,
+    "back_up": 9,
     "restore": 6,
     "revert": 3,
     "confirm": 3,
     "enable": 1,
-    "crash": 1,
+    "crash": 2,
     "migrate": 1,
-    "damage": 1,
+    "damage": 2,
     "fill": 1,
     "jump": 1,
     "keep_fewer": 1,
@@ -46,10 +46,13 @@ class Model:
     def play(self, steps):
         """Take so many steps, and then bring the guest back."""
         self._write()
+        self.keep_fewer("2")
         for _ in range(steps):
             (name,) = self.random.choices([*WEIGHTS], [*WEIGHTS.values()])
             if self.is_full and self.random.random() < 0.3:
                 name = "fill"
+            if self.asked and self.random.random() < 0.4:
+                name = "enable"  # as an administrator would who sees it stopped
             self.log.append(name)
             self._step(getattr(self, name))
         self.site.fill(None)
@@ -80,7 +83,7 @@ class Model:
     def _run(self, action, *words, may_die=True):
         dies = may_die and self.random.random() < 0.45
         most = self.effects if action != "confirm" else self.effects // 5
-        kill_at = self.random.randint(1, most) if dies else 0
+        kill_at = 1 + int(self.random.triangular(0, most, 0.7 * most)) if dies else 0
         node = self.site.node() or self.random.choice(self.site.NODES)
         words = ("backup", action, self.site.GUEST, *words)
         answer = self.site.vmha(*words, node=node, kill_at=kill_at)
@@ -196,7 +199,7 @@ class Model:
         """Change one byte of any file in a copy but its record."""
         names = sorted(self._copies() - self.foreign)
         if names:
-            name = self.random.choice(names)
+            name = self.random.choice([*names, names[-1]])
             files = sorted((self.site.folder / name).iterdir())
             file = self.random.choice([f for f in files if f.suffix != ".json"])
             with file.open("r+b") as content:
@@ -219,9 +222,9 @@ class Model:
         self.site.clock = (by_s, self.random.random() < 0.5)
         self.log.append(self.site.clock)
 
-    def keep_fewer(self):
+    def keep_fewer(self, counts="1222x"):
         """Keep one or two copies, or have a setting that cannot be read."""
-        self.site.set_meta("vmha-backup-keep-last", self.random.choice("1112x"))
+        self.site.set_meta("vmha-backup-keep-last", self.random.choice(counts))
         for period in ("daily", "weekly"):
             self.site.set_meta(f"vmha-backup-keep-{period}", "0")
 

@@ -167,6 +167,8 @@ class Site:
     def new_guest(self, *options):
         """Put another guest with empty disks in its place; options are qemu-img's."""
         self.config.write_text(XML.format(uuid=uuid.uuid4()))
+        if self.images["vdb"].is_block_device():
+            self.edit("file='/srv/guests/vdb.img'", f"dev='{self.images['vdb']}'")
         for name, image in self.images.items():
             own = options if name == "vda" else ()
             kind = self.FORMATS[name]
