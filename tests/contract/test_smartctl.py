@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 BAD_OPTIONS = 0b1  # of the exit status
+DISK = "sda"  # in the current folder: without a type, smartctl goes by the name
 
 
 class Node(Machine):
@@ -25,9 +26,8 @@ class Node(Machine):
 
     def __init__(self, root: Path, kind: str) -> None:
         super().__init__(Deadline(30), str(root))
-        self.disk = root / "disk"
-        self.disk.write_bytes(bytes(4096))
-        self._scanned = {"devices": [{"name": str(self.disk), "type": kind}]}
+        (root / DISK).write_bytes(bytes(4096))
+        self._scanned = {"devices": [{"name": DISK, "type": kind}]}
 
     def run(self, words: list[str], timeout_s: float) -> Result:
         done = super().run(words, timeout_s)
@@ -37,8 +37,11 @@ class Node(Machine):
 
 
 @pytest.mark.parametrize("kind", ["scsi", "sat", "nvme", "megaraid,1"])
-def test_a_disk_that_gives_no_answer_is_unknown(tmp_path: Path, kind: str) -> None:
+def test_a_disk_that_gives_no_answer_is_unknown(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
     node = Node(tmp_path, kind)
     report = disks.look(node, parameters.read(PARAMETERS, {}), {})
-    assert report.unknown == f"no health status of {node.disk}"
+    assert report.unknown.startswith(f"no health status of {DISK}")
     assert report.findings == ()

@@ -60,6 +60,10 @@ REMEMBERED_S = 24 * 3600.0
 READINGS = ("ipmi-sensors", 7, ("--output-sensor-state",))
 LOG = ("ipmi-sel", 8, ("--output-event-state", "-v", f"--tail={LATEST}"))
 
+# Events of sensors, as freeipmi words them.
+PRESENT, ABSENT = "'Device Inserted/Device Present'", "'Device Removed/Device Absent'"
+TOO_LOW, TOO_HIGH = "At or Below", "At or Above"
+
 SUPPLY = "Power Supply"
 # Other types, such as a chassis intrusion or a full event log, endanger no guest.
 SENSORS = {
@@ -95,6 +99,9 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
     except AgentError as error:
         return Report(unknown=str(error), notes=notes)
     unknown = ""
+    # A bay that has been empty since the boot is no fault.
+    present = {*notes.get("present", ()), *(r[0] for r in rows if r[-1] == PRESENT)}
+    rows = [row for row in rows if row[-1] != ABSENT or row[0] in present]
     try:
         notes = news(_rows(machine, LOG, EVENTS_S), notes, machine.now_s())
     except AgentError as error:
@@ -102,6 +109,7 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
     findings = sensors(rows)
     for _, code, name, text in notes.get("events", ()):
         findings.append(Finding(code, name, LEAVE, text))
+    notes = {**notes, "present": sorted(present)}
     return Report(findings, unknown, notes, EACH_ROUND_S)
 
 
@@ -114,6 +122,8 @@ def sensors(rows: list[list[str]]) -> list[Finding]:
         if kind not in SENSORS or state not in (WARNING, CRITICAL):
             continue
         code, verdict = SENSORS[kind]
+        if code == TEMPERATURE and TOO_LOW in event and TOO_HIGH not in event:
+            continue  # no overheating; an empty connector for a probe reads 0 C
         if state == WARNING:
             verdict = GOOD  # shown, and compared with other nodes
         elif kind == SUPPLY and is_last:

@@ -45,18 +45,18 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
         return Report(unknown=str(error), valid_s=SELDOM_S)
     except AgentError as error:
         return Report(unknown=str(error), valid_s=VALID_S)
-    disks = {str(one.get("name")): str(one.get("type")) for one in listed}
-    for name in machine.names("sys/class/nvme"):
-        disks.setdefault(f"/dev/{name}", "nvme")
+    # All disks of a RAID controller have its name; only their types differ.
+    disks = [(str(one.get("name")), str(one.get("type"))) for one in listed]
+    disks += [(f"/dev/{name}", "nvme") for name in machine.names("sys/class/nvme")]
     findings, silent = [], []
-    for disk, kind in disks.items():
-        blocks = _blocks(machine, disk)
+    for device, kind in dict.fromkeys(disks):
+        # No comma: it separates the entries of verdict_limits.
+        disk = f"{device} {kind.replace(',', ' ')}" if "," in kind else device
+        blocks = _blocks(machine, device)
         if any(paths.is_path(machine, block) for block in blocks):
             continue
         try:
-            more = ["--attributes"] if kind == "nvme" else []
-            words = ["--info", "--health", *more, f"--device={kind}", disk]
-            answer = _answer(machine, words)
+            answer = _answer(machine, _question(device, kind))
         except AgentError:
             silent.append(disk)
             continue
@@ -67,6 +67,17 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
         findings += judge(answer, disk, is_spare)
     unknown = f"no health status of {', '.join(silent)}" if silent else ""
     return Report(findings, unknown, valid_s=VALID_S)
+
+
+def _question(device: str, kind: str) -> list[str]:
+    """Return smartctl's arguments for a disk of its scan.
+
+    The scan opens no disk, so a dying one cannot stop it. It calls every /dev/sdX scsi,
+    and that type would switch off the detection of SATA (os_linux.cpp).
+    """
+    more = ["--attributes"] if kind == "nvme" else []
+    typed = [] if kind == "scsi" else [f"--device={kind}"]
+    return ["--info", "--health", *more, *typed, device]
 
 
 def judge(answer: dict[str, Any], disk: str, is_spare: bool) -> list[Finding]:

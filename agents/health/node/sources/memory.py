@@ -63,23 +63,27 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
         return Report(unknown="the kernel has no driver for the memory controller")
     now_s, findings = machine.now_s(), []
     after: dict[str, Any] = {}
+    counters: dict[str, tuple[str, str]] = {}
     for controller in controllers:
         folder = f"{FOLDER}/{controller}"
         unassigned = machine.number(f"{folder}/ue_count")
         for module in machine.names(folder):
             if not module.startswith(("dimm", "rank")):
                 continue
-            place = f"{folder}/{module}/{module[:4]}"
+            place = f"{folder}/{module}/dimm"  # also in AMD's folders rankN
             subject = machine.text(f"{place}_label") or f"{controller} {module}"
-            count = machine.number(f"{place}_ce_count")
-            key = f"{controller}/{module}"
-            after[key] = _noted(notes.get(key), count, now_s)
-            ages = [(now_s - at_s, errors) for at_s, errors in after[key]["errors"]]
-            findings += corrected(subject, ages, values)
+            counters[f"{controller}/{module}"] = subject, f"{place}_ce_count"
             broken = machine.number(f"{place}_ue_count")
             unassigned -= broken
             findings += _uncorrected(subject, broken)
-        findings += _uncorrected(f"memory controller {controller[2:]}", unassigned)
+        # Errors for which the driver cannot name a module.
+        subject = f"memory controller {controller[2:]}"
+        counters[controller] = subject, f"{folder}/ce_noinfo_count"
+        findings += _uncorrected(subject, unassigned)
+    for key, (subject, file) in counters.items():
+        after[key] = _noted(notes.get(key), machine.number(file), now_s)
+        ages = [(now_s - at_s, errors) for at_s, errors in after[key]["errors"]]
+        findings += corrected(subject, ages, values)
     return Report(findings, notes=after)
 
 

@@ -1,7 +1,8 @@
 """The links of bonds and of the guests' bridges.
 
 Source: Documentation/ABI/testing/sysfs-class-net. A link that has been down since the
-boot is no fault: many servers have ports without a cable.
+boot is no fault: many servers have ports without a cable. With LACP a port can have a
+link and carry nothing (drivers/net/bonding/bond_3ad.c).
 """
 
 from __future__ import annotations
@@ -26,6 +27,19 @@ if TYPE_CHECKING:
 
 FOLDER = "sys/class/net"
 OPEN_VSWITCH = "ovs-system"
+# Bits of a port's LACP state (IEEE 802.1AX).
+FORWARDS = 0x30  # collecting and distributing
+NO_PARTNER = 0xC0  # defaulted or expired
+CARRIES, STANDS_BY, UNANSWERED, BLOCKED = (
+    "carries",
+    "stands by",
+    "unanswered",
+    "blocked",
+)
+IDLE = {
+    UNANSWERED: "the switch does not answer LACP",
+    BLOCKED: "LACP does not let it forward",
+}
 
 PARAMETERS = (
     Parameter(
@@ -60,7 +74,29 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
         if is_down and _was_up(machine, port):
             text = f"{port}, which is part of a bond, has no link"
             findings.append(Finding(LINK, port, NO_NEW_GUESTS, text))
+        why = IDLE.get(_lacp(machine, port))
+        if why:
+            text = f"{port}, which is part of a bond, has a link, but {why}"
+            findings.append(Finding(LINK, port, NO_NEW_GUESTS, text))
     return Report(findings)
+
+
+def _lacp(machine: Machine, port: str) -> str:
+    """Return what LACP does with a port; "" for one without a link or without LACP.
+
+    A port with a partner outside of the active aggregator stands by: it leads to a
+    second switch, and takes over when the first one fails.
+    """
+    folder = f"{FOLDER}/{port}/bonding_slave"
+    state = machine.text(f"{folder}/ad_actor_oper_port_state")
+    if not state.isdecimal() or machine.text(f"{folder}/mii_status") != "up":
+        return ""
+    if int(state) & NO_PARTNER:
+        return UNANSWERED
+    active = machine.text(f"{FOLDER}/{port}/master/bonding/ad_aggregator")
+    if active and machine.text(f"{folder}/ad_aggregator_id") != active:
+        return STANDS_BY
+    return CARRIES if int(state) & FORWARDS == FORWARDS else BLOCKED
 
 
 def _links(machine: Machine) -> dict[str, list[str]]:
@@ -89,8 +125,20 @@ def _bridge(machine: Machine, folder: str) -> str:
 
 
 def _is_up(machine: Machine, port: str) -> bool:
-    """Return whether a port has a link; one that is switched off has none."""
-    return machine.text(f"{FOLDER}/{port}/carrier") == "1"
+    """Return whether a port has a link; one that is switched off has none.
+
+    Neither has a bond whose ports LACP blocks, nor a VLAN on it. Without any partner
+    the kernel still sends through one port, which may work.
+    """
+    folder = f"{FOLDER}/{port}"
+    if machine.text(f"{folder}/carrier") != "1":
+        return False
+    names = machine.names(folder)
+    lower = [name.removeprefix("lower_") for name in names if name.startswith("lower_")]
+    states = {_lacp(machine, one) for one in lower}
+    if BLOCKED in states and CARRIES not in states:
+        return False
+    return len(lower) != 1 or _is_up(machine, lower[0])
 
 
 def _was_up(machine: Machine, port: str) -> bool:

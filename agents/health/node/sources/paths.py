@@ -21,6 +21,7 @@ from vmha.agents.protocol.errors import AgentError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Collection
     from typing import Any
 
     from vmha.agents.health.node.machine import Machine
@@ -30,6 +31,7 @@ ANSWERS_S = 20.0
 PREFIX = "mpath-"  # of the device mapper's UUID
 FAILED = ("faulty", "failed", "shaky")
 MOST_NAMES = 3
+OPEN_COUNTS = "dmsetup info --columns --noheadings --separator : -o blkdevname,open"
 
 
 def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
@@ -41,30 +43,37 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
 
     try:
         done = machine.run(["multipathd", "show", "maps", "json"], ANSWERS_S)
-        return Report(judge(json.loads(done.stdout)["maps"]))
+        maps = json.loads(done.stdout)["maps"]
+        return Report(judge(maps, _unused(machine, maps)))
     except AgentError as error:
         return Report(unknown=str(error))
     except (ValueError, KeyError, TypeError, AttributeError):
         return Report(unknown="multipathd does not report its paths")
 
 
-def judge(maps: list[dict[str, Any]]) -> list[Finding]:
+def judge(maps: list[dict[str, Any]], unused: Collection[str] = ()) -> list[Finding]:
     """Judge the paths of all disks: those without any path, and the others.
 
-    A failed path often concerns a hundred disks, so they share a finding.
+    A failed path often concerns a hundred disks, so they share a finding. No guest
+    leaves for the disks ``unused``: they may be left over, or belong to guests that run
+    elsewhere.
     """
-    none, some = [], []
+    none: list[str] = []
+    idle: list[str] = []
+    some = []
     for one in maps:
-        every = [path for group in one["path_groups"] for path in group["paths"]]
-        bad = [path for path in every if _has_failed(path)]
-        if len(bad) == len(every):
-            none.append(str(one["name"]))
-        elif bad:
-            some.append(str(one["name"]))
+        name, failed = str(one["name"]), _failed(one)
+        if all(failed):
+            (idle if name in unused else none).append(name)
+        elif any(failed):
+            some.append(name)
     findings = []
     if none:
         text = f"no path is left to {_names(none)}"
         findings.append(Finding(NO_PATH, "storage", LEAVE, text))
+    if idle:
+        text = f"no path is left to {_names(idle)}, which nothing uses on this node"
+        findings.append(Finding(NO_PATH, "unused storage", NO_NEW_GUESTS, text))
     if some:
         text = f"paths have failed to {_names(some)}"
         findings.append(Finding(PATH, "storage", NO_NEW_GUESTS, text))
@@ -81,8 +90,44 @@ def _is_map(machine: Machine, block: str) -> bool:
     return machine.text(f"sys/block/{block}/dm/uuid").startswith(PREFIX)
 
 
-def _has_failed(path: dict[str, Any]) -> bool:
-    return path.get("dm_st") == "failed" or path.get("chk_st") in FAILED
+def _failed(disk: dict[str, Any]) -> list[bool]:
+    """Return for each path of a disk whether it has failed."""
+    return [
+        path.get("dm_st") == "failed" or path.get("chk_st") in FAILED
+        for group in disk["path_groups"]
+        for path in group["paths"]
+    ]
+
+
+def _unused(machine: Machine, maps: list[dict[str, Any]]) -> list[str]:
+    """Return the names of the disks without a path that nothing uses."""
+    lost = [one for one in maps if all(_failed(one)) and "sysfs" in one]
+    opened = _opened(machine) if lost else {}
+    return [
+        str(one["name"]) for one in lost if not _is_used(machine, one["sysfs"], opened)
+    ]
+
+
+def _opened(machine: Machine) -> dict[str, int]:
+    """Return how often each device of the device mapper is open; {} if unknown."""
+    try:
+        lines = machine.run(OPEN_COUNTS.split(), ANSWERS_S).stdout.split()
+    except AgentError:
+        return {}
+    pairs = (line.partition(":") for line in lines)
+    return {block: int(count) for block, _, count in pairs if count.isdecimal()}
+
+
+def _is_used(machine: Machine, block: str, opened: dict[str, int]) -> bool:
+    """Return whether a guest or a mount has a device open, or one that is built on it.
+
+    A partition or logical volume is a holder, and opens the device once. A holder
+    without a count, such as a software RAID, is taken as used.
+    """
+    holders = machine.names(f"sys/block/{block}/holders")
+    return opened.get(block, 0) > len(holders) or any(
+        one not in opened or _is_used(machine, one, opened) for one in holders
+    )
 
 
 def _names(disks: list[str]) -> str:
@@ -90,4 +135,4 @@ def _names(disks: list[str]) -> str:
     return ", ".join(disks[:MOST_NAMES]) + (f" and {rest} more" if rest > 0 else "")
 
 
-SOURCE = Source("paths", look, timeout_s=ANSWERS_S + 10)
+SOURCE = Source("paths", look, timeout_s=2 * ANSWERS_S + 10)

@@ -32,21 +32,27 @@ if TYPE_CHECKING:
 DATABASE = "var/lib/rasdaemon/ras-mc_event.db"
 VALID_S = 300.0
 LOCKED_S = 5.0
-# A time has the form 2026-02-27 14:36:26 +0800. Its hour is enough, and an error storm
-# of a million records becomes a few rows.
-HOUR = "substr(timestamp, 1, 13) || substr(timestamp, 20)"
+# A time has the form 2026-02-27 14:36:26 +0800; SQLite reads +08:00.
+SECONDS = (
+    "CAST(strftime('%s', substr(timestamp, 1, 23) || ':' || substr(timestamp, 24)) "
+    "AS INTEGER)"
+)
+WITHIN = f"timestamp > ? AND {SECONDS} BETWEEN ? AND ?"  # the first test is cheap
+# An error storm of a million records becomes a row for each hour.
+HOUR = "substr(timestamp, 1, 13)"
+# Deferred is an uncorrected error that nothing has read yet.
 MODULES = f"""\
-SELECT label, err_type, {HOUR}, sum(err_count) FROM mc_event
-WHERE timestamp > ? AND err_type IN ('Corrected', 'Uncorrected', 'Fatal')
-GROUP BY 1, 2, 3"""  # noqa: S608 - constants only
+SELECT label, err_type, min({SECONDS}), sum(err_count) FROM mc_event
+WHERE {WITHIN} AND err_type IN ('Corrected', 'Uncorrected', 'Deferred', 'Fatal')
+GROUP BY 1, 2, {HOUR}"""  # noqa: S608 - constants only
 # The bits of a machine check are VAL and UC of MCi_STATUS (Intel SDM, volume 3).
 CORRECTED = "status < 0 AND NOT (status >> 61) & 1"
 # On AMD's processors the kernel's driver may not know the module. Then its errors are
 # only machine checks, with a place such as memory_channel=0,csrow=1.
 CHECKS = f"""\
-SELECT mc_location, 'Corrected', {HOUR}, count(*) FROM mce_record
-WHERE timestamp > ? AND {CORRECTED} AND mc_location LIKE 'memory_%'
-GROUP BY 1, 3"""  # noqa: S608 - constants only
+SELECT mc_location, 'Corrected', min({SECONDS}), count(*) FROM mce_record
+WHERE {WITHIN} AND {CORRECTED} AND mc_location LIKE 'memory_%'
+GROUP BY 1, {HOUR}"""  # noqa: S608 - constants only
 OTHERS = {
     "memory_failure_event": (
         MEMORY_UNCORRECTED,
@@ -76,8 +82,7 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
         return Report(valid_s=SELDOM_S)
     import sqlite3
 
-    now_s = time.time()
-    since_s = max(machine.booted_s(), now_s - WEEK * DAY_S)
+    since_s, now_s = machine.booted_s(), time.time()
     place = f"file:{machine.path(DATABASE)}?mode=ro"
     try:
         database = sqlite3.connect(place, timeout=LOCKED_S, uri=True)
@@ -98,14 +103,13 @@ def _modules(
     """Return the findings about each memory module."""
     ages: dict[str, list[tuple[float, int]]] = {}
     broken: dict[str, int] = {}
-    tables, since = _tables(database), [_day(since_s)]
-    rows = database.execute(MODULES, since).fetchall() if "mc_event" in tables else []
-    if not rows and "mce_record" in tables:
-        rows = database.execute(CHECKS, since).fetchall()
-    for label, kind, hour, count in rows:
-        at_s = _seconds(hour)
-        if not since_s <= at_s <= now_s:
-            continue
+    tables, rows = _tables(database), []
+    if "mc_event" in tables:
+        rows = database.execute(MODULES, _period(since_s, now_s)).fetchall()
+    week_s = max(since_s, now_s - WEEK * DAY_S)
+    if "mce_record" in tables and not any(row[2] >= week_s for row in rows):
+        rows += database.execute(CHECKS, _period(week_s, now_s)).fetchall()
+    for label, kind, at_s, count in rows:
         if kind == "Corrected":
             ages.setdefault(label, []).append((now_s - at_s, count))
         else:
@@ -126,12 +130,8 @@ def _others(
     findings = []
     for table in _tables(database) & OTHERS.keys():
         code, subject, condition, text = OTHERS[table]
-        query = (
-            f"SELECT {HOUR}, count(*) FROM {table} "  # noqa: S608 - constants only
-            f"WHERE timestamp > ? AND {condition} GROUP BY 1"
-        )
-        rows = database.execute(query, [_day(since_s)])
-        count = sum(n for hour, n in rows if since_s <= _seconds(hour) <= now_s)
+        query = f"SELECT count(*) FROM {table} WHERE {WITHIN} AND {condition}"  # noqa: S608 - constants only
+        (count,) = database.execute(query, _period(since_s, now_s)).fetchone()
         if count:
             findings.append(Finding(code, subject, LEAVE, text.format(count)))
     return findings
@@ -142,20 +142,9 @@ def _tables(database: sqlite3.Connection) -> set[str]:
     return {str(name) for (name,) in rows}
 
 
-def _day(seconds: float) -> str:
-    """Return a day that is earlier in every time zone, as the records begin."""
-    return time.strftime("%Y-%m-%d", time.gmtime(seconds - DAY_S))
-
-
-def _seconds(hour: str) -> float:
-    """Return the beginning of an hour of the records; 0 if there is no time."""
-    import calendar
-
-    try:
-        moment = time.strptime(hour, "%Y-%m-%d %H %z")
-    except ValueError:
-        return 0.0
-    return calendar.timegm(moment) - (moment.tm_gmtoff or 0)
+def _period(since_s: float, now_s: float) -> tuple[str, float, float]:
+    """Return the values for WITHIN; its day is earlier in every time zone."""
+    return time.strftime("%Y-%m-%d", time.gmtime(since_s - DAY_S)), since_s, now_s
 
 
 SOURCE = Source("rasdaemon", look, timeout_s=30.0)

@@ -166,3 +166,26 @@ def test_an_empty_log_is_no_problem_and_its_first_event_is_news(node: Node) -> N
         notes = report.notes
     node.answers["ipmi-sel"] = NEW
     assert len(keys(look(controller.SOURCE, node, notes))) == 1
+
+
+def test_a_cold_sensor_is_no_overheating(node):
+    low = "'At or Below (<=) Lower Critical Threshold'"
+    node.answers["ipmi-sensors"] = (
+        f"2,Probe,Temperature,Critical,0.00,C,{low}\n"
+        f"3,Fan 3,Fan,Critical,0.00,RPM,{low}"
+    )
+    assert keys(look(controller.SOURCE, node)) == [(FAN, "Fan 3", NO_NEW_GUESTS)]
+
+
+def test_a_bay_counts_as_empty_only_if_its_part_was_there(node):
+    absent = "Critical,N/A,N/A,'Device Removed/Device Absent'"
+    present = "Nominal,N/A,N/A,'Device Inserted/Device Present'"
+    empty = f"4,Bay 4,Drive Slot,{absent}\n5,Fan 5,Fan,{absent}"
+    node.answers["ipmi-sel"] = OLD
+    node.answers["ipmi-sensors"] = f"{empty}\n6,Fan 6,Fan,{present}"
+    report = look(controller.SOURCE, node)
+    assert keys(report) == []
+    node.answers["ipmi-sensors"] = f"{empty}\n6,Fan 6,Fan,{absent}"
+    for _ in range(2):
+        report = look(controller.SOURCE, node, report.notes)
+        assert keys(report) == [(FAN, "Fan 6", NO_NEW_GUESTS)]

@@ -188,3 +188,44 @@ def test_a_damaged_database_is_unknown_and_a_missing_one_is_nothing(
     assert look(rasdaemon.SOURCE, node).unknown == ""
     node.write({rasdaemon.DATABASE: "nonsense" * 1000})
     assert look(rasdaemon.SOURCE, node).unknown
+
+
+def test_the_ranks_of_an_amd_processor_are_read(tmp_path):
+    node = Node(tmp_path, 10.0)
+    node.write({f"{MC0}/rank4/dimm_label": "DIMM A2", f"{MC0}/rank4/dimm_ce_count": 99})
+    assert keys(look(memory.SOURCE, node)) == LEAVES
+
+
+def test_corrected_errors_of_no_known_module_count(tmp_path):
+    node = Node(tmp_path, 10.0)
+    node.write({f"{MC0}/ce_noinfo_count": 99})
+    expected = [(MEMORY_CORRECTED, "memory controller 0", LEAVE)]
+    assert keys(look(memory.SOURCE, node)) == expected
+
+
+BOOTED_S = 1772172300  # 2026-02-27 14:05:00 +0800
+
+
+@pytest.mark.parametrize(
+    ("at", "days_later", "counts"),
+    [
+        ("2026-02-27 14:04:00 +0800", 1, False),
+        ("2026-02-27 14:30:00 +0800", 1, True),
+        ("2026-02-27 02:34:00 -0330", 1, False),
+        ("2026-02-27 02:36:00 -0330", 1, True),
+        ("2026-02-28 14:30:00 +0800", 30, True),
+    ],
+)
+@pytest.mark.parametrize("kind", ["Uncorrected", "Deferred"])
+def test_an_uncorrectable_error_counts_from_the_boot_to_the_next(
+    tmp_path, monkeypatch, at, days_later, counts, kind
+):
+    monkeypatch.setattr(Node, "booted_s", lambda _: BOOTED_S)
+    monkeypatch.setattr(time, "time", lambda: BOOTED_S + days_later * DAY_S)
+    node = Node(tmp_path)
+    recorded = Recorded(node)
+    recorded.add("mc_event", at, 1, kind, "DIMM A2")
+    recorded.add("aer_event", at, "Uncorrected (Fatal)")
+    recorded.close()
+    codes = [code for code, _, _ in keys(look(rasdaemon.SOURCE, node))]
+    assert codes == ([MEMORY_UNCORRECTED, PCIE_FATAL] if counts else [])

@@ -98,3 +98,36 @@ def test_only_lasting_pressure_counts_and_never_moves_a_guest(tmp_path: Path) ->
     assert keys(look(pressure.SOURCE, node)) == expected
     off = {"pressure_cpu": "0", "pressure_memory": "36"}
     assert keys(look(pressure.SOURCE, node, given=off)) == []
+
+
+FORWARDING, WAITING, SILENT = 61, 7, 69  # a port's LACP state
+
+
+@pytest.mark.parametrize(
+    ("ports", "idle", "is_cut_off"),
+    [
+        ([(1, FORWARDING), (1, FORWARDING)], [], False),
+        ([(1, FORWARDING), (2, WAITING)], [], False),
+        ([(1, FORWARDING), (2, SILENT)], ["eth1"], False),
+        ([(1, WAITING), (1, FORWARDING)], ["eth0"], False),
+        ([(1, SILENT), (2, SILENT)], ["eth0", "eth1"], False),
+        ([(1, WAITING), (1, WAITING)], ["eth0", "eth1"], True),
+        ([("N/A", "N/A"), ("N/A", "N/A")], [], False),
+    ],
+    ids=["both", "standby", "no partner", "blocked", "no LACP", "none", "other mode"],
+)
+@pytest.mark.parametrize("has_vlan", [False, True])
+def test_a_port_with_a_link_may_carry_nothing(node, ports, idle, is_cut_off, has_vlan):
+    node.write({f"{NET}/bond0/bonding/ad_aggregator": 1})
+    node.write({f"{NET}/bond0/lower_eth1/x": ""})
+    if has_vlan:
+        node.write({f"{NET}/vlan7/lower_bond0/x": ""})
+        link(node, "vlan7", is_up=True)
+        (node.root / NET / "bond0/master").rename(node.root / NET / "vlan7/master")
+    for number, (aggregator, state) in enumerate(ports):
+        folder = f"{NET}/eth{number}/bonding_slave"
+        node.write({f"{folder}/ad_aggregator_id": aggregator})
+        node.write({f"{folder}/ad_actor_oper_port_state": state})
+    expected = [(LINK, port, NO_NEW_GUESTS) for port in idle]
+    expected += [(NO_LINK, "br0", LEAVE)] if is_cut_off else []
+    assert keys(look(network.SOURCE, node)) == expected

@@ -18,8 +18,10 @@ from vmha.agents.health.node.findings import (
     RAID,
     TEMPERATURE,
 )
+from vmha.agents.health.node.parameters import limits
 from vmha.agents.health.node.sources import disks, paths, raid
 from vmha.agents.protocol.errors import Unreachable
+from vmha.agents.protocol.process import Result
 
 FAILS = {"smart_status": {"passed": False}, "model_name": "X"}
 WORKS = {"smart_status": {"passed": True}}
@@ -195,3 +197,57 @@ def test_multipathd_is_only_asked_where_there_is_something_to_ask(
         assert look(paths.SOURCE, node).unknown, nonsense
     node.answers["multipathd"] = json.dumps({"maps": [mapped("a", "faulty")]})
     assert keys(look(paths.SOURCE, node)) == [(NO_PATH, "storage", LEAVE)]
+
+
+class TypedNode(Node):
+    """A node whose smartctl answers by the type that it is given; "" for none."""
+
+    def run(self, words, timeout_s):
+        if words[-1] == "--scan":
+            return super().run(words, timeout_s)
+        kinds = [w.partition("=")[2] for w in words if w.startswith("--device=")]
+        return Result(0, json.dumps(self.answers["".join(kinds)]), "")
+
+
+def test_a_sata_disk_is_not_asked_as_the_scan_guesses(tmp_path):
+    node = TypedNode(tmp_path)
+    unavailable = {"smart_support": {"available": False}}
+    node.answers = {"--scan": scanned("/dev/sda"), "scsi": unavailable, "": FAILS}
+    assert keys(look(disks.SOURCE, node)) == [(DISK, "/dev/sda", LEAVE)]
+
+
+def test_each_disk_of_a_raid_controller_is_asked_and_has_its_own_name(tmp_path):
+    node = TypedNode(tmp_path)
+    each = {"megaraid,0": FAILS, "megaraid,1": {}, "megaraid,2": WORKS}
+    devices = [{"name": "/dev/bus/0", "type": kind} for kind in each]
+    node.answers = {"--scan": json.dumps({"devices": devices}), **each}
+    report = look(disks.SOURCE, node)
+    first = "/dev/bus/0 megaraid 0"
+    assert keys(report) == [(DISK, first, NO_NEW_GUESTS)]
+    assert report.unknown.endswith("/dev/bus/0 megaraid 1")
+    assert limits(f"disk:{first}=good") == {f"disk:{first}": "good"}
+
+
+@pytest.mark.parametrize(
+    ("holder", "opened", "verdict"),
+    [
+        ("", "dm-0:0", NO_NEW_GUESTS),
+        ("", "dm-0:1", LEAVE),
+        ("dm-1", "dm-0:1\ndm-1:0", NO_NEW_GUESTS),
+        ("dm-1", "dm-0:1\ndm-1:1", LEAVE),
+        ("md0", "dm-0:1", LEAVE),
+        ("dm-1", Unreachable("it hangs"), LEAVE),
+    ],
+    ids=["left over", "a guest's", "partitioned", "volume", "RAID", "no counts"],
+)
+def test_guests_leave_only_for_a_lost_disk_that_is_used(
+    tmp_path, holder, opened, verdict
+):
+    node = Node(tmp_path)
+    node.write({"sys/block/dm-0/dm/uuid": "mpath-3600a"})
+    if holder:
+        node.write({f"sys/block/dm-0/holders/{holder}/x": ""})
+    maps = [{**mapped("a"), "sysfs": "dm-0"}]
+    node.answers = {"multipathd": json.dumps({"maps": maps}), "dmsetup": opened}
+    (found,) = look(paths.SOURCE, node).findings
+    assert (found.code, found.verdict) == (NO_PATH, verdict)
