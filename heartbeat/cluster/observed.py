@@ -15,6 +15,8 @@ from lxml import etree
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import number
+from vmha.agents.health.node import published
+from vmha.agents.health.node.findings import GOOD, PRESSURE, worst
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
@@ -29,7 +31,11 @@ WORDS = ("--output-as=xml", "--one-shot", "--inactive", "--include=all")
 
 
 class NodeState(NamedTuple):
-    """A member as the cluster sees it; ``health`` is green, yellow or red."""
+    """A member as the cluster sees it.
+
+    ``health`` is green, or else NodeHealth's verdict with its reason, or the colour
+    yellow or red that Pacemaker has from other agents.
+    """
 
     name: str
     is_online: bool
@@ -175,6 +181,27 @@ def _merged(found: list[ResourceState]) -> dict[str, ResourceState]:
     return merged
 
 
+def _health(node: etree._Element) -> str:
+    """Return a node's health.
+
+    Pacemaker shows NodeHealth's finite scores as green (pe_health.c), so its own
+    attribute is read. Pressure is left out: it is load, such as that of a boot or of a
+    failover, and no fault of the node.
+    """
+    path = "../../node_attributes/node/attribute"
+    texts = [
+        one.get("value", "")
+        for one in node.iterfind(f"{path}[@name='{published.REASONS}']")
+        if next(one.iterancestors()).get("name") == node.get("name")
+    ]
+    # crm_mon 2.1.5 escapes twice.
+    health = published.read(unescape("".join(texts))) or published.Health()
+    faults = [f for f in health.findings if f.verdict != GOOD and f.code != PRESSURE]
+    if faults:
+        return f"{worst(faults)} ({faults[0].text})"
+    return str(node.get("health") or "green")
+
+
 def _node(element: etree._Element) -> NodeState:
     return NodeState(
         str(element.get("name")),
@@ -183,7 +210,7 @@ def _node(element: etree._Element) -> NodeState:
         _is(element, "standby") or _is(element, "standby_onfail"),
         _is(element, "maintenance"),
         _is(element, "pending"),
-        str(element.get("health") or "green"),
+        _health(element),
     )
 
 
