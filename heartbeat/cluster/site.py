@@ -17,7 +17,9 @@ from lxml import etree
 from vmha.agents.protocol.errors import Refused
 
 GLUSTER = "fuse.glusterfs"
-NETWORKED = ("nfs", "nfs4", "cifs", "smb3", "ceph", GLUSTER)
+NETWORKED = ("nfs", "nfs4", "cifs", "smb3", GLUSTER)
+# Its mount names only the monitors, not the servers that have the data.
+CEPH = ("ceph", "fuse.ceph-fuse")
 CLUSTERED = ("gfs2", "ocfs2")
 MAPPED = "/dev/mapper/"
 QEMU = "qemu:///system"

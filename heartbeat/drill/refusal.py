@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from vmha.heartbeat.cluster.refusal import Refusal, of_cluster
 from vmha.heartbeat.cluster.shares import UNTIL_BOOT, Share
-from vmha.heartbeat.cluster.site import CLUSTERED, NETWORKED, Site
+from vmha.heartbeat.cluster.site import CEPH, CLUSTERED, NETWORKED, Site
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.drill.fault import (
     CONTROLLER,
@@ -166,6 +166,8 @@ def _of_fault(now: Situation) -> Iterator[Refusal]:
             f"no StorageGuard on {now.node} watches a network file system or a device "
             "of the device mapper, and vmha can let nothing else hang"
         )
+        if site.storage in CEPH:
+            text = "vmha cannot let CephFS hang: its mount does not name all servers"
         yield Refusal("no-storage", text)
     if fault == STORAGE and site.storage in CLUSTERED:
         text = f"{site.storage} would hang on all nodes, because they share its locks"

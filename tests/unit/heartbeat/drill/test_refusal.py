@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from vmha.agents.cib import Configuration, parse
-from vmha.heartbeat.cluster.site import Site
+from vmha.heartbeat.cluster.site import Site, read
 from vmha.heartbeat.command import drill
 from vmha.heartbeat.drill import prediction
 from vmha.heartbeat.drill.fault import (
@@ -180,3 +180,10 @@ def test_only_the_risk_of_two_nodes_can_be_accepted() -> None:
 
 def test_the_help_names_every_fault() -> None:
     assert [name for name in FAULTS if f"  {name}: " not in drill.DESCRIPTION] == []
+
+
+def test_cephfs_is_refused_by_its_name():
+    mount = "storage=ceph admin@f1.guests=/ rw,relatime,mon_addr=10.0.0.5:6789\n"
+    (refusal,) = reasons(healthy(STORAGE, site=read(mount)))
+    assert refusal.code == "no-storage"
+    assert "CephFS" in refusal.text
