@@ -25,8 +25,11 @@ FAILED = "failed"
 NEVER = "never"
 """An administrator has excluded it."""
 STATES = (AWAKE, ASLEEP, WAKING, FAILED, NEVER)
-BOOT_S = 1200.0
-"""The longest that a node takes from "on" until it is a member."""
+BOOT_S = 1800
+"""The longest that a node takes from "on" until it is a member, for every command.
+
+The self-test of a large server alone can take 15 minutes.
+"""
 OFF_ON_PURPOSE = (ASLEEP, WAKING)
 
 

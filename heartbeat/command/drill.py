@@ -7,6 +7,7 @@ import signal
 import time
 from typing import NoReturn
 
+from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 
@@ -54,7 +55,6 @@ EXAMPLES = """\
 
 NO = 1
 ASKS_S = 90.0
-RETURNS_S = 900
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -74,7 +74,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--wait",
         type=int,
-        default=RETURNS_S,
+        default=BOOT_S,
         metavar="S",
         help="wait up to S seconds until the node is back (default: %(default)s)",
     )

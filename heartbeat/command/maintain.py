@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import shlex
 
+from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage
 
@@ -41,7 +42,6 @@ EXAMPLES = """\
   vmha maintain --undo                   # bring the node back, and begin no other"""
 NO = 1
 ASKS_S = 120.0
-AWAY_S = 1800
 MOST_TEXT = 60  # characters of a command in the table
 
 
@@ -65,7 +65,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--wait",
         type=int,
-        default=AWAY_S,
+        default=BOOT_S,
         metavar="S",
         help="how long the command and the reboot of a node may take, in seconds "
         "(default: %(default)s)",

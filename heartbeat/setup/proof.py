@@ -14,6 +14,7 @@ from vmha.agents import cib as cibs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import observed
+from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup.machine import fenced
@@ -30,7 +31,6 @@ SEES = shlex.join([observed.CRM_MON, *observed.WORDS])
 SEES_S = 20.0
 FENCES_S = 300
 NOTICED_S = 30.0
-RETURNS_S = 1200.0
 PAUSE_S = 1.0
 # The agent's record says that some server was off, perhaps not this one. So the node's
 # file among the unproven has a text until the node has lost its process 1.
@@ -80,7 +80,7 @@ class Proof:
         against = obstacle(self._look(partner), self._names)
         if against:
             raise Refused(f"{node} is not switched off: {against}")
-        waiting = Deadline(RETURNS_S)
+        waiting = Deadline(BOOT_S)
         tell(f"{partner} switches {node} off")
         script = FENCE.format(node=shlex.quote(node), folder=FOLDER, timeout_s=FENCES_S)
         ordered = self._nodes.run(partner, script, Deadline(FENCES_S + 2 * SEES_S))
@@ -92,7 +92,7 @@ class Proof:
         if not self._wait(partner, node, True, waiting):
             raise Unreachable(
                 f"{node} was proven off, but is not back in the cluster after "
-                f"{RETURNS_S:.0f} s: look at its console"
+                f"{BOOT_S} s: look at its console"
             )
         return Proven(node, off_s, waiting.elapsed_s())
 
