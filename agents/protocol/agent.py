@@ -194,7 +194,7 @@ def _carry_out(
 
     def leave(sentence: str) -> None:
         end = f"{action.name} ended itself after {last.timeout_s:.1f} s"
-        _give_reason(log, f"{sentence}; {end}, before Pacemaker's timeout")
+        _give_reason(log, f"{sentence}; {end}, before Pacemaker's timeout", environ)
         children.end(children.pids())
         leave_process(exitcodes.GENERIC)
 
@@ -233,7 +233,7 @@ def _outcome(handler: Callable[[Operation], Outcome], operation: Operation) -> O
 def _report(operation: Operation, outcome: Outcome) -> None:
     """Log the outcome; give Pacemaker the reason for a failure."""
     if not _is_expected(operation, outcome):
-        _give_reason(operation.log, outcome.sentence)
+        _give_reason(operation.log, outcome.sentence, operation.environ)
     elif operation.action in ("monitor", "status"):
         operation.log.debug(outcome.sentence)
     else:
@@ -268,17 +268,18 @@ def _record(operation: Operation, outcome: Outcome, took_s: float) -> None:
     )
 
 
-def _give_reason(log: Log, sentence: str) -> None:
+def _give_reason(log: Log, sentence: str, environ: Mapping[str, str]) -> None:
     """Print the exit reason; Pacemaker shows only the last one.
 
     It is cut after MOST_REASON bytes, so a sentence begins with what happened and what
     to do. The full text is in the log, and in a second line for a person who runs the
-    agent.
+    agent. The caller may choose the prefix, as with resource-agents' ocf_exit_reason.
     """
+    prefix = environ.get("OCF_EXIT_REASON_PREFIX") or "ocf-exit-reason:"
     line = one_line(sentence)
     reason = fitting(line, MOST_REASON)
     whole = "" if reason == line else f"{line}\n"
-    os.write(2, f"ocf-exit-reason:{reason}\n{whole}".encode())
+    os.write(2, os.fsencode(prefix) + f"{reason}\n{whole}".encode())
     log.error(sentence)
 
 

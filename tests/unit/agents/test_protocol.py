@@ -179,6 +179,14 @@ def test_an_error_becomes_its_exit_code_and_one_reason(
     assert stderr.count("\n") == 1
 
 
+@pytest.mark.parametrize(
+    ("given", "prefix"), [("why: ", "why: "), ("", "ocf-exit-reason:")]
+)
+def test_the_caller_chooses_the_prefix_of_a_reason(capfd, given, prefix):
+    _, stderr = called(_raise(AgentError("no")), capfd, OCF_EXIT_REASON_PREFIX=given)
+    assert stderr == f"{prefix}no\n"
+
+
 def test_a_reason_is_one_line(capfd: pytest.CaptureFixture[str]) -> None:
     _, stderr = called(_raise(AgentError("two\nlines\r\n and more")), capfd)
     assert stderr == "ocf-exit-reason:two lines and more\n"
