@@ -193,6 +193,16 @@ class SeveralSystems(Refused):
         )
 
 
+class PagedSystems(Refused):
+    """The service shows only a part of its systems at once, and none was chosen."""
+
+    def __init__(self, bmc: str, paths: Sequence[str]) -> None:
+        super().__init__(
+            f"the BMC at {bmc} shows its list of systems in pages: set systems_uri to "
+            f"this node's system; the first page has {_listed(paths) or 'none'}"
+        )
+
+
 class UnknownSystem(Refused):
     """The chosen system does not exist."""
 
@@ -231,6 +241,16 @@ class ResetMissing(Refused):
         super().__init__(
             f"the system of the BMC at {bmc} does not offer {wanted}, only {offers}: "
             "fence this node with another device"
+        )
+
+
+class ResetElsewhere(Refused):
+    """The chosen system has no reset, but others of the same service have one."""
+
+    def __init__(self, bmc: str, path: str, paths: Sequence[str]) -> None:
+        super().__init__(
+            f"the system {harmless(path)} of the BMC at {bmc} does not offer a reset: "
+            f"set systems_uri to this node's system; one is offered by {_listed(paths)}"
         )
 
 

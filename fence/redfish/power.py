@@ -108,6 +108,7 @@ class Bmc:
             system = self._known(deadline)
         except (Unreachable, diagnoses.Busy) as reason:
             return Receipt(False, reason)
+        systems.refuse_part(self._client, system, deadline)
         kind = system.reset_type(goal, self._client.label)
         self._ordered = True
         before = self._client.unanswered
@@ -158,7 +159,9 @@ class Bmc:
 
     def prove(self, deadline: Deadline) -> str:
         """Raise a diagnosis if this BMC could not fence now."""
-        hint = systems.check(self._known(deadline), self._client.label)
+        system = self._known(deadline)
+        systems.refuse_part(self._client, system, deadline)
+        hint = systems.check(system, self._client.label)
         rights.check(self._client, deadline)
         return hint
 

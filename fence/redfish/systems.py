@@ -7,6 +7,7 @@ PowerState, Actions.
 
 from __future__ import annotations
 
+from vmha.agents.protocol.errors import AgentError
 from vmha.fence.protocol.sequence import CYCLE, DIAG, OFF, ON
 from vmha.fence.redfish import diagnoses
 from vmha.fence.redfish.client import path_of
@@ -17,11 +18,11 @@ if TYPE_CHECKING:
     from typing import Any
 
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.agents.protocol.errors import AgentError
     from vmha.fence.redfish.client import Client
 
 RESET = "#ComputerSystem.Reset"
 ALLOWED = "ResetType@Redfish.AllowableValues"
+MOST_OTHERS, OTHERS_S = 8, 5.0  # systems that are read for a message
 
 # In the order of preference. GracefulShutdown and PushPowerButton are not used for off,
 # because a hung node does not react to them.
@@ -120,13 +121,15 @@ def _members(collection: Mapping[str, Any]) -> list[str]:
 
 def _only_member(client: Client, collection: Mapping[str, Any]) -> str:
     paths = _members(collection)
+    count = collection.get("Members@odata.count")
+    is_part = isinstance(count, int) and count > len(paths) > 0
+    if is_part or collection.get("Members@odata.nextLink"):
+        raise diagnoses.PagedSystems(client.label, [path for path in paths if path])
     if not paths:
         raise diagnoses.NoSystem(client.label)
     if len(paths) > 1:
         raise diagnoses.SeveralSystems(client.label, paths)
-    count = collection.get("Members@odata.count")
-    is_part = isinstance(count, int) and count > 1
-    if not paths[0] or is_part or collection.get("Members@odata.nextLink"):
+    if not paths[0]:
         what = "a list of systems without usable links"
         raise diagnoses.Unintelligible(client.label, what)
     return paths[0]
@@ -171,6 +174,26 @@ def _from_action_info(
         if isinstance(parameter, dict) and parameter.get("Name") == "ResetType":
             return parameter.get("AllowableValues")
     return None
+
+
+def refuse_part(client: Client, system: System, deadline: Deadline) -> None:
+    """Raise ResetElsewhere for a system without a reset if another one has it.
+
+    A GPU server shows its board as a second system. The other one is never used
+    instead: it may be another node. This only improves a message, so it gives up early.
+    """
+    if system.target:
+        return
+    found, short = [], deadline.part(min(OTHERS_S, deadline.remaining_s() / 2))
+    try:
+        paths = _members(client.get(_the_collection(client, short), short))
+        for path in [one for one in paths if one and one != system.path][:MOST_OTHERS]:
+            actions = client.get(path, short).get("Actions")
+            found += [path] if isinstance(actions, dict) and RESET in actions else []
+    except AgentError:
+        pass  # what was found until then is named
+    if found:
+        raise diagnoses.ResetElsewhere(client.label, system.path, found)
 
 
 def check(system: System, label: str) -> str:

@@ -141,12 +141,25 @@ def test_a_part_of_a_list_of_systems_is_not_taken_for_the_whole(
     members = [{"@odata.id": SYSTEM}]
     for more in ({"Members@odata.count": 2}, {"Members@odata.nextLink": "/more"}):
         service.documents[f"{ROOT}/Systems"] = {"Members": members, **more}
-        assert "list of systems" in failure_of("off", service)
+        assert "in pages: set systems_uri" in failure_of("off", service)
     service.documents[f"{ROOT}/Systems"] = {
         "Members": members,
         "Members@odata.count": 1,
     }
     assert do("off", service).results == [(0, "Success: Powered OFF")]
+
+
+def test_a_board_without_a_reset_is_answered_with_the_system_that_has_one(service):
+    board = f"{ROOT}/Systems/Board"
+    service.members = [SYSTEM, board]
+    service.documents[board] = {"PowerState": "On", "Actions": {}}
+    bmc = service.bmc()
+    bmc._client.access.system = board
+    with pytest.raises(AgentError, match=f"set systems_uri .* {SYSTEM}$"):
+        bmc.prove(service.clock.deadline(9.0))
+    with pytest.raises(AgentError, match=f"set systems_uri .* {SYSTEM}$"):
+        bmc.order(OFF, service.clock.deadline(9.0))
+    assert service.resets == []
 
 
 def test_the_power_of_a_chassis_is_not_that_of_the_node(service: Service) -> None:
