@@ -12,6 +12,7 @@ import json
 import os
 import secrets
 import string
+from contextlib import suppress
 from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
@@ -47,6 +48,9 @@ STATUS, DISABLED = 0xC0, 0x80
 DISABLE, ENABLE, SET = 0, 1, 2
 NAME_BYTES = PASSWORD_BYTES = 16
 INVALID_FIELD = 0xCC
+
+# The last byte of Set User Access is optional, but Quanta's and Intel's boards need it.
+ANY_SESSIONS = 0
 
 # Every controller stores 16 bytes, but some need the last one for a NUL. Many want a
 # character of each kind.
@@ -105,13 +109,12 @@ class Account:
         if own is None or not is_ours(own, users):
             own = Own(*chosen(users), lan.channel, lan.access)
             self._write(self._record, json.dumps(own._asdict()))
-        password = self._password()
         user = next(one for one in users if one.slot == own.slot)
         if user.name != own.username:
             self._set(SET_USER_NAME, own.slot, *padded(own.username))
-        self._set(SET_USER_PASSWORD, own.slot, SET, *padded(password))
+        self._set_password(user)
         bits = CHANGE_BITS | MESSAGES | lan.channel
-        self._set(SET_USER_ACCESS, bits, own.slot, OPERATOR)
+        self._set(SET_USER_ACCESS, bits, own.slot, OPERATOR, ANY_SESSIONS)
         if lan.access & MODE not in (ALWAYS, SHARED):
             self._allow(lan.channel, lan.access & OTHER_BITS | ALWAYS)
         self._switch(own.slot, ENABLE)
@@ -126,8 +129,10 @@ class Account:
         if (own.slot, own.username) in {(user.slot, user.name) for user in users}:
             self._switch(own.slot, DISABLE)
             bits = CHANGE_BITS | own.channel
-            self._set(SET_USER_ACCESS, bits, own.slot, NO_ACCESS)
-            self._set(SET_USER_NAME, own.slot, *padded(""))
+            self._set(SET_USER_ACCESS, bits, own.slot, NO_ACCESS, ANY_SESSIONS)
+            # Many refuse an empty name; disabled and without access is enough.
+            with suppress(CommandRefused):
+                self._set(SET_USER_NAME, own.slot, *padded(""))
         if own.access & MODE not in (ALWAYS, SHARED):
             self._allow(own.channel, own.access & (OTHER_BITS | MODE))
         if os.path.exists(self._password_file):
@@ -137,6 +142,19 @@ class Account:
 
     def _set(self, command: int, *data: int) -> None:
         self._ask(APPLICATION, command, data)
+
+    def _set_password(self, user: User) -> None:
+        """Set the password of the file; replace one that the controller's rules forbid.
+
+        That of a working account stays: the other nodes fence with it.
+        """
+        try:
+            self._set(SET_USER_PASSWORD, user.slot, SET, *padded(self._password()))
+        except CommandRefused as error:
+            if error.code != INVALID_FIELD or user.can_log_in:
+                raise
+            os.unlink(self._password_file)
+            self._set(SET_USER_PASSWORD, user.slot, SET, *padded(self._password()))
 
     def _switch(self, slot: int, order: int) -> None:
         """Enable or disable a user; some controllers refuse what is so already."""
@@ -246,9 +264,15 @@ def chosen(users: Sequence[User]) -> tuple[int, str]:
 
 
 def new_password() -> str:
-    """Return a random password that every controller accepts."""
+    """Return a random password of about 75 bits.
+
+    Every third character is no letter. So it has no run such as aaa, abc or 123, which
+    the rules of some controllers forbid (Lenovo XCC).
+    """
+    letters, others = "".join(KINDS[:2]), "".join(KINDS[2:])
+    places = (letters, letters, others) * (PASSWORD_LENGTH // 3)
     while True:
-        made = "".join(secrets.choice("".join(KINDS)) for _ in range(PASSWORD_LENGTH))
+        made = "".join(map(secrets.choice, places))
         if all(set(made) & set(kind) for kind in KINDS):
             return made
 
