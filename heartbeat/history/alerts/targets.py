@@ -6,7 +6,10 @@ files that only root can read, and are never in an error or on a command line.
 
 from __future__ import annotations
 
+import base64
+import http.client
 import json
+import re
 import smtplib
 import ssl
 import urllib.error
@@ -14,6 +17,7 @@ import urllib.request
 from contextlib import suppress
 from email.message import EmailMessage
 from email.utils import formatdate, make_msgid
+from urllib.parse import unquote_to_bytes, urlsplit
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
@@ -34,6 +38,8 @@ ANSWERS_S = 20.0
 RUNS_S = 60.0
 TLS_PORT = 465
 LOCAL = ("localhost", "127.0.0.1", "[::1]")
+PROXY = "proxy="
+_URL = re.compile(r"\w+://\S+")
 
 
 def of(alerts: Alerts) -> dict[str, str]:
@@ -54,7 +60,7 @@ def send(target: str, alerts: Alerts, message: Message, node: str) -> str:
     if target == MAIL:
         return _mail(alerts, _letter(alerts, message, node))
     if target == WEBHOOK:
-        return _post(_secret(alerts.webhook_file)[0], message)
+        return _post(_request(alerts.webhook_file, message))
     return _run(alerts.command, message)
 
 
@@ -85,6 +91,8 @@ def _mail(alerts: Alerts, letter: EmailMessage) -> str:
         said = error.smtp_error
         said = said if isinstance(said, str) else said.decode(errors="replace")
         raise Refused(f"{server} refuses: {error.smtp_code} {one_line(said)}") from None
+    except UnicodeError:  # its text has a part of the password
+        raise Refused(f"the login for {server}, or its name, is not ASCII") from None
     except (OSError, smtplib.SMTPException, ValueError) as error:
         raise Unreachable(f"{server}: {_reason(error)}") from None
     others = f", but not for {', '.join(refused)}" if refused else ""
@@ -155,17 +163,54 @@ class _NoRedirect(urllib.request.HTTPRedirectHandler):
         """Follow nothing."""
 
 
-def _post(url: str, message: Message) -> str:
-    """Send JSON; "text" is what Slack, Mattermost and Rocket.Chat show."""
-    if not url.startswith(("https://", "http://")):
-        raise BadOnThisNode("the webhook's file has no http:// or https:// URL")
+def _request(path: str, message: Message) -> urllib.request.Request:
+    """Return JSON for the URL in a file; Slack, Mattermost and Rocket.Chat show "text".
+
+    Only the file names a proxy. The environment does not, because that of a test in a
+    shell is not that of the service.
+    """
+    first, second = _secret(path)
+    url, login = _without_login(first, ("http", "https"), f"the first line of {path}")
     whole = f"{message.subject}\n\n{message.text}"
     content = {"text": whole, "subject": message.subject, "urgent": message.is_urgent}
     headers = {"Content-Type": "application/json", "User-Agent": "vmha"}
+    request = urllib.request.Request(url, json.dumps(content).encode(), headers)  # noqa: S310
+    if login:
+        request.add_header("Authorization", login)
+    if second.startswith(PROXY):
+        named = second.removeprefix(PROXY)
+        proxy, login = _without_login(named, ("http",), f"the proxy in {path}")
+        parts = urlsplit(proxy)
+        request.set_proxy(parts.netloc if parts.port else f"{parts.netloc}:80", "http")
+        if login:
+            request.add_header("Proxy-Authorization", login)
+    return request
+
+
+def _without_login(url: str, schemes: tuple[str, ...], place: str) -> tuple[str, str]:
+    """Return a URL without its login, and that as Basic authentication (RFC 7617)."""
     try:
-        data = json.dumps(content).encode()
-        request = urllib.request.Request(url, data, headers)  # noqa: S310
-        opener = urllib.request.build_opener(_NoRedirect)
+        parts = urlsplit(url)
+        is_valid = parts.scheme in schemes and parts.hostname and parts.port != 0
+    except ValueError:  # its text may contain the password
+        is_valid = False
+    if not is_valid or not re.fullmatch(r"[!-~]+", url):
+        kinds = " or ".join(f"{scheme}://" for scheme in schemes)
+        raise BadOnThisNode(
+            f"{place} is no valid {kinds} URL; write spaces, and special characters "
+            "of a password, as %XX"
+        )
+    login, _, host = parts.netloc.rpartition("@")
+    if not login:
+        return url, ""
+    user, _, password = login.partition(":")
+    encoded = base64.b64encode(unquote_to_bytes(f"{user}:{password}")).decode()
+    return parts._replace(netloc=host).geturl(), f"Basic {encoded}"
+
+
+def _post(request: urllib.request.Request) -> str:
+    opener = urllib.request.build_opener(_NoRedirect, urllib.request.ProxyHandler({}))
+    try:
         with opener.open(request, timeout=ANSWERS_S) as answer:
             return f"the webhook answers {answer.status}"
     except urllib.error.HTTPError as error:
@@ -174,8 +219,8 @@ def _post(url: str, message: Message) -> str:
     except urllib.error.URLError as error:
         reason = _reason(error.reason)
         raise Unreachable(f"the webhook gives no answer: {reason}") from None
-    except (OSError, ValueError) as error:  # their texts may contain the URL
-        reason = type(error).__name__
+    except (OSError, ValueError, http.client.HTTPException) as error:
+        reason = type(error).__name__  # their texts may contain the URL
         raise Unreachable(f"the webhook gives no answer: {reason}") from None
 
 
@@ -189,7 +234,8 @@ def _run(command: str, message: Message) -> str:
     environ = {"VMHA_URGENT": "yes" if message.is_urgent else "no"}
     result = process.run([command], Deadline(RUNS_S), environ, text)
     if result.exit_code != 0:
-        said = one_line(result.stderr) or "it gave no reason"
+        # Programs that send messages repeat their URL, with its token.
+        said = one_line(_URL.sub("(a URL)", result.stderr)) or "it gave no reason"
         raise Refused(f"{command} ended with {result.exit_code}: {said}")
     return f"{command} has ended with 0"
 

@@ -72,11 +72,12 @@ class _Session(socketserver.StreamRequestHandler):
 
 
 class Hook(http.server.ThreadingHTTPServer):
-    """A web server that answers with ``code``."""
+    """A web server that answers with ``code``; with 0 its answer is not HTTP."""
 
     def __init__(self) -> None:
         self.code = 200
         self.posts: list[bytes] = []
+        self.heads = []
         super().__init__(("127.0.0.1", 0), _Request)
 
 
@@ -86,10 +87,18 @@ class _Request(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         length = int(self.headers["Content-Length"])
         self.server.posts.append(self.rfile.read(length))
+        self.server.heads.append((self.path, self.headers))
+        if not self.server.code:
+            self.wfile.write(f"no HTTP at {self.path}\r\n".encode())
+            return
         self.send_response(self.server.code)
         self.send_header("Location", "/elsewhere")
         self.send_header("Content-Length", "0")
         self.end_headers()
+
+    def do_CONNECT(self) -> None:
+        self.server.heads.append((self.path, self.headers))
+        self.send_error(403)
 
     def do_GET(self) -> None:
         self.server.posts.append(b"GET")

@@ -125,3 +125,63 @@ def test_a_command_gets_the_text_on_standard_input(tmp_path: Path) -> None:
     fails = private(tmp_path / "fails", "#!/bin/sh\nexit 3\n", 0o700)
     with pytest.raises(Refused):
         targets.send("command", Alerts(command=fails), MESSAGE, "node1")
+
+
+def post(tmp_path, text):
+    alerts = Alerts(webhook_file=private(tmp_path / "url", text))
+    return targets.send("webhook", alerts, MESSAGE, "node1")
+
+
+def test_the_login_in_a_url_is_basic_authentication(tmp_path):
+    hook = Hook()
+    with serving(hook):
+        post(tmp_path, f"http://Aladdin:open%20sesame@127.0.0.1:{hook.server_port}/t?a")
+    ((path, headers),) = hook.heads
+    assert path == "/t?a"
+    assert headers["Authorization"] == "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="  # RFC 7617
+
+
+@pytest.mark.parametrize(
+    "form",
+    [
+        "http://{at}/a {secret}",
+        "http://{at}/é{secret}",
+        "http://USER:{secret}/x@{at}/",
+        "http://[{secret}@{at}/",
+        "http://{at}/\nproxy=socks5://me:{secret}@{at}",
+        "http://{at}/{secret}",  # its answer is not HTTP
+    ],
+)
+def test_a_webhook_that_cannot_work_is_an_error_without_the_secret(tmp_path, form):
+    hook = Hook()
+    hook.code = 0
+    with serving(hook), pytest.raises((BadOnThisNode, Unreachable)) as error:
+        post(tmp_path, form.format(at=f"127.0.0.1:{hook.server_port}", secret=SECRET))
+    assert SECRET not in str(error.value)
+
+
+def test_only_the_file_names_a_proxy(tmp_path, monkeypatch):
+    hook, proxy = Hook(), Hook()
+    there, through = (f"127.0.0.1:{one.server_port}" for one in (hook, proxy))
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("http_proxy", f"http://{through}")
+    with serving(hook), serving(proxy):
+        post(tmp_path, f"http://{there}/t")
+        assert (len(hook.posts), proxy.posts) == (1, [])
+        monkeypatch.setenv("no_proxy", "*")
+        post(tmp_path, f"http://{there}/t\nproxy=http://A:B@{through}")
+        with pytest.raises(Unreachable, match="403"):
+            post(tmp_path, f"https://USER:pw@{there}/t\nproxy=http://A:B@{through}")
+    assert [
+        (path, headers["Proxy-Authorization"], headers["Authorization"])
+        for path, headers in proxy.heads
+    ] == [(f"http://{there}/t", "Basic QTpC", None), (there, "Basic QTpC", None)]
+
+
+def test_the_url_that_a_command_prints_is_not_in_the_error(tmp_path):
+    script = f"#!/bin/sh\necho cannot reach tgram://{SECRET}/1 >&2\nexit 1\n"
+    alerts = Alerts(command=private(tmp_path / "page", script, 0o700))
+    with pytest.raises(Refused, match="cannot reach") as error:
+        targets.send("command", alerts, MESSAGE, "node1")
+    assert SECRET not in str(error.value)
