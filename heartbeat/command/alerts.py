@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import time
 from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
@@ -84,18 +85,21 @@ def _tested(alerts: Alerts, streams: Streams) -> list[Row]:
 
 def _waiting(alerts: Alerts, streams: Streams) -> list[Row]:
     """Return how many events each target has not got yet."""
-    from vmha.heartbeat.history.alerts import news, targets
-    from vmha.heartbeat.history.alerts.cluster import Cluster
+    from vmha.heartbeat.history.alerts import delivery, news, targets
 
-    try:
-        published = Cluster(streams.environ).published()
-    except AgentError:  # as if the attribute does not exist
-        published = {}
+    published = delivery.published(streams.environ)
+    alive = {n: one for n, one in published.items() if one.is_alive(time.time())}
     rows = []
     for target, to in targets.of(alerts).items():
         count = news.waiting(published, target)
-        said = f"{count} events are not reported yet" if count else "nothing is waiting"
-        if not published:
-            said = "no node sends: systemctl status vmha-alerts"
-        rows.append(Row(target, to, said, bool(published) and not count))
+        problems = [f"{count} events are not reported yet"] if count else []
+        problems += [
+            f"failed on {node}: {one.failures[target]}"
+            for node, one in alive.items()
+            if target in one.failures
+        ]
+        if not alive:
+            problems = ["no node sends: systemctl status vmha-alerts"]
+        said = "; ".join(problems) or "nothing is waiting"
+        rows.append(Row(target, to, said, not problems))
     return rows

@@ -33,9 +33,12 @@ def run(arguments: argparse.Namespace, streams: Streams) -> NoReturn:
     node = own_name(Tools(streams.environ).node_name, Deadline(ANSWERS_S))
     log = Log("vmha-alerts", streams.environ)
     sender = Sender(node, Cluster(streams.environ), log)
-    while True:
-        sender.step()
-        Deadline(TICK_S).sleep(TICK_S)
+    try:
+        while True:
+            sender.step()
+            Deadline(TICK_S).sleep(TICK_S)
+    finally:
+        sender.end()
 
 
 def own_name(ask: Callable[[Deadline], str], deadline: Deadline) -> str:

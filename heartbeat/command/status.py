@@ -107,6 +107,7 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
     from vmha.heartbeat.doctor import overview, parting
     from vmha.heartbeat.doctor.cib import Cib
     from vmha.heartbeat.doctor.placement import Situation
+    from vmha.heartbeat.history.alerts import delivery
 
     deadline = Deadline(ANSWERS_S)
     cib = Cib(Cluster(streams.environ).read(deadline))
@@ -127,6 +128,7 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
     return whole._replace(
         cluster=name or cib.option("cluster-name") or "",
         protected=_protected(cib, streams.environ),
+        alerts=delivery.look(cib.configuration.root, seen, streams.environ),
         now_s=time.time(),
         parting=parting.of(cib, seen, votes),
     )
@@ -264,7 +266,7 @@ def problems(found: Overview) -> list[str]:
     said += [f"Node {node} has no fence device." for node in found.unfenced]
     if found.margin is not None and not found.margin.holds:
         said.append(_margin(found))
-    return [*said, *protected.problems(found.protected, found.now_s)]
+    return [*said, *found.alerts, *protected.problems(found.protected, found.now_s)]
 
 
 def _sickness(node: NodeRow) -> str:

@@ -104,6 +104,7 @@ class Overview(NamedTuple):
     parting: Parting | None = None
     frozen: tuple[FrozenGuest, ...] = ()
     banned: tuple[tuple[str, str], ...] = ()
+    alerts: tuple[str, ...] = ()  # why messages may not arrive
 
     @property
     def lacks_backups(self) -> bool:
@@ -123,6 +124,7 @@ class Overview(NamedTuple):
             and not self.frozen
             and not self.banned
             and not self.lacks_backups
+            and not self.alerts
             and (self.margin is None or self.margin.holds)
         )
 
@@ -151,6 +153,7 @@ class Overview(NamedTuple):
             "margin": margin and {**margin._asdict(), "holds": margin.holds},
             "fencings": [event._asdict() for event in self.fencings],
             "backups": [one.as_json(self.now_s) for one in self.protected],
+            "alerts": list(self.alerts),
             "parting": self.parting and self.parting._asdict(),
             "frozen": [one._asdict() for one in self.frozen],
         }

@@ -8,4 +8,5 @@ On each node ``vmha-alerts.service`` runs the ``sender``:
 - ``cluster``  what the nodes publish, and the state of the cluster
 - ``message``  what a person reads
 - ``targets``  mail, webhook, command
+- ``delivery`` whether senders run and targets accept, for ``vmha status``
 """

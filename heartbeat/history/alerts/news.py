@@ -22,6 +22,10 @@ if TYPE_CHECKING:
 MOST = 500
 """Different events of one node; beyond it successful operations are left out first."""
 LARGEST_BYTES = 1024 * 1024
+ALIVE_S, SILENT_S = 120.0, 420.0
+"""A sender gives a sign of life so often, and counts as dead after so long. Targets
+that hang delay the sign, and clocks differ."""
+ENDED = 0.0
 SEEN_BY_ALL = (LOST, JOINED, FENCED)
 
 Sent = dict[str, dict[str, int]]
@@ -37,11 +41,22 @@ class Report(NamedTuple):
 
 
 class News(NamedTuple):
-    """What one node publishes; ``last`` is the highest number it has given."""
+    """What one node publishes; ``last`` is the highest number it has given.
+
+    ``alive_s`` is its sender's last sign of life: ENDED after its end, None from a
+    version that gives none. ``failures`` has the reason for each target that did not
+    get this node's last message.
+    """
 
     last: int = 0
     reports: tuple[Report, ...] = ()
     sent: Sent = {}  # noqa: RUF012 - never changed in place
+    alive_s: float | None = None
+    failures: dict[str, str] = {}  # noqa: RUF012
+
+    def is_alive(self, now_s: float) -> bool:
+        """Return whether the sender runs; what it has published outlives it."""
+        return self.alive_s is None or now_s - self.alive_s < SILENT_S
 
 
 def added(news: News, events: Iterable[Event], now_ms: int) -> News:
@@ -123,11 +138,14 @@ def left(news: News, node: str, targets: Iterable[str]) -> News:
 def text(news: News) -> str:
     """Return the news as the value of a node attribute.
 
-    Base64 without "+": attrd takes some values with it for a calculation.
+    Base64 without "+": attrd takes some values with it for a calculation. The
+    sender's state follows the compressed part, where earlier versions ignore it.
     """
     reports = [[one.number, one.times, *one.event] for one in news.reports]
     whole = json.dumps([news.last, reports, news.sent], separators=(",", ":"))
-    return base64.urlsafe_b64encode(zlib.compress(whole.encode())).decode()
+    state = json.dumps({"alive_s": news.alive_s, "failures": news.failures})
+    packed = zlib.compress(whole.encode()) + state.encode()
+    return base64.urlsafe_b64encode(packed).decode()
 
 
 def parsed(value: str) -> News:
@@ -137,6 +155,9 @@ def parsed(value: str) -> News:
         whole = packed.decompress(base64.urlsafe_b64decode(value), LARGEST_BYTES)
         last, reports, sent = json.loads(whole)
         found = [Report(one[0], one[1], Event(*one[2:])) for one in reports]
-        return News(int(last), tuple(found), merged(sent, {}))
+        state = json.loads(packed.unused_data or "{}")
+        alive_s = None if state.get("alive_s") is None else float(state["alive_s"])
+        failures = {name: str(why) for name, why in state.get("failures", {}).items()}
+        return News(int(last), tuple(found), merged(sent, {}), alive_s, failures)
     except (AttributeError, TypeError, ValueError, LookupError, zlib.error):
         return News()

@@ -16,6 +16,7 @@ import json
 import math
 import os
 import time
+from contextlib import suppress
 from typing import NamedTuple
 
 from vmha.agents.protocol import files
@@ -88,17 +89,19 @@ class Sender:
         self._send = send
         self._clock = clock
         positions, self._own = _remembered(memory)
+        self._own = self._own._replace(failures={})  # they are tried again at once
         self._spool = Spool(node, positions, folders)
         self._remembers: tuple[dict[str, int], News] | None = None
         self._said: News | None = None  # what the other nodes know of this one
         self._published: dict[str, News] = {}  # also of nodes that are gone
-        self._present: set[str] = set()
+        self._publishers: set[str] = set()
+        self._present: set[str] = set()  # those of them whose sender runs
         self._state = State()
         self._retries: dict[str, Retry] = {}
         self._awaited: set[str] = set()  # targets that were told of an open problem
         self._told: dict[tuple[str, str], float] = {}  # what a target has heard, when
         self._opened_s: float | None = None  # since when a message is being collected
-        self._looks_s = self._listens_s = 0.0
+        self._looks_s = self._listens_s = self._signs_s = 0.0
         self._complaint = ""
 
     def step(self) -> None:
@@ -109,6 +112,9 @@ class Sender:
         if found.events:
             self._own = news.added(self._own, found.events, int(time.time() * 1000))
         now_s = self._clock()
+        if now_s >= self._signs_s:
+            self._own = self._own._replace(alive_s=time.time())
+            self._signs_s = now_s + news.ALIVE_S
         self._exchange(now_s)
         is_waiting = self._is_news_waiting()
         if not is_waiting:
@@ -116,6 +122,11 @@ class Sender:
         if now_s >= self._looks_s and (is_waiting or self._awaited):
             self._report(now_s)
         self._remember()
+
+    def end(self) -> None:
+        """Publish that this node does not send any more, so that another one does."""
+        with suppress(AgentError):  # Pacemaker has ended, and the attribute with it
+            self._cluster.publish(self._own._replace(alive_s=news.ENDED))
 
     def _exchange(self, now_s: float) -> None:
         """Publish this node's news if they have changed, and read those of the others.
@@ -141,7 +152,8 @@ class Sender:
             if theirs.last > self._published.get(node, News()).last:
                 self._collect(now_s)
             self._own = news.learned(self._own, self._node, theirs.sent)
-        self._present = set(found)
+        self._present = {n for n, one in found.items() if one.is_alive(time.time())}
+        self._publishers = set(found)
         self._published.update(found)
         self._forget()
         self._published[self._node] = self._own
@@ -184,7 +196,7 @@ class Sender:
             self._published.clear()
         elif not is_turn:
             self._awaited.clear()
-            gone = set(self._published) - self._present
+            gone = set(self._published) - self._publishers
             for node in gone:  # the node that sends has their news
                 del self._published[node]
         elif self._is_early(state, now_s):
@@ -232,11 +244,15 @@ class Sender:
             except AgentError as error:
                 longer_s = min(2 * retry.pause_s, LONGEST_PAUSE_S)
                 self._retries[target] = Retry(now_s + retry.pause_s, longer_s)
+                failures = {**self._own.failures, target: str(error)}
+                self._own = self._own._replace(failures=failures)
                 self._log.error(
                     f"the message to {target} was not sent: {error}; it is tried "
                     f"again in {retry.pause_s:.0f} s"
                 )
                 return now_s + retry.pause_s
+            failures = {t: why for t, why in self._own.failures.items() if t != target}
+            self._own = self._own._replace(failures=failures)
             self._log.info(f"{target}: {answer}: {message.subject}")
             (self._awaited.add if message.is_open else self._awaited.discard)(target)
             self._told.update({(target, about): now_s for about in message.about})

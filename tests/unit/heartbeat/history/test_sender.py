@@ -5,6 +5,9 @@ Three senders exchange their news in virtual time, with real records of alerts.
 
 from __future__ import annotations
 
+import base64
+import json
+import zlib
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -12,7 +15,7 @@ import pytest
 
 from vmha.agents.protocol.errors import Unreachable
 from vmha.agents.protocol.log import Log
-from vmha.heartbeat.history.alerts import news, sender
+from vmha.heartbeat.history.alerts import delivery, news, sender
 from vmha.heartbeat.history.alerts.cluster import State
 from vmha.heartbeat.history.alerts.message import Message
 from vmha.heartbeat.history.alerts.news import News
@@ -275,3 +278,47 @@ def test_nobody_wants_messages(world: World) -> None:
     world.state = CALM
     world.run(600)
     assert world.sent == []
+
+
+@pytest.fixture
+def problems(world, monkeypatch):
+    """Give what status says of the senders; their wall clock is the virtual one."""
+    monkeypatch.setattr("time.time", lambda: world.now_s)
+    published = Link(world, "").published
+    return lambda: delivery.problems(published(), list(NODES), ["mail"], world.now_s)
+
+
+def test_a_target_that_fails_is_a_problem_until_it_gets_the_message(world, problems):
+    world.run(1000)
+    assert problems() == ()
+    world.down.add("mail")
+    world.record("node3", "resource", "node3", "web1", "monitor", 7, 0, "not running")
+    world.run(120)
+    (problem,) = problems()
+    assert "connection refused" in problem
+    world.down.clear()
+    world.run(1000)
+    assert (problems(), len(world.sent)) == ((), 1)
+
+
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_a_sender_that_has_ended_is_a_problem_and_is_replaced(
+    world, problems, is_killed
+):
+    world.run(60)
+    world.alive.discard("node1")  # Pacemaker keeps its attribute
+    if not is_killed:
+        world.senders["node1"].end()
+    world.record("node3", "resource", "node3", "web1", "monitor", 7, 0, "not running")
+    world.run(600 if is_killed else 60)
+    assert [node for node, _, _ in world.sent] == ["node2"]
+    (problem,) = problems()
+    assert "node1" in problem
+
+
+def test_senders_of_the_first_version_and_of_this_one_read_each_other():
+    first = base64.urlsafe_b64encode(zlib.compress(b'[7,[],{"mail":{"n":7}}]')).decode()
+    assert news.parsed(first) == News(7, (), {"mail": {"n": 7}})
+    assert news.parsed(first).is_alive(1e9)
+    now = base64.urlsafe_b64decode(news.text(News(7, (), {}, 1.0, {"mail": "no"})))
+    assert json.loads(zlib.decompressobj().decompress(now)) == [7, [], {}]
