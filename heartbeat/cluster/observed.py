@@ -229,9 +229,10 @@ def _resource(element: etree._Element) -> ResourceState:
 
 
 def _failure(element: etree._Element) -> Failure:
-    resource, _, rest = str(element.get("op_key")).rpartition("_")
-    resource, _, operation = resource.rpartition("_")
-    del rest
+    key = str(element.get("op_key")).rpartition("_")[0]
+    resource, _, operation = key.rpartition("_")
+    if key.endswith(("_migrate_to", "_migrate_from")):
+        resource, operation = resource.removesuffix("_migrate"), f"migrate_{operation}"
     # crm_mon 2.1.5 escapes the reason twice: "libvirt&apos;s state".
     reason = unescape(str(element.get("exitreason") or element.get("exitstatus")))
     when = str(element.get("last-rc-change") or "")

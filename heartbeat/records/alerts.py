@@ -120,10 +120,14 @@ def _fencing(said: _Fields, at_s: float, error_s: float) -> Event | None:
 def _operation(said: _Fields, at_s: float, error_s: float) -> Event | None:
     """Return an operation; a failed monitor "took" its interval."""
     status = int(said.status)
-    is_done = status == 0 and said.exit_code == said.expected
+    is_degraded = status == 0 and said.exit_code in event.DEGRADED_CODES
+    is_done = is_degraded or (status == 0 and said.exit_code == said.expected)
+    resource = said.resource.partition(":")[0]
     if said.task not in _OPERATIONS or status == _CANCELLED:
         return None
     is_monitor = said.task == event.MONITOR
+    if is_monitor and is_degraded:
+        return Event(at_s, event.DEGRADED, resource, said.node, ALERT, error_s)
     if is_monitor and (is_done or said.expected == _NOT_RUNNING):
         return None
     took_ms = said.interval_ms if is_monitor else said.took_ms
@@ -131,7 +135,7 @@ def _operation(said: _Fields, at_s: float, error_s: float) -> Event | None:
     return Event(
         at_s,
         said.task,
-        said.resource.partition(":")[0],
+        resource,
         said.node,
         ALERT,
         error_s,

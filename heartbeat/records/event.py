@@ -21,6 +21,8 @@ MIGRATE_TO, MIGRATE_FROM = "migrate_to", "migrate_from"
 MONITOR = "monitor"
 """An operation of a resource that has ended, with its result; of monitors only those
 that failed. These "took" their interval: they begin with the last proof of life."""
+DEGRADED = "degraded"
+"""A monitor says that the resource runs, but needs a look. It is no failure."""
 EXECUTES, ENDED, ANSWERS = "executes", "ended", "answers"
 """A guest's emulator runs; it is gone; the agent inside the guest answers."""
 PAUSED = "paused"
@@ -49,6 +51,9 @@ STANDBY, MAINTENANCE = "standby", "maintenance"
 for the whole cluster."""
 
 OK = "ok"
+DEGRADED_CODES = ("190", "191")
+SUCCESSES = ("0", "8", *DEGRADED_CODES)
+"""Exit codes that Pacemaker counts as success; 8 and 191 are of promoted resources."""
 LEFT, FAILED_THERE, BY_HAND = "left", "failed-there", "by-hand"
 """Reasons of a fencing: the node left the cluster, a resource failed there and did not
 stop, somebody ordered it."""
@@ -156,6 +161,8 @@ def _both(one: Event, other: Event) -> Event:
     """Return the more exact one, with what only the other one knows."""
     best, rest = sorted((one, other), key=_rank)
     took_s, text = best.took_s or rest.took_s, best.text or rest.text
+    if best.source == ALERT and best.kind in (MIGRATE_TO, MIGRATE_FROM, START, STOP):
+        text = rest.text or text  # an alert has only the word for the exit code
     if best.kind == START:  # Pacemaker's log also has the time until the agent ran
         took_s = max(took_s, best.at_s - rest.began_s - (rest.error_s - best.error_s))
     return best._replace(took_s=took_s, text=text)

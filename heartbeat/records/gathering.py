@@ -19,12 +19,13 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import remote, sleepers
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.records import clocks, node, state
+from vmha.heartbeat.records import clocks, guest_nodes, node, state
 from vmha.heartbeat.records.clocks import Comparison
-from vmha.heartbeat.records.event import LOG, Event, merged, read
+from vmha.heartbeat.records.event import JOINED, LOG, LOST, Event, merged, read
 from vmha.heartbeat.records.node import Place, Written
 
 GUESTS = ("VirtualMachine", "VirtualDomain")
+MEMBERSHIP = (LOST, JOINED)
 ANSWER_S = 2.0
 """For ssh, of the time that a node has to answer."""
 
@@ -72,10 +73,10 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     unasked = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
     unasked.update(dict.fromkeys(asleep, "it is asleep"))
     known = [e for name in unasked for e in state.operations(place.cib, name)]
+    events = [*by_one_clock(told, place.own), *(e for e in known if e.at_s > since_s)]
+    inside = guest_nodes.of(place.cib)
     return Gathered(
-        merged(
-            [*by_one_clock(told, place.own), *(e for e in known if e.at_s > since_s)]
-        ),
+        merged(e for e in events if not (e.subject in inside and e.kind in MEMBERSHIP)),
         unasked,
         frozenset(cib.of_agents(GUESTS)),
         tuple(names),

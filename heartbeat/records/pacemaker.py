@@ -30,6 +30,7 @@ from vmha.heartbeat.records.event import (
     STANDBY,
     START,
     STOP,
+    SUCCESSES,
     WITH_ITS_NODE,
     Event,
 )
@@ -47,9 +48,21 @@ PROGRAMS = (
     "pacemaker-execd",
 )
 OPERATIONS = (START, STOP, MIGRATE_TO, MIGRATE_FROM)
-CODES = {"not running": "7", "error": "1", "unknown error": "1", "timed out": "timeout"}
-"""Exit codes in Pacemaker's words, for the results that decide about a cause."""
-WELL = ("ok", "ocf_degraded", "degraded")
+CODES = {
+    "ok": "0",
+    "error": "1",
+    "error occurred": "1",
+    "unknown error": "1",
+    "not running": "7",
+    "promoted": "8",
+    "degraded": "190",
+    "ocf_degraded": "190",
+    "service is active but might fail soon": "190",
+    "service is promoted but might fail soon": "191",
+    "timed out": "timeout",
+}
+"""Exit codes in the words of Pacemaker 2 and 3. Only for the journal, whose lines lack
+the number: include/crm/services.h, lib/common/results.c."""
 REPORTED = "Simulated failure"
 """What Pacemaker writes if ``crm_resource --fail`` reports a failure, as GuestWatch
 does. It was not simulated."""
@@ -78,6 +91,7 @@ _RESULT = re.compile(r"Result of (\w+) operation for (\S+) on (\S+): (.*)")
 _OUTCOME = re.compile(
     r"(?:\d+ \()?([A-Za-z][A-Za-z_ ]*?)\)?(?: after \S+)?(?: \((.*)\))?"
 )
+_CODE = re.compile(r"\brc=(\d+)")
 _INTERVAL = re.compile(r"_(?:monitor|asyncmon)_(\d+)")
 _SET = re.compile(r"aborted by (\S+) doing \w+ (?:standby|maintenance(?:-mode)?)=(\w+)")
 _UNSET = re.compile(r"aborted by deletion of nvpair\[@id='([^']+)'\]")
@@ -156,11 +170,13 @@ class Reader:
         operation = MONITOR if operation == "asyncmon" else operation
         is_monitor = operation == MONITOR
         lower = words.lower()  # Pacemaker 3 writes "OK" and "Not running"
-        if lower == "cancelled" or (is_monitor and lower in WELL):
+        number = _CODE.search(details.rpartition(" | ")[2])
+        code = number[1] if number else CODES.get(lower, words)
+        code = OK if code in SUCCESSES else code
+        if lower == "cancelled" or (is_monitor and code == OK):
             return None
         if not is_monitor and operation not in OPERATIONS:
             return None
-        code = OK if lower == "ok" else CODES.get(lower, words)
         reason = "" if reason == REPORTED else reason
         interval = _INTERVAL.search(details) if is_monitor else None
         event = self._made(line, operation, resource, node, code, reason)
@@ -174,7 +190,7 @@ class Reader:
         if done is None or done[2] not in OPERATIONS:
             return None
         began_s = self._begun.pop((done[1], done[2]), line.at_s)
-        code = OK if done[3] == "0" else done[3]
+        code = OK if done[3] in SUCCESSES else done[3]
         event = self._made(line, done[2], done[1], self._own, code)
         return event._replace(took_s=max(0.0, line.at_s - began_s))
 

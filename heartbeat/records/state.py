@@ -20,6 +20,7 @@ from vmha.heartbeat.records.event import (
     OK,
     START,
     STOP,
+    SUCCESSES,
     Event,
 )
 from vmha.heartbeat.records.lines import WHOLE_S, of_words
@@ -84,7 +85,7 @@ def _operation(one: etree._Element, resource: str, node: str) -> Event | None:
     at = str(one.get("last-rc-change"))
     is_monitor = kind == MONITOR
     is_probe = is_monitor and not interval_s
-    is_plain = is_monitor and code in ("0", "8", "190")
+    is_plain = is_monitor and code in SUCCESSES
     if kind not in _KINDS or not at.isdigit() or is_probe or is_plain:
         return None
     if str(one.get("op-status")) not in ("0", "2", "4"):  # done, timed out, failed
@@ -97,6 +98,6 @@ def _operation(one: etree._Element, resource: str, node: str) -> Event | None:
         CLUSTER,
         WHOLE_S + took_s,
         interval_s if is_monitor else took_s,
-        OK if code == "0" else code,
+        OK if code in SUCCESSES else code,
         str(one.get("exit-reason") or ""),
     )

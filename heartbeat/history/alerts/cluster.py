@@ -14,6 +14,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import live, observed, sleepers
 from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.history.alerts import news
+from vmha.heartbeat.records import guest_nodes
 from vmha.heartbeat.render import alerts
 from vmha.heartbeat.render.model import Alerts
 
@@ -33,7 +34,8 @@ class State(NamedTuple):
 
     ``down`` are guests that are meant to run and do not, ``blocked`` those that
     Pacemaker does not touch any more after a failure. Nodes that are ``asleep`` are
-    not ``offline``: vmha power has switched them off.
+    not ``offline``: vmha power has switched them off. ``failures`` have the agents'
+    reasons, which Pacemaker's alerts lack.
     """
 
     alerts: Alerts = Alerts()
@@ -47,6 +49,8 @@ class State(NamedTuple):
     offline: tuple[str, ...] = ()
     unclean: tuple[str, ...] = ()
     asleep: tuple[str, ...] = ()
+    guest_nodes: frozenset[str] = frozenset()
+    failures: tuple[observed.Failure, ...] = ()
 
 
 class Cluster:
@@ -77,6 +81,7 @@ class Cluster:
                 alerts.configured(cib),
                 known.options.get("cluster-name", ""),
                 guests=frozenset(guests),
+                guest_nodes=guest_nodes.of(cib),
             ),
             sleepers.marked(observed.look(deadline, self._environ), known),
         )
@@ -106,5 +111,6 @@ def of(state: State, seen: Observed) -> State:
         ),
         offline=tuple(n.name for n in away if not n.rest),
         unclean=unclean,
+        failures=seen.failures,
         asleep=tuple(n.name for n in away if n.rest),
     )

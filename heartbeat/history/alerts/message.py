@@ -30,7 +30,9 @@ _OPERATIONS = {
     kinds.MIGRATE_TO: "the migration of {0} from {1} failed",
     kinds.MIGRATE_FROM: "the migration of {0} to {1} failed",
     kinds.WAKE: "{0} was asleep and does not wake",
+    kinds.DEGRADED: "{0} is degraded on {1}",
 }
+_MIGRATIONS = (kinds.MIGRATE_TO, kinds.MIGRATE_FROM)
 
 
 class Message(NamedTuple):
@@ -59,12 +61,14 @@ def compose(
     notable = [one for one in reports if _is_notable(one.event, state)]
     if not notable and (is_open or not is_awaited):
         return None
-    verdict = _verdict(state, troubles)
-    what = _headline([one.event for one in notable])
+    events = [one.event for one in notable]
+    restarted = _restarted(reports)
+    verdict = _verdict(state, troubles, _calm(events, restarted))
+    what = _headline(events, restarted)
     name = f"[{state.name}] " if state.name else ""
     parts = [verdict]
     if notable:
-        parts.append("\n".join(["What happened:", *_happened(notable)]))
+        parts.append("\n".join(["What happened:", *_happened(notable, state)]))
     done = list(_done(reports, state.guests))
     if done:
         parts.append("\n".join(["What the cluster did:", *done]))
@@ -81,9 +85,35 @@ def compose(
 
 def _is_notable(event: Event, state: State) -> bool:
     """Return whether an event is worth a message; a node may be switched off."""
-    if event.kind == kinds.LOST and event.subject in state.asleep:
-        return False
-    return event.result != OK or event.kind in (kinds.LOST, kinds.FENCED)
+    if event.kind == kinds.LOST:
+        return event.subject not in (*state.asleep, *state.guest_nodes)
+    if event.kind == kinds.DEGRADED:
+        return event.subject in state.guests
+    return event.result != OK or event.kind == kinds.FENCED
+
+
+def _restarted(reports: Sequence[Report]) -> set[str]:
+    """Return the guests that Pacemaker has restarted because a migration failed."""
+    events = [one.event for one in reports]
+    failed = {e.subject: e for e in events if e.kind in _MIGRATIONS and not e.is_ok}
+    return {
+        e.subject
+        for e in events
+        if e.kind == kinds.START and e.is_ok
+        if e.subject in failed and e.at_s >= failed[e.subject].at_s
+    }
+
+
+def _calm(events: Sequence[Event], restarted: Collection[str]) -> str:
+    """Return the first line for a cluster that has nothing left to repair."""
+    if degraded := {e.subject for e in events if e.kind == kinds.DEGRADED}:
+        return f"Check {_names(degraded)}: Pacemaker does not repair a degraded guest."
+    if restarted:
+        return (
+            f"All guests run. {_names(restarted)} could not move live and "
+            f"{_was(restarted)} restarted: fix the cause before the next move."
+        )
+    return "Nothing to do now: all guests run."
 
 
 def _troubles(state: State) -> Iterator[str]:
@@ -103,13 +133,13 @@ def _troubles(state: State) -> Iterator[str]:
         yield f"Pacemaker does not manage {_names(state.blocked)} after a failure"
 
 
-def _verdict(state: State, troubles: Sequence[str]) -> str:
+def _verdict(state: State, troubles: Sequence[str], calm: str) -> str:
     if troubles:
         return f"Act now: {', and '.join(troubles)}."
     if state.is_busy:
         waiting = f" Not running yet: {_names(state.down)}." if state.down else ""
         return f"The cluster is still recovering.{waiting} Another message follows."
-    said = "Nothing to do now: all guests run."
+    said = calm
     if state.offline:
         said += (
             f" {_names(state.offline)} {_are(state.offline)} offline: repair this "
@@ -118,30 +148,39 @@ def _verdict(state: State, troubles: Sequence[str]) -> str:
     return said
 
 
-def _headline(events: Sequence[Event]) -> str:
+def _headline(events: Sequence[Event], restarted: Collection[str]) -> str:
     """Return the gravest of the events, in a few words."""
     fenced = {e.subject for e in events if e.kind == kinds.FENCED and e.result == OK}
     lost = {e.subject for e in events if e.kind == kinds.LOST}
     unfenced = {e.subject for e in events if e.kind == kinds.FENCED} - fenced
-    failed = {e.subject for e in events if e.kind not in (kinds.FENCED, kinds.LOST)}
+    unmoved = {e.subject for e in events if e.kind in _MIGRATIONS}
+    failed = {e.subject for e in events if not e.is_ok and e.kind not in _MIGRATIONS}
     if unfenced:
         return f"the fencing of {_names(unfenced)} failed"
     if fenced:
         return f"{_names(fenced)} failed and {_was(fenced)} fenced"
     if lost:
         return f"{_names(lost)} left the cluster"
-    return f"{_names(failed)} failed" if failed else "all guests run again"
+    if failed:
+        return f"{_names(failed)} failed"
+    if restarted:
+        return f"{_names(restarted)} {_was(restarted)} restarted: a migration failed"
+    if unmoved:
+        return f"the migration of {_names(unmoved)} failed"
+    if degraded := {e.subject for e in events}:
+        return f"{_names(degraded)} {_are(degraded)} degraded"
+    return "all guests run again"
 
 
-def _happened(reports: Sequence[Report]) -> Iterator[str]:
+def _happened(reports: Sequence[Report], state: State) -> Iterator[str]:
     for one in reports[:MOST_LINES]:
         times = f" ({one.times} times)" if one.times > 1 else ""
-        yield f"  {moment(one.event.at_s)}  {_sentence(one.event)}{times}"
+        yield f"  {moment(one.event.at_s)}  {_sentence(one.event, state)}{times}"
     if len(reports) > MOST_LINES:
         yield f"  and {len(reports) - MOST_LINES} more"
 
 
-def _sentence(event: Event) -> str:
+def _sentence(event: Event, state: State) -> str:
     if event.kind == kinds.LOST:
         return f"{event.subject} left the cluster"
     if event.kind == kinds.FENCED:
@@ -149,7 +188,17 @@ def _sentence(event: Event) -> str:
             return f"{event.subject} was fenced"
         return f"the fencing of {event.subject} failed: {event.text or event.result}"
     form = _OPERATIONS.get(event.kind, f"the {event.kind} of {{0}} failed on {{1}}")
-    return f"{form.format(event.subject, event.node)}: {event.text or event.result}"
+    what, why = form.format(event.subject, event.node), _reason(event, state)
+    return f"{what}: {why}" if why else what
+
+
+def _reason(event: Event, state: State) -> str:
+    """Return the agent's reason, else Pacemaker's word for its exit code."""
+    task = kinds.MONITOR if event.kind == kinds.DEGRADED else event.kind
+    for one in reversed(state.failures):
+        if (one.resource, one.operation, one.node) == (event.subject, task, event.node):
+            return one_line(one.reason)
+    return event.text or ("" if event.is_ok else event.result)
 
 
 def _done(reports: Sequence[Report], guests: Collection[str]) -> Iterator[str]:
