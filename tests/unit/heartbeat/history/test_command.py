@@ -10,8 +10,8 @@ from lab.clusters.examples import TWO, rendered
 
 from vmha.agents import pacemaker
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import live
-from vmha.heartbeat.command import main
+from vmha.heartbeat.cluster import live, observed
+from vmha.heartbeat.command import main, status
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.history.alerts import news
 from vmha.heartbeat.history.alerts.news import News
@@ -54,3 +54,22 @@ def test_it_shows_what_is_waiting(
 
     monkeypatch.setattr(pacemaker.Cluster, "attribute_of_all", attributes)
     assert ran(monkeypatch, TWO + PAGE)[0] == code
+
+
+@pytest.mark.parametrize(("text", "problems"), [(TWO, 0), (TWO + PAGE, 1)])
+def test_status_misses_the_sender_only_where_targets_are_configured(
+    monkeypatch, tmp_path, text, problems
+):
+    def attributes(*_):
+        raise Refused("the attribute does not exist")
+
+    nodes = {"n1": observed.NodeState("n1", is_online=True)}
+    seen = observed.Observed("n1", "", True, nodes, {}, (), ())
+    monkeypatch.setattr(pacemaker.Cluster, "attribute_of_all", attributes)
+    monkeypatch.setattr(live.Cluster, "read", lambda *_: rendered(text))
+    monkeypatch.setattr(observed, "look", lambda *_: seen)
+    monkeypatch.setattr(status, "margin_of", lambda *_: None)
+    out = io.StringIO()
+    main.run(["status"], Streams(out, out, {"HOME": str(tmp_path)}))
+    assert "problem" in out.getvalue()  # its guests do not run
+    assert out.getvalue().count("No alerts are sent") == problems
