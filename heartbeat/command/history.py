@@ -71,15 +71,17 @@ def since(text: str) -> float:
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Gather what the nodes have recorded, and show the incidents in it."""
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.records.gathering import gather
+    from vmha.heartbeat.history import recent
 
     streams.progress("asking all nodes for their records")
     name, last = arguments.name or "", arguments.last or ""
     # The last incident is mostly a recent one, and a year of logs takes long.
     ages = (WEEK, YEAR) if last else (WEEK,)
     for since_s in map(since, ages) if arguments.since is None else [arguments.since]:
-        found = gather(since_s, streams.environ, Deadline(ANSWERS_S))
-        incidents = select(found, name, last, time.time())
+        first_s = recent.horizon_s(since_s, time.time())
+        found = recent.recorded(first_s, streams.environ, Deadline(ANSWERS_S))
+        every = select(found, name, last, time.time())
+        incidents = [one for one in every if recent.lasts_into(one, since_s)]
         if incidents:
             break
     if arguments.json:

@@ -171,6 +171,11 @@ class _Incidents:
 
 def overlap(one: Outage, other: Outage) -> bool:
     """Return whether two outages of a guest are the same one, as far as is known."""
+    first, second = sorted((one, other), key=lambda outage: outage.began_s)
+    if first.is_planned and not second.is_planned and first.ended_s is not None:
+        is_next = abs(second.began_s - first.ended_s) <= CLOCKS_S
+        if is_next and first.began_s < second.began_s:
+            return False  # a planned stop, then a failed start
     error_s = one.error_s + other.error_s
     ends = [math.inf if o.ended_s is None else o.ended_s for o in (one, other)]
     return one.began_s <= ends[1] + error_s and other.began_s <= ends[0] + error_s

@@ -19,13 +19,15 @@ from vmha.heartbeat.history.incident import (
     Incident,
     Stage,
 )
-from vmha.heartbeat.history.losses import Loss
+from vmha.heartbeat.history.losses import Blackout, Loss
 from vmha.heartbeat.history.outages import Down
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import AGENT, Event
 from vmha.heartbeat.text.times import moment
 
 HEALTH_S = 3600.0
+BY_HAND_S = 5.0
+"""A fencing that was ordered later than this after a loss has not caused it."""
 STOP_S = 600.0
 SLEEP_S = 1200.0
 LOGGED_S = 60.0
@@ -34,6 +36,8 @@ LOGGED_S = 60.0
 
 def of(loss: Loss, downs: Sequence[Down], events: Sequence[Event]) -> Incident:
     """Return the incident; without a fencing and without an outage, the node left."""
+    if loss.blackout:
+        return _of_blackout(loss, loss.blackout, downs, events)
     cause, why = _cause(loss, events)
     found = [down.outage._replace(cause=cause) for down in downs]
     outages = tuple(sorted(found, key=lambda one: (one.guest, one.began_s)))
@@ -41,16 +45,16 @@ def of(loss: Loss, downs: Sequence[Down], events: Sequence[Event]) -> Incident:
     if not outages and _sleeps(loss, events):
         sentence, kind = f"{loss.node} was switched off to save power", MOVE
         why = "vmha power did it, because the other nodes carry everything."
-    elif not loss.is_fenced and not outages:
-        sentence, kind = f"{loss.node} left the cluster", MOVE
-        why = "It was not fenced: it was shut down, or its cluster services were."
+    elif not loss.is_failure and not outages:
+        sentence, kind = f"{loss.node} left the cluster{_work(loss, events)}", MOVE
+        why = "It was not fenced, and no record shows a failure."
     else:
         kind, verb = FAILOVER, "stopped answering" if loss.seers else "was fenced"
         sentence = (
             f"{loss.node} {verb}; {wording.down(outages, 'its') or 'no guest was down'}"
         )
     is_ended = all(one.ended_s is not None for one in outages)
-    is_off = loss.off is not None or loss.back_s is not None or kind == MOVE
+    is_off = loss.off is not None or loss.back_s is not None or not loss.is_fenced
     return Incident(
         loss.began_s,
         kind,
@@ -63,6 +67,51 @@ def of(loss: Loss, downs: Sequence[Down], events: Sequence[Event]) -> Incident:
         tuple(down.outage.guest for down in downs),
         tuple(sorted(nodes)),
     )
+
+
+def _of_blackout(
+    loss: Loss, whole: Blackout, downs: Sequence[Down], events: Sequence[Event]
+) -> Incident:
+    """Return the loss of all nodes. Only a controller can say that it was the power."""
+    outages = tuple(sorted((down.outage for down in downs), key=lambda one: one.guest))
+    early = [one for one in whole.parts if one.began_s < whole.dark_s]
+    stages = [stage for one in early for stage in _stages(one, (), ())[:1]]
+    stages += [
+        Stage(whole.dark_s, "the last sign of life of any node"),
+        Stage(whole.booted_s, "the first node is back", "corosync"),
+        *_of_guests(loss, downs, events),
+    ]
+    logged = [
+        one
+        for one in events
+        if one.kind == kinds.HARDWARE
+        and loss.began_s - LOGGED_S < one.at_s < whole.booted_s
+    ]
+    guests = wording.down(outages) or "no guest is known to have run"
+    unknown = "No node was left running, as after a power cut. No record says why."
+    return Incident(
+        loss.began_s,
+        FAILOVER,
+        "",
+        f"the whole cluster went down; {guests}",
+        tuple(sorted(stages, key=lambda stage: stage.at_s)),
+        outages,
+        _logged(logged[0]) if logged else unknown,
+        all(one.ended_s is not None for one in outages),
+        tuple(one.guest for one in outages),
+        tuple(sorted(whole.returns)),
+    )
+
+
+def _work(loss: Loss, events: Sequence[Event]) -> str:
+    """Return the subcommand that has emptied a node before it left, as a suffix."""
+    own = [
+        one
+        for one in events
+        if one.kind == kinds.STANDBY and one.source == AGENT
+        if one.subject == loss.node and one.at_s < loss.began_s
+    ]
+    return wording.by(own[-1]) if own and own[-1].result == "on" else ""
 
 
 def _sleeps(loss: Loss, events: Sequence[Event]) -> bool:
@@ -79,7 +128,8 @@ def _cause(loss: Loss, events: Sequence[Event]) -> tuple[str, str]:
     """Return the cause of the outages, and the evidence for it in a sentence."""
     node = loss.node
     by_hand = [one for one in loss.orders if one.result == kinds.BY_HAND]
-    if by_hand:
+    asked_s = loss.began_s + loss.error_s + BY_HAND_S
+    if by_hand and by_hand[0] == loss.orders[0] and by_hand[0].at_s < asked_s:
         text = f"Somebody ordered the fencing on {by_hand[0].node} ({by_hand[0].text})."
         return ADMIN, text
     failed = [one for one in loss.orders if one.result == kinds.FAILED_THERE]
@@ -105,19 +155,27 @@ def _cause(loss: Loss, events: Sequence[Event]) -> tuple[str, str]:
     ]
     if logged:
         return HOST, _logged(logged[0])
-    sick = [
+    unknown = f"{node} or its network failed; its records do not say which."
+    if loss.back_s is None:
+        later = f"When {node} is back, its records may say which"
+        unknown = f"Not known yet: {node} or its network failed. {later}."
+    unfenced = "" if loss.is_fenced else " It was not fenced."
+    return HOST, f"{unknown}{unfenced}{_warning(loss, events)}"
+
+
+def _warning(loss: Loss, events: Sequence[Event]) -> str:
+    """Return a grave verdict of NodeHealth before a loss; it does not prove a cause."""
+    verdicts = [
         one
         for one in events
         if one.kind == kinds.HEALTH
-        and one.subject == node
+        and one.subject == loss.node
         and 0 <= loss.began_s - one.at_s < HEALTH_S
     ]
-    if sick and sick[-1].result != "good":
-        return HOST, f"Hardware. {node} had reported: {sick[-1].text.rstrip('.')}."
-    if loss.back_s is None:
-        later = f"When {node} is back, its records may say which"
-        return HOST, f"Not known yet: {node} or its network failed. {later}."
-    return HOST, f"{node} or its network failed; its records do not say which."
+    if not verdicts or verdicts[-1].result != "leave":
+        return ""
+    last = verdicts[-1]
+    return f" At {moment(last.at_s)} it had reported: {last.text.rstrip('.')}."
 
 
 def _logged(event: Event) -> str:

@@ -9,11 +9,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import Callable, TypeVar
 
-from vmha.heartbeat.history import failover, losses, wording
+from vmha.heartbeat.history import blackouts, failover, losses, wording
 from vmha.heartbeat.history.incident import (
+    COMMAND,
     DRILL,
     FAILOVER,
     GUEST,
+    MIGRATION,
     MOVE,
     Incident,
     Stage,
@@ -28,6 +30,8 @@ MOVING_S = 120.0
 DRILL_S = 900.0
 """The longest drill; one whose end is not recorded counts so long."""
 
+ORDERS = (kinds.STANDBY, kinds.MAINTENANCE, kinds.HEALTH, kinds.STORAGE, kinds.QUORUM)
+
 Item = TypeVar("Item")
 
 
@@ -36,12 +40,8 @@ def incidents(
 ) -> list[Incident]:
     """Return what happened to nodes and guests, the earliest first."""
     known = sorted(events)
-    orders = [
-        one
-        for one in known
-        if one.kind in (kinds.STANDBY, kinds.MAINTENANCE, kinds.HEALTH, kinds.STORAGE)
-    ]
-    lost = losses.find(known)
+    orders = [one for one in known if one.kind in ORDERS]
+    lost = blackouts.among(losses.find(known), known)
     own: dict[str, list[Event]] = {guest: [] for guest in guests}
     for event in known:
         if event.subject in own:
@@ -60,6 +60,9 @@ def incidents(
     found += [_of_moves(few) for few in _together(moves, _of_move, MOVING_S)]
     starts = [start for life in lives for start in life.starts]
     found += [_of_starts(few) for few in _together(starts, _of_start, TOGETHER_S)]
+    named = {down.why for down in downs}
+    commands = [e for e in of_guests if e.kind == kinds.COMMAND and e not in named]
+    found += map(_of_command, commands)
     return sorted(_with_drills(found, known, now_s), key=lambda one: one.at_s)
 
 
@@ -81,11 +84,14 @@ def _together(
 
 
 def _of_down(down: Down) -> tuple[str, float]:
-    return f"{down.outage.cause} {down.node}", down.outage.began_s
+    """Return what guests must share for one line; each migration has its own reason."""
+    cause, why = down.outage.cause, down.why
+    own = down.outage.guest if cause == MIGRATION else ""
+    return f"{cause} {down.node} {own}{wording.by(why)}", down.outage.began_s
 
 
 def _of_move(move: Move) -> tuple[str, float]:
-    return move.source, move.arrival.at_s
+    return f"{move.source}{wording.by(move.order)}", move.arrival.at_s
 
 
 def _of_start(start: Event) -> tuple[str, float]:
@@ -101,14 +107,14 @@ def _of_downs(downs: Sequence[Down]) -> Incident:
     for down in downs[: wording.MOST_NAMED]:
         one = down.outage
         stages.append(Stage(one.began_s, f"{one.guest} is down", "", one.error_s))
-        if one.ended_s is not None:
+        if one.ended_s is not None and down.to:
             text = f"{one.guest} {'answers' if one.answered else 'runs'} on {down.to}"
             stages.append(Stage(one.ended_s, text, "", one.error_s))
     return Incident(
         first.outage.began_s,
         GUEST,
         first.outage.guest if len(downs) == 1 else node,
-        wording.fate(outages, node),
+        wording.fate(outages, node, first.why),
         tuple(sorted(stages, key=lambda stage: stage.at_s)),
         outages,
         reason,
@@ -129,7 +135,8 @@ def _of_moves(moves: Sequence[Move]) -> Incident:
         arrivals[0].began_s,
         MOVE,
         guests[0] if len(guests) == 1 else source,
-        f"{wording.named(guests)} moved live{origin} to {wording.named(nodes, 'node')}",
+        f"{wording.named(guests)} moved live{origin} to {wording.named(nodes, 'node')}"
+        f"{wording.by(moves[0].order)}",
         tuple(
             Stage(one.at_s, f"{one.subject} runs on {one.node}", "", one.error_s)
             for one in arrivals[: wording.MOST_NAMED]
@@ -154,6 +161,13 @@ def _of_starts(starts: Sequence[Event]) -> Incident:
         guests=tuple(guests),
         nodes=tuple(nodes),
     )
+
+
+def _of_command(command: Event) -> Incident:
+    """Return a command that did not stop its guest."""
+    guest = command.subject
+    sentence = f"vmha {command.text} was run for {guest}"
+    return Incident(command.at_s, COMMAND, guest, sentence, guests=(guest,))
 
 
 def _with_drills(
@@ -214,6 +228,9 @@ def _lasts(incident: Incident, drill: Event) -> bool:
 
 
 def _drilled(incident: Incident, title: str, ends: Sequence[Event]) -> Incident:
+    """Mark an incident; no drill plans a restart after a failed migration."""
+    if any(one.cause == MIGRATION for one in incident.outages):
+        return incident
     outages = tuple(one._replace(cause=DRILL) for one in incident.outages)
     return incident._replace(
         kind=DRILL,

@@ -10,9 +10,16 @@ FAILOVER, GUEST, MOVE, DRILL = "failover", "guest", "move", "drill"
 """A node was lost; guests failed, stopped or started without that; guests moved live,
 or a node left in order; a failure on purpose."""
 
+COMMAND = "command"
+"""vmha changed a guest without stopping it."""
+
 HOST, CRASH, HANG, STORAGE, NETWORK = "host", "crash", "hang", "storage", "network"
 ADMIN, MAINTENANCE, UNKNOWN = "admin", "maintenance", "unknown"
-CAUSES = (HOST, CRASH, HANG, STORAGE, NETWORK, ADMIN, DRILL, MAINTENANCE, UNKNOWN)
+MIGRATION = "migration"  # it failed or was refused, so Pacemaker restarted the guest
+CAUSES = (
+    *(HOST, CRASH, HANG, STORAGE, NETWORK, MIGRATION),
+    *(ADMIN, DRILL, MAINTENANCE, UNKNOWN),
+)
 """Causes of an outage; a bounded set, because metrics use them as labels."""
 PLANNED = (ADMIN, DRILL, MAINTENANCE)
 

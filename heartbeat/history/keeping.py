@@ -100,9 +100,11 @@ def _watch(ledger: Ledger, seen: Seen, now_s: float) -> float:
     """Extend the time that this node has watched; return when the status changed."""
     notes = ledger.remembered()
     began_s, last_s = (_number(notes, name, now_s) for name in ("began_s", "last_s"))
-    if abs(now_s - last_s) > GAP_S:
+    has_gap = abs(now_s - last_s) > GAP_S
+    # A node may be back from a power cut before it counts as a gap.
+    if has_gap or notes.get("digest", seen.digest) != seen.digest:
         ledger.write([Line(now_s, seen.own, watched=(began_s, last_s))])
-        began_s = now_s
+    began_s = now_s if has_gap else began_s
     changed_s = min(now_s, _number(notes, "changed_s", now_s))  # the clock was set back
     if notes.get("digest") != seen.digest:
         changed_s = now_s

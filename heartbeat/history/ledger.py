@@ -15,6 +15,7 @@ from collections.abc import Iterable, Iterator
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.history import book
 from vmha.heartbeat.history.book import Book, Line
+from vmha.heartbeat.records.event import AGENT, ALIVE, Event
 
 FOLDER = "/var/lib/vmha/ledger"
 SUFFIX = ".lines"
@@ -33,13 +34,24 @@ class Ledger:
 
     def read(self) -> Book:
         """Return what all lines together say, and that this node still watches."""
-        lines = [line for text in self.texts() if (line := book.parsed(text))]
+        lines = self._parsed()
         notes = self.remembered()
         began_s, last_s = notes.get("began_s"), notes.get("last_s")
         if isinstance(began_s, float) and isinstance(last_s, float):
             span = began_s, last_s + GAP_S  # the next look is due by then
             lines.append(Line(last_s, str(notes.get("own")), watched=span))
         return book.read(lines)
+
+    def signs(self, since_s: float) -> list[Event]:
+        """Return when nodes were known to run; a power cut leaves no other time."""
+        ends = [(one.by, one.watched[1]) for one in self._parsed() if one.watched]
+        notes = self.remembered()
+        if isinstance(last_s := notes.get("last_s"), float):
+            ends.append((str(notes.get("own")), last_s))
+        return [Event(s, ALIVE, by, by, AGENT) for by, s in set(ends) if s >= since_s]
+
+    def _parsed(self) -> list[Line]:
+        return [line for text in self.texts() if (line := book.parsed(text))]
 
     def write(self, lines: Iterable[Line]) -> None:
         """Append lines; raises OSError."""

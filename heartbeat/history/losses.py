@@ -6,20 +6,25 @@ Its view does not count if it was fenced, or if more nodes say the opposite.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import math
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.heartbeat.records.event import (
+    BOOTED,
     FENCED,
     FENCING,
     JOINED,
     LINK_DOWN,
     LOST,
+    SILENT,
     Event,
 )
 
 ONE_CUT_S = 60.0
 """Within which both sides of a cut notice it."""
+ONE_LOSS_S = 10.0
+"""How much earlier a node that is cut off may log the loss than the others."""
 FENCED_S = 600.0
 HELD = 0.1
 """An idle ring holds the token for this part of its timeouts: corosync.conf(5)."""
@@ -27,11 +32,28 @@ LINKS_S = 30.0
 """How long before the loss of a node a link to it may have failed with it."""
 
 
+class Blackout(NamedTuple):
+    """No node ran from ``dark_s`` until ``booted_s``; ``parts`` are the nodes' losses.
+
+    ``resumed_s`` is when Pacemaker started the first resource again. ``returns`` says
+    when each node had started, or was proven off.
+    """
+
+    dark_s: float
+    booted_s: float
+    resumed_s: float
+    returns: Mapping[str, float]
+    parts: tuple[Loss, ...]
+
+
 class Loss(NamedTuple):
     """A node that was lost, or fenced while it was a member.
 
     ``began_s`` is its last sign of life, by the others. ``orders`` and ``ends`` are the
     events of its fencing, ``own`` what the node itself reports of that time.
+    ``is_silent``: it did not leave in order. ``has_booted``: it has started anew since.
+
+    The loss of the whole cluster has no ``node``, but a ``blackout``.
     """
 
     node: str
@@ -43,6 +65,9 @@ class Loss(NamedTuple):
     ends: tuple[Event, ...] = ()
     own: tuple[Event, ...] = ()
     back_s: float | None = None
+    is_silent: bool = False
+    has_booted: bool = False
+    blackout: Blackout | None = None
 
     @property
     def off(self) -> Event | None:
@@ -54,6 +79,26 @@ class Loss(NamedTuple):
         """Return whether anybody wanted to fence it: it did not leave on purpose."""
         return bool(self.orders or self.ends)
 
+    @property
+    def is_failure(self) -> bool:
+        """Return whether it failed, also in a cluster that does not fence."""
+        return self.is_fenced or self.is_silent or self.blackout is not None
+
+    @property
+    def ends_guests(self) -> bool:
+        """Return whether its guests cannot have run on, as after a short cut."""
+        is_gone = self.back_s is None or self.has_booted
+        return self.is_fenced or (self.is_failure and is_gone)
+
+    @property
+    def struck_s(self) -> float:
+        """When its guests were down at the latest."""
+        return self.blackout.dark_s if self.blackout else self.began_s
+
+    def concerns(self, node: str) -> bool:
+        """Return whether a node was lost with it."""
+        return node in (self.blackout.returns if self.blackout else (self.node,))
+
 
 def find(events: Sequence[Event]) -> list[Loss]:
     """Return the losses in the order in which they began."""
@@ -64,12 +109,38 @@ def find(events: Sequence[Event]) -> list[Loss]:
         node = event.subject
         known = open_.get(node)
         if event.kind == JOINED:
-            if known is not None and event.at_s > known.began_s + event.error_s:
-                done.append(open_.pop(node)._replace(back_s=event.at_s))
+            if (
+                known
+                and known.back_s is None
+                and event.at_s > known.began_s + event.error_s
+            ):
+                open_[node] = known._replace(back_s=event.at_s)
         elif event.kind != LOST or not _is_outvoted(event, seen):
+            if known is not None and not _goes_on(known, event, seen):
+                done.append(known)
+                known = None
             open_[node] = _grown(known, event)
     found = [*done, *open_.values()]
-    return sorted(_complete(loss, events) for loss in found)
+    return sorted(
+        (_complete(one, events) for one in found), key=lambda one: one.began_s
+    )
+
+
+def _goes_on(loss: Loss, event: Event, events: Sequence[Event]) -> bool:
+    """Return whether an event belongs to a loss.
+
+    A return ends no loss whose fencing is under way: the fencer carries out its order.
+    """
+    back_s = loss.back_s
+    if back_s is None:
+        return True
+    off = loss.off
+    if off is None and loss.orders:
+        steps = (e for e in events if e.kind in (FENCING, FENCED) and e.at_s >= back_s)
+        off = next((e for e in steps if e.subject == loss.node), None)
+    if off is None or off.kind != FENCED or not off.is_ok or event.kind == FENCING:
+        return False
+    return 0 <= off.at_s - back_s < FENCED_S and event.at_s - off.at_s < ONE_CUT_S
 
 
 def _error_s(event: Event) -> float:
@@ -88,7 +159,8 @@ def _grown(loss: Loss | None, event: Event) -> Loss:
     if not loss.seers or event.began_s < loss.began_s:
         loss = loss._replace(began_s=event.began_s, error_s=_error_s(event))
     seers = tuple(sorted({*loss.seers, event.node}))
-    return loss._replace(seers=seers)
+    is_silent = loss.is_silent or event.text == SILENT
+    return loss._replace(seers=seers, is_silent=is_silent, back_s=None)
 
 
 def _is_outvoted(loss: Event, events: Sequence[Event]) -> bool:
@@ -115,7 +187,10 @@ def _is_outvoted(loss: Event, events: Sequence[Event]) -> bool:
 
 
 def _complete(loss: Loss, events: Sequence[Event]) -> Loss:
-    """Add which links failed, and what the node itself has recorded."""
+    """Add which links failed, and what the node itself has recorded.
+
+    It shows that the node ran on only if it is about a node that has outlived it.
+    """
     links = {
         e.text
         for e in events
@@ -125,11 +200,20 @@ def _complete(loss: Loss, events: Sequence[Event]) -> Loss:
     }
     off = loss.off
     end_s = off.at_s if off else loss.began_s + ONE_CUT_S
+    boots = [
+        e.at_s
+        for e in events
+        if e.kind == BOOTED and e.subject == loss.node
+        if loss.began_s < e.at_s <= (loss.back_s or math.inf) + e.error_s
+    ]
+    first_s = {LOST: loss.began_s - ONE_LOSS_S, LINK_DOWN: loss.began_s - loss.error_s}
+    end_s = min([end_s, *boots])
     own = tuple(
         e
         for e in events
         if e.node == loss.node
-        and e.kind in (LOST, LINK_DOWN)
-        and loss.began_s - ONE_CUT_S < e.at_s <= end_s
+        and e.subject in loss.seers
+        and first_s.get(e.kind, math.inf) < e.at_s + e.error_s
+        and e.at_s <= end_s
     )
-    return loss._replace(links=frozenset(links), own=own)
+    return loss._replace(links=frozenset(links), own=own, has_booted=bool(boots))

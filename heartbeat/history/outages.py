@@ -16,6 +16,7 @@ from vmha.heartbeat.history.incident import (
     HANG,
     HOST,
     MAINTENANCE,
+    MIGRATION,
     STORAGE,
     UNKNOWN,
     Outage,
@@ -33,6 +34,10 @@ INFERRED_S = 60.0
 STARTS_S = 15.0
 """How long after a fencing Pacemaker has started the guests elsewhere."""
 MIGRATED_S = 120.0
+RESUMES_S = 600.0
+"""A guest that starts so soon after the end of a blackout ran before it."""
+FOLLOWS_S = 1200.0
+"""How long after a command or a failed migration a stop is its consequence."""
 
 _ENDS = {"crashed": CRASH, "shutdown": ADMIN, "destroyed": ADMIN}
 _PAUSES = {"io-error": STORAGE, "watchdog": HANG, "panicked": CRASH}
@@ -74,6 +79,8 @@ class Life:
         self._left = ("", 0.0)  # the node that it has migrated from, and when
         self._suspicion: Event | None = None  # a failed monitor without consequence yet
         self._balance: Event | None = None  # vmha balance is about to move it
+        self._command: Event | None = None  # vmha is about to stop it
+        self._unmoved: Event | None = None  # a failed migration: Pacemaker stops it
         self.downs: list[Down] = []
         self.starts: list[Event] = []  # without an outage before
         self.moves: list[Move] = []
@@ -88,8 +95,13 @@ class Life:
 
     def lose(self, loss: Loss) -> None:
         """Its node may have been lost."""
-        if self._node == loss.node and not self._is_down:
-            self._lose(loss)
+        if not self._is_down:
+            if loss.concerns(self._node):
+                self._lose(loss)
+        elif loss.blackout and self.downs[-1].outage.began_s >= loss.began_s:
+            down = self.downs[-1]  # the last nodes have stopped it, without quorum
+            outage = down.outage._replace(cause=HOST)
+            self.downs[-1] = down._replace(outage=outage, loss=loss)
 
     def take(self, event: Event) -> None:
         """Follow it by one event."""
@@ -105,6 +117,7 @@ class Life:
             kinds.ANSWERS: self._answer,
             kinds.REBOOT: self._reboot,
             kinds.BALANCE: self._take_aim,
+            kinds.COMMAND: self._expect_stop,
         }
         if event.kind in steps and not self._is_from_the_dead(event):
             steps[event.kind](event)
@@ -117,14 +130,23 @@ class Life:
 
     def _start(self, event: Event) -> None:
         if not event.is_ok:
+            self._fail_to_start(event)
             return
-        self._left = ("", 0.0)
+        self._left, self._command, self._unmoved = ("", 0.0), None, None
         self._lose_before(event)
         if self._is_down:
             self._up(event)
         elif self._node != event.node:
             self.starts.append(event)
         self._node = event.node
+
+    def _fail_to_start(self, event: Event) -> None:
+        """Nobody has planned what follows a failed start."""
+        if self._is_down and self.downs[-1].outage.is_planned:
+            down = self.downs[-1]
+            ended_s = max(event.began_s, down.outage.began_s)
+            self.downs[-1] = down._replace(outage=down.outage._replace(ended_s=ended_s))
+            self._down(event, UNKNOWN, event._replace(at_s=ended_s, took_s=0.0))
 
     def _lose_before(self, start: Event) -> None:
         """Add the outage that only the start on another node shows."""
@@ -137,6 +159,12 @@ class Life:
         """Return the loss after which a guest starts that was not seen to end."""
         found = None
         for loss in self._losses:
+            if loss.blackout:
+                is_soon = (
+                    loss.struck_s < start.at_s < loss.blackout.resumed_s + RESUMES_S
+                )
+                found = loss if is_soon and not (self._node or self._is_down) else found
+                continue
             off_s = loss.off.at_s if loss.off else loss.began_s
             is_soon = loss.began_s <= start.began_s < off_s + INFERRED_S
             is_its = self._node == loss.node or self._is_unseen(loss, start)
@@ -151,7 +179,7 @@ class Life:
         earlier outage. A start after the node's return is that of a new guest.
         """
         is_back = loss.back_s is not None and loss.back_s < start.began_s
-        if self._node or not loss.is_fenced or is_back:
+        if self._node or not loss.is_failure or is_back:
             return False
         return not self._is_down or loss.began_s > self._down_since_s() + STARTS_S
 
@@ -184,8 +212,7 @@ class Life:
         if suspicion is not None:
             self._down(*self._fault(suspicion), suspicion)
         else:
-            order = self._order(event)
-            self._down(order or event, _of_order(order), event)
+            self._down(*self._why_stopped(event), event)
         self._node = ""
 
     def _explain(self, stop: Event) -> None:
@@ -193,16 +220,30 @@ class Life:
         down = self.downs[-1]
         is_within = stop.began_s - 1.0 <= down.outage.began_s <= stop.at_s + 1.0
         if is_within and down.outage.cause == ADMIN:
-            order = self._order(stop)
-            outage = down.outage._replace(
-                began_s=min(stop.began_s, down.outage.began_s), cause=_of_order(order)
-            )
-            self.downs[-1] = down._replace(outage=outage, why=order or stop)
+            why, cause = self._why_stopped(stop)
+            began_s = min(stop.began_s, down.outage.began_s)
+            outage = down.outage._replace(began_s=began_s, cause=cause)
+            self.downs[-1] = down._replace(outage=outage, why=why)
+
+    def _why_stopped(self, stop: Event) -> tuple[Event, str]:
+        """Return what has led to a stop of a guest that had not failed."""
+        for why, cause in ((self._unmoved, MIGRATION), (self._command, ADMIN)):
+            if why is not None and stop.began_s - why.at_s < FOLLOWS_S:
+                return why, cause
+        order = self._order(stop)
+        return order or stop, _of_order(order)
+
+    def _expect_stop(self, event: Event) -> None:
+        if event.result == kinds.STOP:
+            self._command = event
 
     def _leave(self, event: Event) -> None:
+        self._unmoved = None if event.is_ok else event
         if event.is_ok:
             self._left = event.node, event.at_s
             self._node = ""  # only the target has its arrival on record
+        elif not self._is_down:
+            self._node = event.node
 
     def _arrive(self, event: Event) -> None:
         if self._left[0] == event.node:  # it has come back; a stop there is a real one
@@ -217,7 +258,7 @@ class Life:
             self._balance = None
             self.moves.append(Move(self._left[0], event, order))
         elif not self._is_down:
-            self._down(event, UNKNOWN)
+            self._down(event, MIGRATION)
 
     def _take_aim(self, event: Event) -> None:
         self._balance = event
@@ -239,7 +280,7 @@ class Life:
 
     def _end(self, event: Event) -> None:
         if event.result == kinds.WITH_ITS_NODE:
-            lost = [one for one in self._losses if one.node == event.node]
+            lost = [one for one in self._losses if one.concerns(event.node)]
             lost = [one for one in lost if one.began_s <= event.at_s + event.error_s]
             if lost and self._is_up_on(event.node):
                 self._lose(lost[-1])
@@ -276,7 +317,10 @@ class Life:
             )
 
     def _lose(self, loss: Loss) -> None:
-        outage = Outage(self._guest, loss.began_s, None, HOST, error_s=loss.error_s)
+        parts = loss.blackout.parts if loss.blackout else ()
+        seen = [one.began_s for one in parts if one.node == self._node]
+        began_s = min([loss.struck_s, *seen])
+        outage = Outage(self._guest, began_s, None, HOST, error_s=loss.error_s)
         self.downs.append(Down(outage, loss.node, loss=loss))
         self._node, self._suspicion = "", None
 
@@ -302,6 +346,10 @@ class Life:
             and -1.0 <= event.at_s - one.at_s < TAKEN_OUT_S
         ]
         last = before[-1] if before else None
+        if last and last.kind == kinds.STANDBY and len(before) > 1:
+            own = before[-2]  # vmha empties a node before it sets the standby
+            if own.kind == last.kind and own.text and own.result == last.result:
+                last = own
         return last if last and last.result in _REASONS else None
 
     def _fault(self, event: Event) -> tuple[Event, str]:
@@ -315,7 +363,7 @@ class Life:
 def _of_order(order: Event | None) -> str:
     if order is None:
         return ADMIN
-    causes = {kinds.HEALTH: HOST, kinds.STORAGE: STORAGE}
+    causes = {kinds.HEALTH: HOST, kinds.QUORUM: HOST, kinds.STORAGE: STORAGE}
     return causes.get(order.kind, MAINTENANCE)
 
 
@@ -324,9 +372,9 @@ def follow(
 ) -> Life:
     """Follow a guest through its events and the losses of nodes, in their order."""
     life = Life(guest, losses, orders)
-    waiting = [loss for loss in losses if loss.is_fenced]
+    waiting = [loss for loss in losses if loss.ends_guests]
     for event in events:
-        while waiting and waiting[0].began_s <= event.at_s:
+        while waiting and waiting[0].struck_s <= event.at_s:
             life.lose(waiting.pop(0))
         life.take(event)
     for loss in waiting:

@@ -13,6 +13,7 @@ from vmha.heartbeat.history.incident import (
     CRASH,
     HANG,
     MAINTENANCE,
+    MIGRATION,
     STORAGE,
     Outage,
 )
@@ -28,7 +29,9 @@ _FATES = {
     STORAGE: "{} had no storage",
     ADMIN: "{} {was} stopped",
     MAINTENANCE: "{} {was} stopped for maintenance",
+    MIGRATION: "{} {was} {restarted} after a failed migration",
 }
+_COMMANDS = {kinds.REBOOT: "reboot", kinds.BALANCE: "balance"}
 
 
 def named(names: Iterable[str], noun: str = "guest") -> str:
@@ -86,16 +89,33 @@ def _times(times: Sequence[tuple[float, float]]) -> str:
     return f"{lasting(*min(times))} to {lasting(*max(times))}"
 
 
-def fate(outages: Sequence[Outage], node: str) -> str:
+def fate(outages: Sequence[Outage], node: str, why: Event | None = None) -> str:
     """Say what happened to guests that failed or stopped on a node, and how long."""
     was = "was" if len(outages) == 1 else "were"
     words = _FATES.get(outages[0].cause, "{} failed")
-    what = f"{words.format(named(o.guest for o in outages), was=was)} on {node}"
+    if why is not None:
+        words = {
+            kinds.REBOOT: "{} {was} restarted",
+            kinds.START: "{} failed to start",
+            kinds.QUORUM: "{} {was} stopped for lack of quorum",
+        }.get(why.kind, words)
+    restarted = "stopped" if outages[0].ended_s is None else "restarted"
+    who = words.format(named(o.guest for o in outages), was=was, restarted=restarted)
+    what = f"{who} on {node}{by(why)}"
     if len({one.ended_s is None for one in outages}) == 1:
         how = _for(outages)
-        is_said = outages[0].cause in (ADMIN, MAINTENANCE) and how.startswith("w")
+        is_said = "{was}" in words and how.startswith("w")
         return f"{what} and {how.partition(' ')[2] if is_said else how}"
     return f"{what}; {down(outages)}"
+
+
+def by(why: Event | None) -> str:
+    """Return the subcommand of vmha that an event stands for, as a suffix; else ""."""
+    if why is None:
+        return ""
+    is_named = why.kind in (kinds.COMMAND, kinds.STANDBY)
+    name = why.text if is_named else _COMMANDS.get(why.kind)
+    return f" (vmha {name})" if name else ""
 
 
 def reason(why: Event | None) -> str:
@@ -118,11 +138,17 @@ def reason(why: Event | None) -> str:
             "watchdog": "Its watchdog fired.",
             "panicked": "Its kernel panicked.",
         }.get(why.result, ""),
-        kinds.STOP: "No failure came before: somebody or a rule wanted it.",
+        kinds.STOP: "Pacemaker stopped it. No failure and no command of vmha is on "
+        "record.",
+        kinds.START: f"Its start failed on {why.node}{told}.",
+        kinds.COMMAND: f"vmha {text} stopped it.",
+        kinds.QUORUM: f"{node} had lost quorum.",
+        kinds.MIGRATE_TO: f"Its migration from {why.node} failed{told}. Pacemaker "
+        "restarts a guest whose migration fails.",
         kinds.MIGRATE_FROM: f"Its migration to {why.node} failed{told}.",
         kinds.REBOOT: "An administrator restarted it (vmha reboot).",
         kinds.BALANCE: f"vmha balance moved it away from {why.text}.",
-        kinds.STANDBY: f"{node} was put into standby.",
+        kinds.STANDBY: f"{node} was put into standby{by(why)}.",
         kinds.MAINTENANCE: f"{node} was put into maintenance.",
         kinds.HEALTH: f"{node} is about to fail{told}.",
         kinds.STORAGE: f"{node} lost its storage{told}.",

@@ -1,7 +1,7 @@
 """Reads Corosync's messages: lost and returned nodes, and the links to them.
 
 Pure. Called by ``node`` with the lines of corosync.log or of the journal. Source of the
-sentences: exec/totemsrp.c, exec/totemknet.c of Corosync 3.
+sentences: exec/main.c, exec/totemsrp.c, exec/totemknet.c of Corosync 3.
 """
 
 from __future__ import annotations
@@ -9,11 +9,22 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 
-from vmha.heartbeat.records.event import JOINED, LINK_DOWN, LINK_UP, LOG, LOST, Event
+from vmha.heartbeat.records.event import (
+    BOOTED,
+    HALTED,
+    JOINED,
+    LINK_DOWN,
+    LINK_UP,
+    LOG,
+    LOST,
+    SILENT,
+    Event,
+)
 from vmha.heartbeat.records.lines import Line
 
 WANTED = re.compile(
-    rb"Token has not|processor failed|new membership|link: \d+ is (?:up|down)"
+    rb"Token has not|processor failed|new membership|link: \d+ is (?:up|down)|"
+    rb"the leave message|Corosync Cluster Engine"
 )
 ONE_LOSS_S = 60.0
 """A silence that ended earlier than this before a new membership did not cause it."""
@@ -24,6 +35,10 @@ _MEMBERSHIP = re.compile(
     r"A new membership \((\S+)\) was formed\. Members"
     r"(?: joined:((?: \d+)+))?(?: left:((?: \d+)+))?"
 )
+_TIMED_OUT = "A processor failed"
+_NO_LEAVE = re.compile(r"Failed to receive the leave message\. failed:((?: \d+)+)")
+_BOOTED = re.compile(r"Corosync Cluster Engine .*(?:starting up|started and ready)")
+_HALTED = "Corosync Cluster Engine exiting"
 _LINK = re.compile(r"host: (\d+) link: (\d+) is (up|down)")
 
 
@@ -51,6 +66,7 @@ def read(
                 Event(line.at_s, kind, name, own, LOG, line.error_s, took_s, text=text)
             )
 
+    lines = list(lines)
     for line in lines:
         if link := _LINK.search(line.text):
             number, ring, state = link.groups()
@@ -69,4 +85,41 @@ def read(
             for number in (formed[3] or "").split():
                 add(line, LOST, number, took_s)
             silent_s = None
-    return events, rings
+    return [*_with_silence(events, lines, names), *_runs(lines, own)], rings
+
+
+def _with_silence(
+    events: list[Event], lines: list[Line], names: Mapping[str, str]
+) -> list[Event]:
+    """Mark the losses of nodes that did not say that they leave.
+
+    A token that was only late does not count. A node whose own token has not timed out
+    yet logs only the missing leave message.
+    """
+    silent: set[tuple[float, str]] = set()
+    formed_s, has_timed_out = 0.0, False
+    for line in lines:
+        numbers = ""
+        if formed := _MEMBERSHIP.search(line.text):
+            numbers = (formed[3] or "") if has_timed_out else ""
+            formed_s, has_timed_out = line.at_s, False
+        elif missing := _NO_LEAVE.search(line.text):
+            numbers = missing[1]
+        elif _TIMED_OUT in line.text:
+            has_timed_out = True
+        silent.update((formed_s, names.get(n, f"node {n}")) for n in numbers.split())
+    return [
+        e._replace(text=SILENT)
+        if e.kind == LOST and (e.at_s, e.subject) in silent
+        else e
+        for e in events
+    ]
+
+
+def _runs(lines: list[Line], own: str) -> list[Event]:
+    """Return when Corosync has started and ended on this node."""
+    return [
+        Event(one.at_s, HALTED if is_end else BOOTED, own, own, LOG, one.error_s)
+        for one in lines
+        if (is_end := _HALTED in one.text) or _BOOTED.search(one.text)
+    ]

@@ -11,6 +11,14 @@ from typing import NamedTuple
 LOST, JOINED = "lost", "joined"
 """A node left the cluster's membership, or came (back). A loss "took" the silence
 before it, so that it began with the last sign of life."""
+SILENT = "silent"
+"""Text of LOST: Corosync says that the node did not leave in order."""
+BOOTED, HALTED = "booted", "halted"
+"""Corosync has started on a node; it has ended there in order."""
+ALIVE = "alive"
+"""A node's last sign of life before a change or a gap in the ledger."""
+QUORUM = "quorum"
+"""A node has lost quorum (``result`` is "lost"), or has it again."""
 LINK_DOWN, LINK_UP = "link-down", "link-up"
 """A Corosync link from ``node`` to the node ``subject``; ``text`` is its number."""
 FENCING, FENCED = "fencing", "fenced"
@@ -37,6 +45,9 @@ REBOOT = "reboot"
 """An administrator has restarted a guest in place, within "took". ``text`` is ANSWERED
 if the agent inside the guest has answered at the end."""
 ANSWERED = "answered"
+COMMAND = "command"
+"""A subcommand of vmha, named by ``text``, has changed a guest; with the ``result``
+STOP it is about to stop the guest for that."""
 MAINTAINED = "maintained"
 """A node was away for maintenance, for as long as it "took"."""
 DRILL, DRILLED = "drill", "drilled"
@@ -48,7 +59,7 @@ SLEEP, WAKE = "sleep", "wake"
 """vmha power has switched a node off that is not needed, and on again."""
 STANDBY, MAINTENANCE = "standby", "maintenance"
 """An administrator has taken a node out; ``result`` is "on" or "off". ``subject`` is ""
-for the whole cluster."""
+for the whole cluster. ``text`` names the subcommand if vmha did it."""
 
 OK = "ok"
 DEGRADED_CODES = ("190", "191")

@@ -27,6 +27,7 @@ from vmha.heartbeat.records.event import (
     MIGRATE_TO,
     MONITOR,
     OK,
+    QUORUM,
     STANDBY,
     START,
     STOP,
@@ -39,6 +40,7 @@ from vmha.heartbeat.records.lines import Line
 WANTED = re.compile(
     rb"state is now (?:lost|member)|Requesting fencing|(?:will be fenced|is unclean):|"
     rb"Operation '\w+' targeting|Result of|Actions: |executing - rsc|"
+    rb"Quorum (?:lost|acquired)|"
     rb"exited with status|wants to fence|(?:standby|maintenance)(?:-mode)?(?:=|'\])"
 )
 PROGRAMS = (
@@ -144,6 +146,9 @@ class Reader:
             # "peer is no longer part of the cluster", "web1 failed there"
             code = FAILED_THERE if why.endswith("failed there") else LEFT
             return self._made(line, FENCING, order[1], self._own, code, why)
+        if text.startswith(("Quorum lost", "Quorum acquired")):
+            has = OK if text.startswith("Quorum acquired") else "lost"
+            return self._made(line, QUORUM, self._own, self._own, has)
         if result := _RESULT.search(text):
             return self._of_result(line, result)
         if change := _SET.search(text) or _UNSET.search(text):

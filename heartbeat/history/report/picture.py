@@ -73,7 +73,7 @@ def lanes(incidents: Iterable[Incident], since_s: float, now_s: float) -> list[L
 def lane_of(incident: Incident) -> str:
     """Return where an incident is shown, "" for a start that nobody missed."""
     if incident.kind != GUEST:
-        return incident.kind
+        return incident.kind if incident.kind in LANES else ""
     if not incident.outages:
         return ""
     return MOVE if all(one.is_planned for one in incident.outages) else GUEST

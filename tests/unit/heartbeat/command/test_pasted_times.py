@@ -49,6 +49,7 @@ def asked(monkeypatch):
         return gathering.Gathered(EVENTS, {}, frozenset({"db1"}), ("node1", "node2"))
 
     monkeypatch.setattr(gathering, "gather", gather)
+    monkeypatch.setattr("vmha.heartbeat.history.recent.horizon_s", lambda s, _: s)
     monkeypatch.setattr("time.time", lambda: AT_S + 600)
     return asked
 
