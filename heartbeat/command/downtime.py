@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 
 from vmha.agents import pacemaker
+from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import claim
 from vmha.heartbeat.cluster.downtime import ANSWERS_S, Downtime
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.forecast.dependents import dependents
+from vmha.heartbeat.records import event
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -52,5 +54,7 @@ class ClaimedDowntime(Downtime):
                 held.enter_context(claim.held("restore", nodes, LONGEST_S))
                 # No refusal: a guest with a damaged disk may keep Pacemaker busy.
                 Cluster(environ).settle(Deadline(ANSWERS_S))
+                name = " ".join(command.split()[:2])
+                events.add(event.COMMAND, self._guest, result=event.STOP, text=name)
             with super().stopped(is_whole, command):
                 yield

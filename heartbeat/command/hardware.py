@@ -110,15 +110,20 @@ def as_json(change: Change) -> dict[str, object]:
     return {**head, **found, **others}
 
 
-def conduct(known: Known, nodes: Nodes, streams: Streams, failed: Failed) -> bool:
+def conduct(
+    known: Known, nodes: Nodes, streams: Streams, failed: Failed, command: str
+) -> bool:
     """Make a change; return whether it is done.
 
     ``failed`` gets the reason, and what could not be undone, also after Ctrl-C.
+    ``command`` is the subcommand's name, for the history.
     """
+    from vmha.agents.protocol import events
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.protocol.errors import AgentError
     from vmha.heartbeat.cluster import unchanged
     from vmha.heartbeat.operations.hardware.conduct import Pacemaker, Resize, held
+    from vmha.heartbeat.records.event import COMMAND
 
     # A closed terminal ends the change like Ctrl-C, unless nohup(1) forbids it.
     if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
@@ -134,6 +139,7 @@ def conduct(known: Known, nodes: Nodes, streams: Streams, failed: Failed) -> boo
         except KeyboardInterrupt:
             failed("it was interrupted", resize.left)
             raise
+    events.add(COMMAND, known.change.guest, text=command)
     return True
 
 

@@ -148,7 +148,7 @@ class Limiting:
             kept = [f"not undone: {one}" for one in left]
             self.failed[guest] = "; ".join([reason, *kept])
 
-        if hardware.conduct(known, self._nodes, self._streams, failed):
+        if hardware.conduct(known, self._nodes, self._streams, failed, "limit"):
             self.done[guest] = known.change
 
     def describe(self) -> None:

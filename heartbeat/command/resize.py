@@ -203,7 +203,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     def failed(reason: str, left: list[str]) -> None:
         _failed(reason, left, arguments, streams)
 
-    if not hardware.conduct(known, nodes, streams, failed):
+    if not hardware.conduct(known, nodes, streams, failed, "resize"):
         return NO
     return _ended(known.change, arguments, streams, is_done=True)
 

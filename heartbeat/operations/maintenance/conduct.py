@@ -216,7 +216,8 @@ class Maintenance:
             others=tuple(sorted({*one.others, *now.others})),
         )
         self._keep(one)
-        events.add(event.STANDBY, one.node, node=one.node, result="on")
+        command = "power" if self._sleeper else "maintain"
+        events.add(event.STANDBY, one.node, node=one.node, result="on", text=command)
         mover = self._mover(tuple(now.unable()))
         self._move(mover, now.prediction.targets, one.node, now.at_once)
         self._put_on_standby(one, mover)

@@ -59,7 +59,7 @@ class Cluster:
         return Known(change, (), etree.Element("cib"), SEEN)
 
     def conduct(
-        self, known: Known, nodes: object, streams: object, failed: Any
+        self, known: Known, nodes: object, streams: object, failed: Any, command: str
     ) -> bool:
         guest = known.change.guest
         if guest == self.refuses:
