@@ -54,6 +54,7 @@ class Cluster:
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self._environ = {n: environ[n] for n in ENVIRONMENT if n in environ}
+        self._is_saved = "CIB_file" in environ
 
     def read(self, deadline: Deadline) -> etree._Element:
         """Return the CIB with its status."""
@@ -114,6 +115,8 @@ class Cluster:
         calculation of its own instead, without the numbers of resources on each node,
         and waits for moves that nobody intends.
         """
+        if self._is_saved:
+            return True
         deadline.sleep(REACTION_S)
         quiet = 0
         while quiet < QUIET and not deadline.expired():
@@ -123,6 +126,8 @@ class Cluster:
 
     def is_idle(self, deadline: Deadline) -> bool:
         """Return whether there is a deciding node, and it idles (crmadmin(8))."""
+        if self._is_saved:  # crmadmin would ask the running cluster
+            return False
         try:
             found = _xml(self._run([*ADMIN, "--dc_lookup"], deadline))
             node = found.find("dc")

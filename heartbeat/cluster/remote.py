@@ -53,6 +53,7 @@ def vmha(
     stdin: str = "",
 ) -> str:
     """Return what ``vmha SUBCOMMAND`` prints on a node; raises Refused, Unreachable."""
+    _refuse_if_saved(node, environ)
     command = words(node, f"vmha {subcommand}")
     result = process.run(command, deadline, passed(environ), stdin)
     _check_login(result)
@@ -72,6 +73,7 @@ def relayed(node: str, subcommand: str, environ: Mapping[str, str]) -> tuple[int
     """
     import subprocess
 
+    _refuse_if_saved(node, environ)
     done = subprocess.run(
         words(node, f"vmha {subcommand}"),
         stdin=subprocess.DEVNULL,
@@ -92,11 +94,13 @@ class Nodes:
     def __init__(self, own: str, environ: Mapping[str, str]) -> None:
         self.own = own
         self.environ = passed(environ)
+        self._caller = environ
 
     def words(self, node: str, script: str) -> list[str]:
         """Return the program and its arguments that run a script on a node."""
         if node == self.own:
             return ["/bin/sh", "-c", script]
+        _refuse_if_saved(node, self._caller)
         return words(node, f"sh -c {shlex.quote(script)}")
 
     def run(self, node: str, script: str, deadline: Deadline, stdin: str = "") -> str:
@@ -108,6 +112,14 @@ class Nodes:
         if result.exit_code != 0:
             raise Refused(_reason(result))
         return result.stdout
+
+
+def _refuse_if_saved(node: str, environ: Mapping[str, str]) -> None:
+    """The other node would not get the saved CIB, and would act on its cluster."""
+    if "CIB_file" in environ:
+        raise Refused(
+            f"CIB_file names a saved configuration, so vmha does not contact {node}"
+        )
 
 
 def _check_login(result: Result) -> None:

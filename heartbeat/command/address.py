@@ -99,7 +99,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
     if arguments.old == arguments.new:
         raise BadUsage("OLD and NEW are the same address", "NEW")
-    consent.require_cluster("another address", streams)
+    consent.require_root("another address")
     deadline = Deadline(ASKS_S)
     nodes = Nodes(pacemaker.Cluster({}).node_name(deadline), streams.environ)
     guest = reboot.find(arguments.guest, nodes)

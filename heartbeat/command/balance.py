@@ -79,7 +79,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.remote import Nodes
 
-    _check(arguments, streams)
+    _check(arguments)
     own = pacemaker.Cluster({}).node_name(Deadline(ASKS_S))
     nodes = Nodes(own, streams.environ)
     made: list[dict[str, object]] = []
@@ -137,13 +137,10 @@ def _once(
     return NO if problem else 0
 
 
-def _check(arguments: argparse.Namespace, streams: Streams) -> None:
+def _check(arguments: argparse.Namespace) -> None:
     """Raise for options that do not fit, and where nothing can be moved."""
     if arguments.timer and arguments.spread:
         raise BadUsage("--timer moves guests only where they wait: leave out --spread")
-    if streams.environ.get("CIB_file"):
-        text = "CIB_file names a saved configuration, and only a cluster can be busy"
-        raise CannotDo(text, "CIB_file")
     if os.geteuid() != 0:
         raise CannotDo("balancing needs root: it asks all nodes over ssh")
 

@@ -42,10 +42,7 @@ def is_agreed(question: str, streams: Streams) -> bool:
     return sys.stdin.readline().strip().lower() in ("y", "yes")
 
 
-def require_cluster(what: str, streams: Streams) -> None:
-    """Raise CannotDo where ``what`` ("a drill") cannot be done at all."""
-    if streams.environ.get("CIB_file"):
-        text = f"CIB_file names a saved configuration, and {what} needs the cluster"
-        raise CannotDo(text, "CIB_file")
+def require_root(what: str) -> None:
+    """Raise CannotDo without root, which ``what`` ("a drill") needs."""
     if os.geteuid() != 0:
         raise CannotDo(f"{what} needs root: it changes the cluster and its nodes")

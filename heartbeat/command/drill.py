@@ -90,7 +90,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.drill import refusal, situation
 
     fault = _fault(arguments.fault)
-    consent.require_cluster("a drill", streams)
+    consent.require_root("a drill")
     deadline = Deadline(ASKS_S)
     nodes = Nodes(situation.own_name(deadline), streams.environ)
     subject = arguments.subject or _next(fault, nodes.own, deadline)

@@ -42,7 +42,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--corosync",
         metavar="CONF",
-        help="default: this node's, or none with --cib",
+        help="default: this node's, or none with a saved CIB",
     )
     parser.add_argument(
         "--capacity",
@@ -68,11 +68,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     cib = difference.configuration(arguments, streams, deadline)
     if cib.find("configuration/nodes/node") is None:
         raise CannotDo(NO_NODE, "--cib")
-    conf = _corosync(arguments, deadline)
+    # A saved CIB is not of this node, and its guests may be others' namesakes.
+    is_saved = arguments.cib is not None or "CIB_file" in streams.environ
+    conf = _corosync(arguments.corosync, is_saved, deadline)
     seen = imported_cluster.read(cib, deadline)
     try:
-        # A saved CIB is not of this node, and its guests may be others' namesakes.
-        is_saved = arguments.cib is not None or bool(streams.environ.get("CIB_file"))
         sizes = Sizes(asks_libvirt=not is_saved)
         made = importing.imported(cib, seen, conf, arguments.capacity, sizes)
     except Unacceptable as error:
@@ -117,14 +117,13 @@ def _line(text: str) -> str:
     return " ".join(plain.split())
 
 
-def _corosync(arguments: argparse.Namespace, deadline: Deadline) -> Section:
+def _corosync(path: str | None, is_saved: bool, deadline: Deadline) -> Section:
     """Read corosync.conf; a saved CIB is not of this node, so there is none then."""
     from vmha.agents.protocol.errors import AgentError
     from vmha.agents.protocol.files import read_text
     from vmha.heartbeat.corosync import reading
 
-    path = arguments.corosync
-    if path is None and (arguments.cib or not os.path.exists(reading.PATH)):
+    if path is None and (is_saved or not os.path.exists(reading.PATH)):
         return reading.Section()
     try:
         return reading.parse(read_text(path or reading.PATH, deadline))

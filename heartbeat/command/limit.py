@@ -53,7 +53,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.clusterfile.reading import read
 
     wanted = _wanted(read(arguments.file), arguments.guest)
-    consent.require_cluster("a limit", streams)
+    consent.require_root("a limit")
     nodes = hardware.nodes_of(streams)
     hardware.refuse_unfinished()
     limiting = Limiting(wanted, nodes, streams)

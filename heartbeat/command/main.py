@@ -20,7 +20,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.version import VERSION
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.errors import lines as lines_of
-from vmha.heartbeat.command import table
+from vmha.heartbeat.command import offline, table
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
@@ -58,10 +58,7 @@ class _Formatter(argparse.RawDescriptionHelpFormatter):
 
 def main() -> int:
     """Run the command of this process and return its exit code."""
-    environ = dict(os.environ)
-    if environ.get("CIB_file"):  # Pacemaker's tools are run in another folder
-        environ["CIB_file"] = os.path.abspath(environ["CIB_file"])
-    streams = Streams(sys.stdout, sys.stderr, environ)
+    streams = Streams(sys.stdout, sys.stderr, dict(os.environ))
     signal.signal(signal.SIGTERM, _terminate)
     try:
         code = run(sys.argv[1:], streams)
@@ -120,7 +117,9 @@ def _dispatch(words: Sequence[str], streams: Streams) -> int:
         return 0
     known = {command.name: command for command in _every()}
     if first not in known:
-        raise BadUsage(_unknown(first), usage="usage: vmha SUBCOMMAND ...")
+        from vmha.heartbeat.command.suggestions import unknown
+
+        raise BadUsage(unknown(first), usage="usage: vmha SUBCOMMAND ...")
     module = import_module(known[first].module)
     parser = Parser(
         prog=f"vmha {first}",
@@ -136,6 +135,8 @@ def _dispatch(words: Sequence[str], streams: Streams) -> int:
     except SystemExit as done:  # --help has been printed
         return int(done.code or 0)
     arguments.command = command
+    action = getattr(arguments, "action", None) or ""
+    streams.environ = offline.admitted(known[first], action, streams.environ)
     code: int = module.run(arguments, streams)
     streams.end_progress()
     if known[first] not in (*table.INTERNAL, *table.INSTALLATION):
@@ -177,17 +178,6 @@ def help_text() -> str:
         f"  {'--version':{NAME_WIDTH}}vmha's version",
     ]
     return "\n".join([*parts, "Options:", *own, "", CLOSING])
-
-
-def _unknown(word: str) -> str:
-    from difflib import get_close_matches
-
-    known = [command.name for group in table.GROUPS.values() for command in group]
-    near = get_close_matches(word, known, 1)
-    if word == "restore":  # the nearest spelling is resize
-        near = ["backup restore"]
-    guess = f"; did you mean {near[0]}?" if near else ""
-    return f"vmha has no subcommand {word!r}{guess} (known: {', '.join(known)})"
 
 
 def _refuse_sentence(

@@ -86,7 +86,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         raise BadUsage("name the nodes before the command: vmha maintain NODE -- …")
     if not (arguments.nodes or is_later):
         return _show(arguments, streams)
-    consent.require_cluster("maintenance", streams)
+    consent.require_root("maintenance")
     own = pacemaker.Cluster({}).node_name(Deadline(ASKS_S))
     nodes = Nodes(own, streams.environ)
     if arguments.resume:

@@ -69,7 +69,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         raise BadUsage(f"name the host: vmha power {arguments.what} NODE", "NODE")
     if arguments.what and arguments.timer:
         raise BadUsage("--timer decides itself: leave out the action")
-    consent.require_cluster("vmha power", streams)
+    consent.require_root("vmha power")
     deadline = Deadline(ASKS_S)
     nodes = Nodes(pacemaker.Cluster({}).node_name(deadline), streams.environ)
     if arguments.timer and observed.look(deadline, {}).dc != nodes.own:

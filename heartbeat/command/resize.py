@@ -175,7 +175,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.undo and arguments.dry_run:
         raise BadUsage("--undo has no dry run: leave out one of them", "--dry-run")
     asked = None if arguments.undo else _asked(arguments)
-    consent.require_cluster("a resize", streams)
+    consent.require_root("a resize")
     nodes = hardware.nodes_of(streams)
     if asked is None:
         return _undo(arguments, nodes, streams)

@@ -19,6 +19,19 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+REFUSES, ACCEPTS, OUTSIDE = "refuses", "accepts", "outside"
+"""What a subcommand does with a saved CIB; ``offline`` enforces it.
+
+One that ACCEPTS it uses that file in place of the cluster. OUTSIDE is for those that
+act on real guests and disks: they accept it only on a machine outside of a cluster.
+"""
+_WITH_SAVED = {
+    **dict.fromkeys(("plan", "whatif", "status", "check", "explain"), ACCEPTS),
+    **dict.fromkeys(("render", "diff", "apply", "undo", "add", "remove"), ACCEPTS),
+    **dict.fromkeys(("import", "install-agents"), ACCEPTS),
+    **dict.fromkeys(("backup", "snapshot"), OUTSIDE),
+}
+
 
 class Subcommand(NamedTuple):
     """A subcommand's name, its one line of help, and its module if named otherwise."""
@@ -32,6 +45,11 @@ class Subcommand(NamedTuple):
         """The dotted name of the module that carries it out."""
         file = self.file or self.name.replace("-", "_")
         return f"vmha.heartbeat.command.{file}"
+
+    @property
+    def saved(self) -> str:
+        """What it does with a saved CIB; a new subcommand refuses one."""
+        return _WITH_SAVED.get(self.name, REFUSES)
 
 
 PLANNING: tuple[Subcommand, ...] = (

@@ -47,7 +47,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.forecast.notes import listed
     from vmha.heartbeat.operations import unblock
 
-    consent.require_cluster("vmha unblock", streams)
+    consent.require_root("vmha unblock")
     streams.progress("asking the fence devices of the absent nodes")
     now = unblock.look()
     against = unblock.refusal(now, arguments.off)

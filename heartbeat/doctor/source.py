@@ -6,7 +6,7 @@ Called by ``command.check``; here the effects are, and none in the checks.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from vmha.agents.protocol.deadline import Deadline
@@ -54,6 +54,11 @@ def gather(
     was named.
     """
     is_live = request.live or not (request.file or request.cib or request.facts)
+    if is_live and "CIB_file" in environ:  # it stands for the running cluster
+        request, is_live = (
+            replace(request, cib=request.cib or environ["CIB_file"]),
+            False,
+        )
     file = _file(request.file) if request.file else None
     found = _configuration(request, is_live, file)
     given = {one.node: one for one in map(_saved, request.facts)}

@@ -15,9 +15,14 @@ TPM = "<tpm><backend type='emulator' version='2.0'/></tpm></devices>"
 STATES, SHARED = "/var/lib/libvirt/swtpm", "/run/shared"
 
 
+def facts_of(host, guest):
+    words = command.words("node-facts", "--config", guests.config_path(guest))
+    return host.run(*words, timeout_s=120)
+
+
 def objections(host, guest):
     """Return what ``vmha add`` hears from a host."""
-    said = command.vmha(host, "node-facts", "--config", guests.config_path(guest))
+    said = facts_of(host, guest)
     return list(lacks(said.stdout))
 
 
@@ -90,7 +95,7 @@ def test_after_the_remedy_another_host_has_the_same_variables_and_tpm(
     assert setups(beta, guest) == made
 
     # vmha and libvirt agree on the price.
-    facts = command.vmha(beta, "node-facts", "--config", guests.config_path(guest))
+    facts = facts_of(beta, guest)
     problem = json.loads(facts.stdout)["immovable"]
     if "cmdarg-migration" in beta.run("swtpm", "socket", "--print-capabilities").stdout:
         assert problem == ""

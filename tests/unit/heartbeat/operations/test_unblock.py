@@ -84,7 +84,7 @@ def test_a_node_that_returns_during_the_question_is_not_confirmed_as_off(
     done: list[Blocked] = []
     monkeypatch.setattr(unblock, "look", lambda: next(looks))
     monkeypatch.setattr(unblock, "conduct", done.append)
-    monkeypatch.setattr(consent, "require_cluster", lambda *_: None)
+    monkeypatch.setattr(consent, "require_root", lambda *_: None)
     monkeypatch.setattr(consent, "is_given", lambda *_: True)
     out = io.StringIO()
     assert run(["unblock", "--off", "node2"], Streams(out, out, {})) == 1

@@ -1,0 +1,138 @@
+"""A subcommand that is given a saved CIB leaves the running cluster alone."""
+
+import importlib
+import io
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+from lab.clusters.commanded import Vmha
+from lab.clusters.examples import deadline
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import remote
+from vmha.heartbeat.command import main, offline, table
+from vmha.heartbeat.command.streams import Streams
+
+EVERY = {
+    one.name: one for group in (*table.GROUPS.values(), table.INTERNAL) for one in group
+}
+ON_THE_FILE = {
+    "plan": [],
+    "whatif": ["--kill", "n1"],
+    "status": [],
+    "check": [],
+    "explain": ["web1"],
+    "render": ["FILE", "--as", "corosync"],
+    "diff": ["FILE"],
+    "apply": ["CHANGED", "--yes", "--wait", "3"],
+    "undo": ["--yes", "--force", "--wait", "3"],
+    "add": ["XML", "--file", "FILE", "--yes", "--wait", "3"],
+    "remove": ["own", "--file", "FILE", "--yes", "--wait", "3"],
+    "import": [],
+}
+NEEDED = {
+    "switch": ["a"],
+    "reboot": ["a"],
+    "resize": ["a"],
+    "address": ["a", "192.0.2.1", "192.0.2.2"],
+    "limit": ["vmha.yaml"],
+    "clone": ["a", "new"],
+    "report": ["-o", "report.html"],
+    "node-account": ["n1"],
+}
+ON_DISKS = [
+    *(["backup", action, "a"] for action in ("create", "verify", "send", "fetch")),
+    *(["backup", action, "a"] for action in ("restore", "revert", "confirm", "drill")),
+    *(["snapshot", action, "a", "s"] for action in ("create", "revert", "delete")),
+]
+REFUSED = [
+    *ON_DISKS,
+    *(
+        [name, *NEEDED.get(name, ())]
+        for name in sorted(
+            EVERY.keys() - {*ON_THE_FILE, "backup", "snapshot", "install-agents"}
+        )
+    ),
+]
+GUEST = "<domain type='kvm'><name>new</name><memory unit='MiB'>64</memory></domain>"
+WITHOUT_A_CLUSTER = ("crm_diff", "crm_simulate", "crm_verify")
+OF_THE_PROGRAM = {"metadata", "--list-options=cluster"}
+
+
+@pytest.fixture(scope="module")
+def applied(tmp_path_factory):
+    vmha = Vmha(tmp_path_factory.mktemp("saved"))
+    assert vmha.on_file("apply", "--yes", "--force") == 0, vmha.said
+    return vmha
+
+
+def run(words, **environ):
+    out = io.StringIO()
+    return main.run(words, Streams(out, out, environ)), out.getvalue()
+
+
+@pytest.mark.parametrize("variable", ["CIB_file", "CIB_shadow"])
+@pytest.mark.parametrize("words", REFUSED, ids=" ".join)
+def test_what_acts_on_the_cluster_refuses(words, variable, applied, monkeypatch):
+    module = importlib.import_module(EVERY[words[0]].module)
+    monkeypatch.setattr(module, "run", lambda *_: 0)
+    monkeypatch.setattr(offline, "OWN_CIB", str(applied.cib))
+    code, said = run(words, **{variable: "saved"})
+    assert code == 2
+    assert f"unset {variable}" in said
+
+
+@pytest.mark.parametrize("name", ON_THE_FILE)
+def test_the_others_use_only_the_file(name, applied, tmp_path, monkeypatch):
+    shutil.copytree(applied.cib.parent, tmp_path, dirs_exist_ok=True)
+    cib = str(tmp_path / applied.cib.name)
+    (tmp_path / "XML").write_text(GUEST)
+    text = applied.file.read_text()
+    assert "web3.xml" in text
+    (tmp_path / "FILE").write_text(text)
+    (tmp_path / "CHANGED").write_text(text.replace("web3.xml", "other.xml"))
+    monkeypatch.chdir(tmp_path)
+    reached, start = [], subprocess.Popen
+
+    def watched(argv, **options):
+        tool = os.path.basename(argv[0])
+        is_on_file = options["env"].get("CIB_file") == cib
+        is_local = tool in WITHOUT_A_CLUSTER or OF_THE_PROGRAM.intersection(argv)
+        if is_local or (is_on_file and tool in ("cibadmin", "crm_mon")):
+            return start(argv, **options)
+        reached.append(argv)
+        raise FileNotFoundError(2, "No such file or directory")
+
+    monkeypatch.setattr(subprocess, "Popen", watched)
+    code, said = run([name, *ON_THE_FILE[name]], CIB_file=cib)
+    assert not reached, reached
+    assert code in (0, 1) or name == "check", said
+
+
+def test_a_shadow_is_a_saved_cib(applied, tmp_path):
+    shutil.copy(applied.cib, tmp_path / "shadow.trial")
+    environ = {"CIB_shadow": "trial", "CIB_shadow_dir": str(tmp_path)}
+    found = offline.admitted(EVERY["check"], "", environ)
+    assert found["CIB_file"] == str(tmp_path / "shadow.trial")
+    assert "CIB_shadow" not in found
+
+
+def test_an_empty_variable_does_not_mean_the_running_cluster(monkeypatch):
+    monkeypatch.setattr("vmha.heartbeat.command.status.run", lambda *_: 0)
+    code, said = run(["status", "--json"], CIB_file="")
+    assert (code, json.loads(said)["errors"][0]["path"]) == (2, "CIB_file")
+
+
+def test_no_other_node_is_contacted(monkeypatch):
+    monkeypatch.setattr(remote, "SSH", "/bin/true")
+    saved = {"CIB_file": "saved.xml"}
+    for contact in (
+        lambda: remote.relayed("n2", "backup restore a --yes", saved),
+        lambda: remote.vmha("n2", "node-facts", saved, deadline()),
+        lambda: remote.Nodes("n1", saved).run("n2", "true", deadline()),
+    ):
+        with pytest.raises(Refused, match="does not contact n2"):
+            contact()
