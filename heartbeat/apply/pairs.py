@@ -8,17 +8,25 @@ from __future__ import annotations
 
 from lxml import etree
 
+from vmha.heartbeat.render import marks
+from vmha.heartbeat.render.cib import container_id
 from vmha.heartbeat.render.marks import is_own
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+STATE = (
+    *("target-role", "maintenance", "standby"),
+    *(marks.BEFORE, marks.EXCHANGE, marks.MAINTENANCE, marks.POWER, marks.RESIZE),
+)
+"""No cluster file has these. They stay whatever their id, or a held guest starts."""
+
 
 class Pairs:
     """All pairs of one kind (``tag``) of an owner; sets with a rule are not looked at.
 
-    ``own_set`` is the id of the set in which new pairs go. ``may_take``: the values of
+    ``own_set`` is how the ids of new pairs begin. ``may_take``: the values of
     others' pairs may be changed, because the owner is vmha's or is taken over.
     """
 
@@ -36,6 +44,9 @@ class Pairs:
 
         ``alone``: there may be no others beside them.
         """
+        for one in self._owner.iterfind(self._tag):
+            if one.get("id") == self._own_set:  # as earlier versions named it
+                one.set("id", container_id(self._own_set))
         present = self._present()
         refused: dict[str, str] = {}
         for name, value in sorted(wanted.items()):
@@ -49,7 +60,7 @@ class Pairs:
             else:
                 refused[name] = str(pair.get("value"))
         for name, pair in present.items():
-            if name not in wanted and (alone or is_own(pair)):
+            if name not in (*wanted, *STATE) and (alone or is_own(pair)):
                 self._remove(pair)
         strange = [n for n, p in self._present().items() if n not in wanted]
         self.others = tuple(sorted(strange))
@@ -65,9 +76,10 @@ class Pairs:
 
     def _add(self, name: str, value: str) -> None:
         sets = self._owner.findall(self._tag)
-        own = next((s for s in sets if s.get("id") == self._own_set), None)
+        container = container_id(self._own_set)
+        own = next((s for s in sets if s.get("id") == container), None)
         if own is None:
-            own = etree.Element(self._tag, id=self._own_set)
+            own = etree.Element(self._tag, id=container)
             operations = self._owner.find("operations")
             if operations is not None:
                 operations.addprevious(own)

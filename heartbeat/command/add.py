@@ -22,8 +22,8 @@ and asks for confirmation. The guest starts after the file system that its disks
 
 Run it on a node, with the guest's definition on storage that all nodes can access.
 
-Exit codes: 0 the guest is in the cluster; 1 refused and nothing changed, or changed and
-Pacemaker has not finished within --wait."""
+Exit codes: 0 the guest is in the cluster; 1 refused and nothing changed, or changed but
+a start has failed or Pacemaker has not finished within --wait."""
 EXAMPLES = """\
   vmha add /srv/guests/web.xml
   vmha add /srv/guests/web.xml --class gold --yes --wait 120"""
@@ -69,7 +69,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     against = _obstacles(file, str(guest.config), streams, deadline)
     if against and not arguments.force:
         if arguments.json:
-            streams.json({"applied": False, "objections": against})
+            streams.json({"applied": False, "done": False, "objections": against})
             return NO
         for one in against:
             streams.say(f"refused: {one}")

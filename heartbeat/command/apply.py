@@ -25,7 +25,7 @@ requires; --force overrides that. It changes only what vmha wrote, in one step.
 "vmha undo" reverts the change.
 
 Exit codes: 0 the cluster is configured as the file says; 1 refused and nothing changed,
-or changed and Pacemaker has not finished within --wait."""
+or changed and, with --wait, a start has failed or Pacemaker has not finished."""
 
 EXAMPLES = """\
   vmha apply vmha.yaml                    # shows the change and asks
@@ -91,7 +91,7 @@ def configure(
         raise Moved(arguments.against, version(live))
     proposal = difference.of(live, file, deadline, arguments, streams)
     answer = decide(proposal, arguments, streams)
-    made = answer is None
+    made, problem = answer is None, ""
     if answer is None:
         words = {"file": file.path, "cluster": file.name}
         kept = keep(proposal, streams, words)
@@ -104,10 +104,12 @@ def configure(
             streams.line(
                 "To check the cluster: vmha status. To revert the change: vmha undo"
             )
-        answer = wait(cluster, arguments, streams)
+        problem = wait(cluster, proposal, arguments, streams)
+        answer = NO if problem else 0
     if arguments.json:
         is_true = made or not (proposal.changes or proposal.conflicts)
-        streams.json({"applied": is_true, **difference.as_json(proposal)})
+        result = {"applied": is_true, "done": answer == 0, "problem": problem}
+        streams.json({**result, **difference.as_json(proposal)})
     return answer
 
 
@@ -163,20 +165,33 @@ def make(proposal: Proposal, cluster: Cluster, kept: str, deadline: Deadline) ->
         raise
 
 
-def wait(cluster: Cluster, arguments: argparse.Namespace, streams: Streams) -> int:
+def wait(
+    cluster: Cluster,
+    proposal: Proposal,
+    arguments: argparse.Namespace,
+    streams: Streams,
+) -> str:
     """Wait until Pacemaker has nothing left to do, if that was asked for.
 
-    Returns the exit code; a change that was made stays made.
+    Says and returns what went wrong, "" if nothing; a change that was made stays made.
     """
     from vmha.agents.protocol.deadline import Deadline
+    from vmha.agents.protocol.errors import AgentError
+    from vmha.heartbeat.apply import starts
 
     if arguments.wait is None:
-        return 0
+        return ""
     streams.progress("waiting until Pacemaker has finished ...")
-    if cluster.settle(Deadline(arguments.wait)):
-        return 0
-    streams.say(
-        "the change was made, but Pacemaker has not finished within "
-        f"{arguments.wait} s: crm_mon shows what it waits for"
-    )
-    return NO
+    found = []
+    if not cluster.settle(Deadline(arguments.wait)):
+        found.append(f"Pacemaker has not finished within {arguments.wait} s")
+    try:
+        found += starts.failed(
+            proposal.before, cluster.read(Deadline(arguments.timeout))
+        )
+    except AgentError as error:
+        found.append(f"its result is unknown: {error}")
+    problem = "; ".join(found)
+    if problem:
+        streams.say(f"the change was made, but {problem}: see vmha status and crm_mon")
+    return problem

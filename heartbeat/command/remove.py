@@ -18,8 +18,8 @@ Remove a guest from the cluster, and from the cluster file. This shuts the guest
 its definition and its disks stay. vmha first shows the change, as "vmha apply" does,
 and asks for confirmation. "vmha undo" adds the guest to the cluster again.
 
-Exit codes: 0 the guest is removed; 1 refused and nothing changed, or changed and
-Pacemaker has not finished within --wait."""
+Exit codes: 0 the guest is removed; 1 refused and nothing changed, or changed but
+a start has failed or Pacemaker has not finished within --wait."""
 EXAMPLES = """\
   vmha remove web
   vmha remove web --yes --wait 200"""

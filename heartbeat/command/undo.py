@@ -71,20 +71,21 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     applied = reprinted(words.get("time", ""))
     streams.say(f"reverting: {words.get('file')}, applied {applied}")
     proposal = proposed(live, after, deadline, streams.progress)
-    answer = apply.decide(proposal, arguments, streams)
+    answer, problem = apply.decide(proposal, arguments, streams), ""
     if answer is None:
         cluster.change(proposal.before, proposal.after, deadline)
         kept.drop(path)
         if not arguments.json:
             streams.line()
             streams.line(f"The apply of {words.get('file')} is reverted.")
-        answer = apply.wait(cluster, arguments, streams)
+        problem = apply.wait(cluster, proposal, arguments, streams)
+        answer = apply.NO if problem else 0
     elif not proposal.changes:
         kept.drop(path)
     if arguments.json:
-        streams.json(
-            {"undone": not os.path.exists(path), **difference.as_json(proposal)}
-        )
+        result = {"done": answer == 0, "problem": problem}
+        result["undone"] = not os.path.exists(path)
+        streams.json({**result, **difference.as_json(proposal)})
     return answer
 
 
@@ -104,7 +105,8 @@ def _refused(
     ]
     nothing: dict[str, object] = {"version": None, "changes": [], "actions": []}
     found = {"kept": [], "conflicts": conflicts, "objections": [sentence]}
-    streams.json({"undone": False, **nothing, **found, "warnings": []})
+    result = {"undone": False, "done": False, "problem": ""}
+    streams.json({**result, **nothing, **found, "warnings": []})
     return apply.NO
 
 

@@ -113,8 +113,16 @@ def primitive_pairs(primitive: Primitive) -> dict[str, Mapping[str, str]]:
 
 
 def set_id(kind: str, owner: str, tag: str) -> str:
-    """Return the id of a set of ours; its prefix is what tells it from others'."""
+    """Return how the ids of our pairs in a set begin; that tells them from others'."""
     return f"vmha-{kind}-{owner}-{tag}"
+
+
+def container_id(pairs_id: str) -> str:
+    """Return the id of the set itself, which must not begin with "vmha-".
+
+    pcs adds a pair to the first set, and makes its id from the id of that set.
+    """
+    return f"by-{pairs_id}"
 
 
 def resource_element(primitive: Primitive) -> etree._Element:
@@ -231,7 +239,7 @@ def _pairs(
 ) -> None:
     if not pairs:
         return
-    one = _child(parent, tag, id=ident)
+    one = _child(parent, tag, id=container_id(ident))
     for name, value in sorted(pairs.items()):
         _child(one, "nvpair", id=f"{ident}-{name}", name=name, value=value)
 
