@@ -217,7 +217,7 @@ def _conduct(
 
     found = Drill(known, nodes, arguments.wait, tell).conduct()
     if arguments.json:
-        streams.json({"done": True, **found._asdict()})
+        streams.json({"done": found.result == OK, **found._asdict()})
     else:
         _outcome(found, streams)
     return 0 if found.result == OK else NO

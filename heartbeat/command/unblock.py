@@ -82,7 +82,8 @@ def _answer(
     """Say what was done, or why nothing was."""
     if arguments.json:
         absent = [one._asdict() for one in now.absent]
-        streams.json({"absent": absent, "refused": against, "done": is_done})
+        result = {"refused": against, "done": is_done and not against}
+        streams.json({"absent": absent, **result})
     elif against:
         streams.say(against if is_done else f"refused: {against}")
     elif is_done:

@@ -195,7 +195,8 @@ def test_its_variable_and_tpm_survive_a_reboot_and_a_crash(lab):
     vmha(desk, "reboot", GUEST, "--yes", "--wait", "300")
     second = boot(lab)
     assert marks(lab) == kept
-    assert answer(desk, "drill", "crash", GUEST, "--yes", codes=(0, 1))["done"]
+    drilled = answer(desk, "drill", "crash", GUEST, "--yes", codes=(0, 1))
+    assert drilled["result"] in ("ok", "different")
     assert len({first, second, boot(lab)}) == 3
     assert marks(lab) == kept
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 
 import pytest
 
@@ -89,3 +90,12 @@ def test_a_node_that_returns_during_the_question_is_not_confirmed_as_off(
     out = io.StringIO()
     assert run(["unblock", "--off", "node2"], Streams(out, out, {})) == 1
     assert done == []
+
+
+def test_json_is_not_done_while_a_node_is_not_proven_off(monkeypatch):
+    monkeypatch.setattr(unblock, "look", lambda: blocked(Absent("node2", OFF)))
+    monkeypatch.setattr(unblock, "conduct", lambda _: False)
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    out = io.StringIO()
+    assert run(["unblock", "--yes", "--json"], Streams(out, io.StringIO(), {})) == 1
+    assert json.loads(out.getvalue())["done"] is False
