@@ -17,6 +17,7 @@ from vmha.agents.cib.times import seconds
 from vmha.heartbeat.apply.existing import named, referrer, twin
 from vmha.heartbeat.apply.pairs import Pairs
 from vmha.heartbeat.cluster.options import spellings
+from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render.configuration import Order, Primitive
 from vmha.heartbeat.render.marks import is_marked, is_own
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.configuration import Configuration
 
 ADOPT, REMOVE = "--adopt", "--remove"
-ADOPTABLE = ("VirtualMachine", "VirtualDomain")
 RESOURCES = ("primitive", "group", "clone", "master", "bundle")
 
 
@@ -167,7 +167,7 @@ class _Work:
     def _resource(self, element: etree._Element, primitive: Primitive) -> None:
         subject = f"resource {primitive.id}"
         if not is_marked(element):
-            if element.get("type") not in ADOPTABLE and primitive.id[:5] != "vmha-":
+            if element.get("type") not in AGENTS and primitive.id[:5] != "vmha-":
                 said = f"{subject} exists with another agent: {element.get('type')}"
                 self.conflicts.append(Conflict(subject, said))
                 return
@@ -193,7 +193,7 @@ class _Work:
 
     def _dropped(self, element: etree._Element) -> None:
         ident = str(element.get("id"))
-        if element.get("type") in ADOPTABLE and not self._remove:
+        if element.get("type") in AGENTS and not self._remove:
             said = f"guest {ident} is no longer in the file: it would be stopped"
             self.conflicts.append(Conflict(f"resource {ident}", said, REMOVE))
             return

@@ -18,9 +18,9 @@ from vmha.agents.cib import Configuration, is_true, number, times
 from vmha.agents.cib.constraints import Location
 from vmha.heartbeat.cluster import sleepers
 from vmha.heartbeat.cluster.live import parsed
+from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.obstacles import Rules
 
-GUESTS = {("vmha", "VirtualMachine"), ("heartbeat", "VirtualDomain")}
 _EMPTY = "<cib><configuration/></cib>"
 
 
@@ -43,9 +43,8 @@ class Resource(NamedTuple):
 
     @property
     def is_guest(self) -> bool:
-        """Return whether it is a virtual machine, ours or VirtualDomain's."""
-        kind = tuple(self.agent.split(":")[1:])
-        return self.agent.startswith("ocf:") and kind in GUESTS
+        """Return whether it is a virtual machine, whoever provides its agent."""
+        return self.agent.rpartition(":")[2] in AGENTS
 
     @property
     def is_device(self) -> bool:

@@ -116,7 +116,7 @@ class Forecast:
         ]
         most = max((count for count, _ in losses), default=0)
         tolerates = min(failed) - 1 if failed else most
-        unknown = self.votes.costs
+        unknown = (*self.votes.costs, *self._unmodelled(outcomes))
         if any(not self._is_quorate(one.lost) for one in outcomes):
             unknown += self.votes.gains
         return Plan(
@@ -127,6 +127,17 @@ class Forecast:
             self.reservation(outcomes),
             "; ".join(unknown),
         )
+
+    def _unmodelled(self, outcomes: Iterable[Outcome]) -> tuple[str, ...]:
+        """Name the hosts of guests whose loss is not examined: remote nodes."""
+        places = (self.now.before, self.now.after)
+        hosts = {at for one in places for g in self.guests for at in one.get(g, ())}
+        hosts.update(at for one in outcomes for at in one.arrivals().values())
+        remote = notes.listed(sorted(hosts - self.now.nodes.keys()))
+        text = (
+            f"vmha does not model the loss of remote nodes that host guests ({remote})"
+        )
+        return (text,) if remote else ()
 
     def _examined(self, failures: Failures) -> list[tuple[int, tuple[str, ...]]]:
         """Return the sets of nodes that are lost, each with what it counts as.

@@ -14,6 +14,7 @@ from vmha.agents.cib import Configuration, is_false, number
 from vmha.heartbeat.render.placement import SIZE
 
 AGENTS = ("VirtualMachine", "VirtualDomain")
+"""A guest is a primitive with one of these agents, of any provider."""
 CPU = "cpu"
 MEMORY = ("hv_memory", "host_memory", "memory")
 
