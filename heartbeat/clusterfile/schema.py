@@ -41,6 +41,12 @@ def refused_guest_name(name: str) -> str:
     return "" if is_fine else str(declared["accepted"])
 
 
+def refused_agent(name: str) -> bool:
+    """Return whether a cluster file cannot have a fence agent of this name."""
+    declared = load()["definitions"]["device"]["properties"]["agent"]
+    return re.fullmatch(declared["pattern"], name) is None
+
+
 def problems(root: Section, guesser: Guesser) -> list[Problem]:
     """Return everything in which a document differs from the schema."""
     from jsonschema import Draft7Validator, validators

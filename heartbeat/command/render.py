@@ -67,7 +67,7 @@ def rendered(file: ClusterFile, form: str, streams: Streams) -> str:
     if form == "corosync":
         from vmha.heartbeat.corosync import conf
 
-        return conf.text(file)
+        return conf.text(file, next(filter(os.path.isdir, conf.LOG_FOLDERS), ""))
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster import options
     from vmha.heartbeat.render import cib, crm, pcs, rendering

@@ -18,14 +18,16 @@ if TYPE_CHECKING:
 INDENT = "    "
 MOST_LINKS = 8
 """knet's limit."""
+LOG_FOLDERS = ("/var/log/corosync", "/var/log/cluster")
+"""Debian's and the RPM's. Corosync does not start if its log has no folder."""
 
 HEAD = """\
 # Written by vmha render from {path}. The same file belongs on every node.
 """
 
 
-def text(file: ClusterFile) -> str:
-    """Return the whole file.
+def text(file: ClusterFile, log_folder: str = "") -> str:
+    """Return the whole file; without ``log_folder`` Corosync logs to syslog only.
 
     A node without addresses is found by its name. Node ids follow the names' order.
     """
@@ -35,17 +37,14 @@ def text(file: ClusterFile) -> str:
         _section("totem", _totem(file), _links(file)),
         _section("nodelist", {}, [_node(n, i) for i, n in enumerate(ordered, 1)]),
         _quorum(file),
-        _section("logging", _LOGGING),
+        _section("logging", _logging(log_folder)),
     ]
     return "\n".join(parts)
 
 
-_LOGGING = {
-    "to_syslog": "yes",
-    "to_logfile": "yes",
-    "logfile": "/var/log/corosync/corosync.log",
-    "timestamp": "hires",
-}
+def _logging(folder: str) -> dict[str, str]:
+    to_file = {"to_logfile": "yes", "logfile": f"{folder}/corosync.log"}
+    return {"to_syslog": "yes", **(to_file if folder else {}), "timestamp": "hires"}
 
 
 def _totem(file: ClusterFile) -> dict[str, str]:

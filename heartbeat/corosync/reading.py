@@ -6,6 +6,7 @@ Pure, but for ``read_own``. Sections may repeat, so each is a list.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from vmha.agents.protocol.deadline import Deadline
@@ -82,13 +83,20 @@ def has_last_man(conf: Section) -> bool:
     return is_lms and "votes" not in device.words
 
 
-def addresses(conf: Section) -> dict[str, tuple[str, ...]]:
-    """Return each node's addresses by its name, link by link."""
+def addresses(
+    conf: Section, ids: Mapping[str, str] | None = None
+) -> dict[str, tuple[str, ...]]:
+    """Return each node's addresses by its name, link by link.
+
+    A node without a name has the one that ``ids`` gives for its nodeid, else its first
+    address.
+    """
     found = {}
     for node in conf.first("nodelist").inner.get("node", []):
         links = sorted(n for n in node.words if n.startswith("ring"))
         rings = tuple(node.words[n] for n in links if n.endswith("_addr"))
-        name = node.words.get("name") or (rings[0] if rings else "")
+        name = node.words.get("name") or (ids or {}).get(node.words.get("nodeid", ""))
+        name = name or (rings[0] if rings else "")
         if name:
             found[name] = rings
     return found

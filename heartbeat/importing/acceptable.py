@@ -190,6 +190,10 @@ class _Work:
         """Put the default in the place of a setting of the whole cluster."""
         if part == "policy":
             self._whole["policy"] = Policy()
+        elif part == "quorum" and rest == "tie_break_s":
+            self._whole["tie_break_s"] = None
+        elif part == "quorum" and rest == "two_node" and self._file.two_node:
+            self._whole |= {"two_node": False, "tie_break_s": None}
         elif part == "quorum":
             two_node = len(self._file.nodes) == 2
             self._whole |= {"qdevice": None, "two_node": two_node, "tie_break_s": None}

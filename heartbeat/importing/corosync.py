@@ -12,7 +12,7 @@ from vmha.heartbeat.render.model import QDevice
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from vmha.heartbeat.render.model import ClusterFile
 
@@ -22,6 +22,32 @@ _OWN = ("logging", "nodelist")
 
 _TIMERS = ("totem.token", "totem.token_coefficient", "totem.consensus")
 _ROUNDING_MS = 1
+
+
+def addresses(
+    conf: reading.Section, ids: Mapping[str, str], left_out: list[str]
+) -> dict[str, tuple[str, ...]]:
+    """Return the addresses of the CIB's nodes; ``ids`` has their names by their id."""
+    found = reading.addresses(conf, ids)
+    left_out += [
+        f"corosync.conf: node {name} ({', '.join(rings)}) is not a node of the CIB"
+        for name, rings in found.items()
+        if name not in ids.values()
+    ]
+    return found
+
+
+def two_node(conf: reading.Section, nodes: int, left_out: list[str]) -> bool:
+    """Return whether one of two nodes goes on alone; a qdevice takes precedence."""
+    if not conf.inner:
+        return nodes == reading.TWO
+    if reading.has_two_node(conf) and qdevice(conf) is not None:
+        left_out.append(
+            "corosync.conf: two_node is left out and the qdevice is kept, because "
+            "Corosync does not start with both"
+        )
+        return False
+    return reading.has_two_node(conf)
 
 
 def qdevice(conf: reading.Section) -> QDevice | None:
@@ -48,6 +74,8 @@ def not_rendered(conf: reading.Section, file: ClusterFile) -> list[str]:
         return [automatic] if file.two_node else []
     rendered = reading.parse(writing.text(file))
     ours = set(_settings(rendered, ""))
+    if file.qdevice is not None:
+        ours.add(("quorum.two_node", "1"))  # ``two_node`` has said why
     if _is_as_fast(conf, rendered):
         ours |= {one for one in _settings(conf, "") if one[0] in _TIMERS}
     return [

@@ -15,7 +15,9 @@ from vmha.agents.cib import Configuration, number
 from vmha.agents.protocol.errors import BadParameter
 from vmha.fence.protocol import hosts as own_map
 from vmha.heartbeat.clusterfile.controllers import Switch, switches
+from vmha.heartbeat.clusterfile.schema import refused_agent
 from vmha.heartbeat.clusterfile.secrets import is_secret, may_tell
+from vmha.heartbeat.forecast.fencing import WATCHDOG_TIMEOUT, has_watchdog
 from vmha.heartbeat.render import hostmap, owners
 from vmha.heartbeat.render.fencing import CIB_SECRET, HOST_LIST, OWN_AGENTS
 from vmha.heartbeat.render.model import Device
@@ -57,7 +59,19 @@ def levels(cib: etree._Element) -> tuple[Levels, list[str]]:
         for one in cib.iterfind("configuration/fencing-topology/fencing-level")
         if one.get("target") is None
     ]
-    return found, work.left_out
+    return found, [*work.left_out, *_watchdog(Configuration(cib))]
+
+
+def _watchdog(cib: Configuration) -> list[str]:
+    if not has_watchdog(cib):
+        return []
+    given = [f"{n}={cib.options[n]}" for n in WATCHDOG_TIMEOUT if n in cib.options]
+    text = (
+        f"watchdog fencing ({', '.join(given)}) is left out: a cluster file has no "
+        "key for it. vmha apply leaves it in the cluster; vmha plan counts it only "
+        "with --live"
+    )
+    return [text]
 
 
 def _without_shared(found: Levels, left_out: list[str]) -> None:
@@ -104,6 +118,10 @@ class _Work:
         for ident in asked.primitives:
             standard, _, agent = asked.agent(ident)
             if standard != "stonith":
+                continue
+            if refused_agent(agent):
+                said = f"a cluster file cannot name its agent {agent}"
+                self.left_out.append(f"device {ident} is left out: {said}")
                 continue
             parameters = asked.parameters(ident)
             if parameters is None:

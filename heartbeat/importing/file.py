@@ -61,7 +61,8 @@ def imported(
     asked = Configuration(cib)
     fences, devices_left_out = fencing.levels(cib)
     left_out = [*live.unread, *devices_left_out]
-    addresses = corosync.addresses(conf)
+    ids = {str(node.get("id")): name for name, node in asked.members.items()}
+    addresses = imported_corosync.addresses(conf, ids, left_out)
     nodes = tuple(
         _node(node, addresses, fences, capacity, left_out) for node in live.nodes
     )
@@ -85,7 +86,7 @@ def imported(
             health=_health(asked, left_out),
         ),
         detection_ms=imported_corosync.detection_ms(conf),
-        two_node=corosync.has_two_node(conf) if conf.inner else len(nodes) == 2,
+        two_node=imported_corosync.two_node(conf, len(nodes), left_out),
         qdevice=imported_corosync.qdevice(conf),
         storage=_storage(asked),
         alerts=alerts.configured(cib),

@@ -57,6 +57,9 @@ def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
             yield f"resource {ident}: its meta attributes depend on a rule"
         agent = known.agent(ident)
         if ident in guests:
+            if agent[1] not in ("vmha", "heartbeat"):
+                name = ":".join(agent)
+                yield f"guest {ident}: its agent {name}, which vmha would replace"
             for outer in known.outer(ident):
                 yield f"guest {ident}: it is in the {outer.tag} {outer.get('id')}"
         elif agent[0] != "stonith" and ":".join(agent) not in _OWN_AGENTS:
