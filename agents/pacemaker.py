@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 FOLDERS = ("/usr/sbin", "/usr/bin", "/sbin", "/bin")
 # These variables make Pacemaker's tools use another CIB than the cluster's.
 _OF_TOOLS = ("CIB_file", "CIB_shadow", "CIB_shadow_dir")
+PAUSE_ATTRIBUTE = "vmha-paused-"
+"""Begins the node attribute of a guest that does not execute (``vm.pause``)."""
 DISCONNECTED = 102
 """With it all of Pacemaker's tools end if its daemons cannot be reached."""
 

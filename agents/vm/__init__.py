@@ -17,6 +17,7 @@ What they stand on:
 - ``leftovers``      what libvirt keeps of a guest: definition, autostart, memory image
 - ``firmware``       UEFI variables and TPM state that do not move with the guest
 - ``frozen``         file systems that a backup may have left frozen
+- ``pause``          tells the cluster of a guest that does not execute
 - ``utilization``    what the guest needs of a node, for Pacemaker's placement
 
 It never decides where a guest runs: Pacemaker does.

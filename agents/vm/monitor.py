@@ -1,8 +1,9 @@
 """Probe and recurring monitor: they observe the guest and change nothing.
 
 It writes only the identity record of a guest that ran before vmha managed it, the
-history of check level 10, and a mark if a disk error has paused the guest. A recurring
-monitor of a running guest reads the record, makes two libvirt calls and ends.
+history of check level 10, and a mark if a disk error has paused the guest. It
+reports a guest that does not execute (``pause``). A recurring monitor of a running
+guest reads the record, makes two libvirt calls and ends.
 
 Check levels: 0 is the guest's state, 10 also checks whether it is alive inside
 (``checkup``), 20 also runs the user's scripts. Without a level: state and scripts, as
@@ -20,6 +21,7 @@ from vmha.agents.vm.presence.identity import Identity, Known
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
 from vmha.agents.vm.presence.record import (
     BROKEN,
+    HALTED,
     HEALTH,
     MOVES,
     PAUSED,
@@ -133,6 +135,7 @@ def _answer(
         leftovers.notice(operation, seen.connection, guest, host_name())
     if seen.state in PAUSED_BY_DISK:
         _mark_paused(operation, store)
+    _report_pause(operation, store, seen.state, code)
     if code == exitcodes.DEGRADED:
         name = GOVERNED[seen.state]
         return Outcome(
@@ -206,6 +209,26 @@ def _mark_paused(operation: Operation, store: RecordStore) -> None:
         store.mark(operation.instance, PAUSED)
     except OSError as error:
         operation.log.warning(f"no StorageGuard will resume the guest: {error}")
+
+
+def _report_pause(
+    operation: Operation, store: RecordStore, state: State, code: int
+) -> None:
+    """Tell the cluster that the guest does not execute, or that it does again."""
+    has_ended = state is State.RUNNING and store.is_marked(operation.instance, HALTED)
+    if state not in GOVERNED and not has_ended:
+        return
+    from vmha.agents.vm.pause import Pause
+
+    pause, deadline = (
+        Pause(operation.instance, store, operation.environ),
+        operation.deadline,
+    )
+    if has_ended:
+        pause.end(deadline)
+    elif pause.report(state, deadline) and code == exitcodes.OK:
+        # For any other code Pacemaker calls the alert agent itself.
+        pause.alert(state, operation.node or host_name(), deadline)
 
 
 def _settled(operation: Operation, observer: Observer, guest: Identity) -> Observation:

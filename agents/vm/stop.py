@@ -26,6 +26,7 @@ from vmha.agents.vm.escalation import DESTROYS_S, Plan
 from vmha.agents.vm.frozen import Frozen
 from vmha.agents.vm.migration import announcement
 from vmha.agents.vm.monitor import unclaimed
+from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.policies import number
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence import identity as identities
@@ -34,6 +35,7 @@ from vmha.agents.vm.presence.identity import Identity, Known
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
 from vmha.agents.vm.presence.record import (
     FROZEN,
+    HALTED,
     HEALTH,
     LEFT,
     STARTS,
@@ -90,6 +92,8 @@ def stop(
         announcement.withdraw(operation)
     if store.is_marked(instance, FROZEN):
         Frozen(instance, store, operation.environ).forget(operation.deadline)
+    if store.is_marked(instance, HALTED):
+        Pause(instance, store, operation.environ).end(operation.deadline)
     forget(operation, store)
     return Outcome(exitcodes.OK, "; ".join(sentences))
 

@@ -25,9 +25,10 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.log import Log
 from vmha.agents.vm.listener import FOLDER, RUNS, SOCKET
 from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
+from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable
-from vmha.agents.vm.presence.record import RecordStore
+from vmha.agents.vm.presence.record import HALTED, RecordStore
 from vmha.agents.watch.lives import Lives
 from vmha.agents.watch.parameters import NAME, PARAMETERS
 from vmha.agents.watch.queue import EventQueue
@@ -153,6 +154,7 @@ class Listener:
     def _handle(self, event: GuestEvent, pool: ThreadPoolExecutor) -> None:
         self._check({event.uuid})
         if not event.problem:
+            self._end_pause(event)
             return
         is_busy = self._has_job(event.uuid)
         if not is_busy and self._recheck.run(event, pool) is not Verdict.LATER:
@@ -162,6 +164,18 @@ class Listener:
         else:
             text = "its state is still unclear, so its next monitor decides"
             self._log.warning(f"guest {event.name}: {event.problem}; {text}")
+
+    def _end_pause(self, event: GuestEvent) -> None:
+        """Tell the cluster at once that a paused guest executes again."""
+        if not self._store.has_marked(HALTED):
+            return
+        for claim in self._store.claims():
+            guest, resource = claim.record, claim.resource
+            is_due = guest.uuid == event.uuid and self._store.is_marked(
+                resource, HALTED
+            )
+            if is_due and self._running.has(guest.uuid, guest.name):
+                Pause(resource, self._store, {}).end(Deadline(LIBVIRT_ANSWERS_S))
 
     def _has_job(self, uuid: str) -> bool:
         """Return whether libvirt has a job for the guest, such as a dump after a crash.
@@ -210,7 +224,8 @@ class Listener:
         if guest is None or guest.uri != self._uri:
             return UNKNOWN
         if self._running.has(guest.uuid, guest.name):
-            return RUNS
+            # If the end of a pause is not reported yet, the monitor does it.
+            return UNKNOWN if self._store.is_marked(resource, HALTED) else RUNS
         self._queue.add(GuestEvent(guest.uuid, guest.name))  # so that it is checked
         return UNKNOWN
 

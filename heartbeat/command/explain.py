@@ -19,13 +19,14 @@ DESCRIPTION = """\
 Show why a guest is down or on its node, and what excludes each other node: its state,
 a constraint, failures, another guest, or missing capacity.
 
-Exit codes: 0 the guest runs; 1 it is down, or on a lost node that is not yet proven
-off; 2 there is no such guest, or the cluster does not answer."""
+Exit codes: 0 the guest runs; 1 it is down, paused, or on a lost node that is not yet
+proven off; 2 there is no such guest, or the cluster does not answer."""
 EXAMPLES = """\
   vmha explain web1
   vmha explain web1 --json
   CIB_file=saved.xml vmha explain web1   # a saved CIB"""
 ANSWERS_S = 60.0
+RUNS = "runs"
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -55,18 +56,22 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.json({**found, "unproven": [one.as_json() for one in failing]})
     else:
         show(found, streams, [line for one in failing for line in one.lines()])
-    return 0 if found["node"] else 1
+    return 0 if found["state"] == RUNS else 1
 
 
 def answer(guest: Resource, now: Situation) -> dict[str, object]:
     """Return the explanation for programs; docs/doctor.md describes it."""
+    from vmha.heartbeat.cluster import pauses
     from vmha.heartbeat.doctor.down import why_down
     from vmha.heartbeat.doctor.placement import why_here
 
     node = now.where(guest.id)
     was_on = now.observed.where(guest.id)  # may still run where nobody can look
-    state = "runs" if node else "is not known to run" if was_on else "is down"
+    state = RUNS if node else "is not known to run" if was_on else "is down"
     why = why_here(guest.id, node, now) if node else why_down(guest, now)
+    pause = pauses.of(now.cib.configuration, now.observed).get(guest.id)
+    if node and pause:
+        state, why = "is paused", pause.why
     failures = [f for f in now.observed.failures if f.resource == guest.id]
     return {
         "guest": guest.id,
@@ -103,7 +108,7 @@ def show(
 ) -> None:
     """Write the explanation for a person; ``fencing`` is why a lost node is not off."""
     node, why = found["node"], found["why"]
-    place = f"runs on {node}" if node else str(found["state"])
+    place = f"{found['state']} on {node}" if node else str(found["state"])
     streams.line(f"{found['guest']} {place}: {why}.")
     for line in fencing:
         streams.line(f"  {line}")

@@ -127,7 +127,19 @@ def look(
         ledger.copied_s(),
         tolerates if isinstance(tolerates, int) else None,
         protected=_protected(cib, is_kept, problems, now_s),
+        paused=_paused(cib),
     )
+
+
+def _paused(configuration: Configuration) -> tuple[tuple[str, bool], ...]:
+    """Return each guest, and whether a node of the cluster reports it as paused."""
+    from vmha.heartbeat.cluster import pauses
+    from vmha.heartbeat.doctor.cib import Cib
+
+    cib = Cib(configuration.root)
+    online = [node for node in cib.nodes if node not in cib.down]
+    paused = {one.guest for one in pauses.reported(configuration, online)}
+    return tuple((guest.id, guest.id in paused) for guest in cib.guests)
 
 
 def _protected(

@@ -234,7 +234,7 @@ def _show_rest(found: Overview, failover: Incident | None, streams: Streams) -> 
 
 def problems(found: Overview) -> list[str]:
     """Return what asks for somebody, the gravest first; empty for a healthy cluster."""
-    from vmha.heartbeat.command import protected
+    from vmha.heartbeat.command import protected, troubles
     from vmha.heartbeat.doctor.unproven import failures
 
     said = [] if found.has_quorum else [NO_QUORUM]
@@ -250,19 +250,9 @@ def problems(found: Overview) -> list[str]:
         if not node.is_as_wanted
     ]
     said += [_sickness(node) for node in found.nodes if node.is_sick]
-    down = [(guest.why, guest.name) for guest in found.guests if guest.state == "down"]
-    said += [
-        f"{text} Details: vmha explain GUEST."
-        for text in _alike(down, "Guest {} is down", "Guests {} are down")
-    ]
-    said += [
-        f"Guest {one.guest} could not be thawed after a backup or snapshot, and may be "
-        f"unable to write: {one.remedy}."
-        for one in found.frozen
-    ]
-    said += _alike([*found.banned], "Guest {} is held", "Guests {} are held")
+    said += troubles.of_guests(found)
     failing = [(one.answer, one.name) for one in found.devices if not one.is_well]
-    said += _alike(failing, "Fence device {} fails", "Fence devices {} fail")
+    said += troubles.alike(failing, "Fence device {} fails", "Fence devices {} fail")
     said += [f"Node {node} has no fence device." for node in found.unfenced]
     if found.margin is not None and not found.margin.holds:
         said.append(_margin(found))
@@ -282,19 +272,6 @@ def _sickness(node: NodeRow) -> str:
     guests = "1 guest" if node.leaving == 1 else f"{node.leaving} guests"
     left = f" {guests} still to move." if node.leaving else ""
     return f"Guests leave {node.name}: {why}.{left}"
-
-
-def _alike(pairs: list[tuple[str, str]], one: str, many: str) -> list[str]:
-    """Return a sentence for each reason, with the names that share it."""
-    from vmha.heartbeat.forecast.notes import listed
-
-    names: dict[str, list[str]] = {}
-    for why, name in pairs:
-        names.setdefault(why.rstrip("."), []).append(name)
-    return [
-        f"{(one if len(of) == 1 else many).format(listed(of))}: {why}."
-        for why, of in names.items()
-    ]
 
 
 def _margin(found: Overview) -> str:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import number
 from vmha.agents.health.node.findings import LEAVE, NO_NEW_GUESTS
+from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.cluster.observed import Fencing, Observed
 from vmha.heartbeat.cluster.refusal import ONLINE
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
@@ -28,6 +29,7 @@ from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
 from vmha.heartbeat.render.scores import written_priority
 
 RUNS, DOWN, STOPPED, MOVING = "running", "down", "stopped", "moving"
+PAUSED = "paused"
 
 
 class NodeRow(NamedTuple):
@@ -118,7 +120,7 @@ class Overview(NamedTuple):
             self.has_quorum
             and all(node.is_as_wanted for node in self.nodes)
             and not any(node.is_sick for node in self.nodes)
-            and not any(guest.state == DOWN for guest in self.guests)
+            and not any(guest.state in (DOWN, PAUSED) for guest in self.guests)
             and all(device.is_well for device in self.devices)
             and not self.unfenced
             and not self.frozen
@@ -172,12 +174,17 @@ def of(
     covered = {target for row in rows for target in row.targets}
     tells_itself = any(devices.targets(d) is None for d in cib.devices)
     bare = [] if tells_itself or devices.has_watchdog(cib) else cib.nodes
+    paused = pauses.of(cib.configuration, observed)
+    guests = [
+        _guest(guest, now, classes.get(guest.id, ""), paused.get(guest.id))
+        for guest in cib.guests
+    ]
     return Overview(
         observed.dc,
         observed.version,
         observed.has_quorum,
         tuple(_node(name, now) for name in observed.nodes),
-        tuple(_guest(guest, now, classes.get(guest.id, "")) for guest in cib.guests),
+        tuple(guests),
         tuple(rows),
         tuple(node for node in bare if node not in covered),
         margin,
@@ -214,7 +221,9 @@ def _node(name: str, now: Situation) -> NodeRow:
     )
 
 
-def _guest(guest: Resource, now: Situation, guest_class: str) -> GuestRow:
+def _guest(
+    guest: Resource, now: Situation, guest_class: str, pause: pauses.Pause | None
+) -> GuestRow:
     node = now.where(guest.id)
     state = now.observed.resources.get(guest.id)
     priority = number(guest.meta.get("priority", "0"))
@@ -228,6 +237,8 @@ def _guest(guest: Resource, now: Situation, guest_class: str) -> GuestRow:
     if state is not None and state.is_failed:
         why = _failure(guest.id, now.observed) or "an operation of it failed"
         return GuestRow(guest.id, guest_class, priority, DOWN, node, why)
+    if pause is not None:
+        return GuestRow(guest.id, guest_class, priority, PAUSED, node, pause.why)
     word = MOVING if state is not None and state.pending else RUNS
     why = why_here(guest.id, node, now)
     return GuestRow(guest.id, guest_class, priority, word, node, why)

@@ -31,6 +31,7 @@ HELP = {
     "ledger_copied_timestamp_seconds": "When this node last got all ledger lines.",
     "node_health": "The verdict of ocf:vmha:NodeHealth about this node.",
     "node_finding": "Whether ocf:vmha:NodeHealth has found this fault on this node.",
+    "guest_paused": "Whether a guest does not execute, although it is started.",
     "sla_allowed_seconds": "How long a guest may be down in the period.",
     "sla_left_seconds": "What is left of it; below 0 the target is missed.",
     "guest_outage_seconds": "Outage in the period, by cause.",
@@ -60,6 +61,7 @@ class Facts(NamedTuple):
     days: float = sla.DAYS
     target: float = sla.TARGET
     protected: tuple[Protection, ...] = ()
+    paused: tuple[tuple[str, bool], ...] = ()
 
 
 Sample = tuple[str, Mapping[str, str], float]
@@ -96,6 +98,8 @@ def samples(facts: Facts) -> Iterator[Sample]:
     codes = health.codes if health is not None else ()
     for code in CODES:
         yield "node_finding", {"code": code}, code in codes
+    for guest, is_paused in facts.paused:
+        yield "guest_paused", {"guest": guest}, is_paused
     yield from _outages(facts)
     yield from _incidents(facts)
     yield from _backups(facts)

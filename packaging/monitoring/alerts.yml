@@ -27,6 +27,13 @@ groups:
           summary: Pacemaker does not run or does not answer on {{ $labels.instance }}
           description: Guests there are not watched. See vmha status on another node.
 
+      - alert: VmhaGuestPaused
+        expr: max by (job, guest) (vmha_guest_paused) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Guest {{ $labels.guest }} is paused and serves nobody
+          description: vmha status has the reason and the remedy.
+
       - alert: VmhaNoSpareCapacity
         expr: vmha_failures_tolerated < 1
         for: 10m

@@ -52,6 +52,10 @@ CASES = {
     ),
     "VmhaAbsent": Case(RUNS, series("heartbeat_timestamp_seconds", NOW)),
     "VmhaPacemakerDown": Case(series("pacemaker", 0, 'state="running"'), RUNS),
+    "VmhaGuestPaused": Case(
+        series("guest_paused", 1, 'guest="db1"'),
+        series("guest_paused", 0, 'guest="db1"'),
+    ),
     "VmhaNoSpareCapacity": Case(
         series("failures_tolerated", 0), series("failures_tolerated", 1)
     ),

@@ -28,6 +28,7 @@ PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume i
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
 FROZEN = "frozen"  # a backup or a snapshot may have left its file systems frozen
 REPORTED = "vmha-frozen-"  # begins the node attribute of one that was not thawed
+HALTED = "halted"  # the node may have an attribute that says it does not execute
 FREEZES = "freezes"  # the lock of a backup or a snapshot, from the freeze to the thaw
 STARTS, MOVES, STOPS = "starts", "moves", "stops"  # the actions that lock an instance
 _FIELDS = ("name", "uuid", "driver", "uri", "source", "pending")

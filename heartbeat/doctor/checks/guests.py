@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from os.path import normpath
 
 from vmha.agents.vm.parameters import PARAMETERS
+from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
@@ -173,6 +174,24 @@ def _is_gone(operation: _Operation | None) -> bool:
 
 
 OLD, OURS = "ocf:heartbeat:VirtualDomain", "ocf:vmha:VirtualMachine"
+
+
+@check(
+    "guest-paused",
+    "Guest that does not execute",
+    Severity.ERROR,
+    "Pacemaker shows a guest as started while it is paused, for example by full "
+    "storage or by virsh suspend. It serves nobody until it is resumed.",
+    "Remove the cause, then run virsh resume GUEST on its node.",
+    (STATUS,),
+)
+def guest_paused(evidence: Evidence) -> Iterator[Finding]:
+    """Look for pauses that the node of a guest reports."""
+    cib = evidence.cib
+    online = [node for node in cib.nodes if node not in cib.down]
+    for one in pauses.reported(cib.configuration, online):
+        if not _is_gone(_last(evidence, one.guest).get(one.node)):
+            yield Finding(f"guest {one.guest}", one.why)
 
 
 @check(

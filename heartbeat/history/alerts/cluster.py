@@ -11,7 +11,7 @@ from typing import NamedTuple
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.cluster import live, observed, sleepers
+from vmha.heartbeat.cluster import live, observed, pauses, sleepers
 from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.history.alerts import news
 from vmha.heartbeat.records import guest_nodes
@@ -51,6 +51,7 @@ class State(NamedTuple):
     asleep: tuple[str, ...] = ()
     guest_nodes: frozenset[str] = frozenset()
     failures: tuple[observed.Failure, ...] = ()
+    paused: tuple[pauses.Pause, ...] = ()
 
 
 class Cluster:
@@ -76,14 +77,17 @@ class Cluster:
         cib = live.Cluster(self._environ).read(deadline)
         known = Configuration(cib)
         guests = {n for n, one in meant_to_run(known).items() if one.is_managed}
+        seen = sleepers.marked(observed.look(deadline, self._environ), known)
+        paused = pauses.of(known, seen).values()
         return of(
             State(
                 alerts.configured(cib),
                 known.options.get("cluster-name", ""),
                 guests=frozenset(guests),
                 guest_nodes=guest_nodes.of(cib),
+                paused=tuple(one for one in paused if one.guest in guests),
             ),
-            sleepers.marked(observed.look(deadline, self._environ), known),
+            seen,
         )
 
 

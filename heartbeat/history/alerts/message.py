@@ -64,7 +64,7 @@ def compose(
     events = [one.event for one in notable]
     restarted = _restarted(reports)
     verdict = _verdict(state, troubles, _calm(events, restarted))
-    what = _headline(events, restarted)
+    what = _headline(events, restarted, {one.guest for one in state.paused})
     name = f"[{state.name}] " if state.name else ""
     parts = [verdict]
     if notable:
@@ -129,6 +129,10 @@ def _troubles(state: State) -> Iterator[str]:
         yield f"{_names(state.unclean)} could not be fenced yet"
     if state.down:
         yield f"{_names(state.down)} {_are(state.down)} down"
+    if state.paused:
+        paused = [one.guest for one in state.paused]
+        why = f" ({state.paused[0].why})" if len(paused) == 1 else ""
+        yield f"{_names(paused)} {_are(paused)} not executing{why}"
     if state.blocked:
         yield f"Pacemaker does not manage {_names(state.blocked)} after a failure"
 
@@ -148,7 +152,9 @@ def _verdict(state: State, troubles: Sequence[str], calm: str) -> str:
     return said
 
 
-def _headline(events: Sequence[Event], restarted: Collection[str]) -> str:
+def _headline(
+    events: Sequence[Event], restarted: Collection[str], paused: Collection[str]
+) -> str:
     """Return the gravest of the events, in a few words."""
     fenced = {e.subject for e in events if e.kind == kinds.FENCED and e.result == OK}
     lost = {e.subject for e in events if e.kind == kinds.LOST}
@@ -163,6 +169,8 @@ def _headline(events: Sequence[Event], restarted: Collection[str]) -> str:
         return f"{_names(lost)} left the cluster"
     if failed:
         return f"{_names(failed)} failed"
+    if paused:
+        return f"{_names(paused)} {_are(paused)} paused"
     if restarted:
         return f"{_names(restarted)} {_was(restarted)} restarted: a migration failed"
     if unmoved:
@@ -194,6 +202,8 @@ def _sentence(event: Event, state: State) -> str:
 
 def _reason(event: Event, state: State) -> str:
     """Return the agent's reason, else Pacemaker's word for its exit code."""
+    if event.kind == kinds.DEGRADED and event.text:  # a pause that is no failure
+        return event.text
     task = kinds.MONITOR if event.kind == kinds.DEGRADED else event.kind
     for one in reversed(state.failures):
         if (one.resource, one.operation, one.node) == (event.subject, task, event.node):

@@ -143,6 +143,13 @@ class Patient:
         }
         etree.SubElement(self.one(path), "lrm_rsc_op", words)
 
+    def attribute(self, node: str, name: str, value: str) -> None:
+        """Give a node a transient attribute."""
+        state = self.one(f"status/node_state[@uname='{node}']")
+        held = etree.SubElement(state, "transient_attributes", id=f"t-{node}-{name}")
+        pairs = etree.SubElement(held, "instance_attributes", id=f"i-{node}-{name}")
+        etree.SubElement(pairs, "nvpair", id=f"{node}-{name}", name=name, value=value)
+
     def tell(self, node: str, *path: str, value: object) -> None:
         """Change one of a node's facts; the path's last word is the member's name."""
         place: Any = self.facts[node]

@@ -6,7 +6,6 @@ import pytest
 
 from vmha.agents.cib import Configuration
 from vmha.agents.pacemaker import Cluster
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled
 
 
@@ -14,7 +13,10 @@ from vmha.agents.protocol.errors import NotInstalled
 def no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let Pacemaker be absent."""
 
-    def absent(_cluster: object, _deadline: Deadline) -> Configuration:
+    def absent(_cluster: object, *_: object) -> Configuration:
         raise NotInstalled("there is no cibadmin")
 
     monkeypatch.setattr(Cluster, "read", absent)
+    monkeypatch.setattr(Cluster, "set_attribute", absent)
+    monkeypatch.setattr(Cluster, "remove_attribute", absent)
+    monkeypatch.setattr("vmha.agents.vm.pause.ALERT_AGENT", "/nonexistent")

@@ -374,6 +374,9 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
         (host_processors, "the nodes have EPYC and Skylake-Server"),
     ],
     **MOVING,
+    "guest-paused": [
+        (lambda ill: ill.attribute("n2", "vmha-paused-web1", "no_space"), "is full")
+    ],
     "xml-drift": [
         (
             lambda ill: ill.tell("n2", "guests", "guests", "web1", "hash", value="x"),

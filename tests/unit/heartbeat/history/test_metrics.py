@@ -29,6 +29,7 @@ WHOLE = Facts(
     NOW_S,
     1,
     protected=(COPIED,),
+    paused=(("db1", False),),
 )
 LINE = re.compile(r'vmha_[a-z_]+(\{([a-z]+="([^"\\]|\\.)*",?)+\})? -?[0-9.e+]+')
 

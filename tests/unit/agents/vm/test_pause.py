@@ -1,0 +1,68 @@
+"""A guest that Pacemaker leaves paused is reported to the cluster until it runs."""
+
+import pytest
+from unit.agents.vm.test_monitor import GONE, RUNS, Node
+
+from vmha.agents.hypervisor.state import State
+from vmha.agents.pacemaker import Cluster
+from vmha.agents.protocol.errors import Refused
+from vmha.agents.vm.presence.states import Process
+
+NAME = "vmha-paused-vm1"
+
+
+@pytest.fixture
+def attributes(monkeypatch):
+    held = {}
+    monkeypatch.setattr(
+        Cluster, "set_attribute", lambda _, n, v, d: held.update({n: v})
+    )
+    monkeypatch.setattr(Cluster, "remove_attribute", lambda _, n, d: held.pop(n))
+    return held
+
+
+def monitored(node, view, **given):
+    node.eyes.views["vm1"] = [view]
+    return node.do("monitor", 10, **given).exit_code
+
+
+@pytest.mark.parametrize(
+    ("state", "given", "code"),
+    [
+        (State.PAUSED, {}, 0),
+        (State.NO_SPACE, {}, 190),
+        (State.IO_ERROR, {"io_error_policy": "ok"}, 0),
+        (State.CRASHED, {"panic_policy": "degraded"}, 190),
+    ],
+)
+def test_a_pause_is_reported_until_it_ends(tmp_path, attributes, state, given, code):
+    node = Node(tmp_path)
+    assert (monitored(node, RUNS), attributes) == (0, {})
+    assert monitored(node, (state, Process.PRESENT), **given) == code
+    assert attributes == {NAME: state.name.lower()}
+    attributes.clear()  # Pacemaker was restarted
+    monitored(node, (state, Process.PRESENT), **given)
+    monitored(node, (State.SILENT, Process.PRESENT))
+    assert NAME in attributes, "a libvirt that does not answer ends no pause"
+    assert (monitored(node, RUNS), attributes) == (0, {})
+    assert monitored(node, RUNS) == 0  # a second removal would raise
+
+
+def test_a_stop_ends_the_report(tmp_path, attributes):
+    node = Node(tmp_path)
+    monitored(node, (State.PAUSED, Process.PRESENT))
+    assert attributes
+    node.eyes.views["vm1"] = [GONE]
+    assert (node.do("stop").exit_code, attributes) == (0, {})
+
+
+def test_a_removal_that_fails_is_repeated(tmp_path, attributes, monkeypatch):
+    def refuse(*_):
+        raise Refused("attrd does not answer")
+
+    node = Node(tmp_path)
+    monitored(node, (State.PAUSED, Process.PRESENT))
+    with monkeypatch.context() as patched:
+        patched.setattr(Cluster, "remove_attribute", refuse)
+        assert (monitored(node, RUNS), list(attributes)) == (0, [NAME])
+    assert (monitored(node, RUNS), attributes) == (0, {})
