@@ -30,6 +30,8 @@ FOLDERS = ("/usr/sbin", "/usr/bin", "/sbin", "/bin")
 _OF_TOOLS = ("CIB_file", "CIB_shadow", "CIB_shadow_dir")
 PAUSE_ATTRIBUTE = "vmha-paused-"
 """Begins the node attribute of a guest that does not execute (``vm.pause``)."""
+FROZEN_ATTRIBUTE = "vmha-frozen-"
+"""Begins that of a guest that was not thawed (``vm.frozen``)."""
 DISCONNECTED = 102
 """With it all of Pacemaker's tools end if its daemons cannot be reached."""
 

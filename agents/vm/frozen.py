@@ -12,9 +12,9 @@ from contextlib import suppress
 
 from vmha.agents.hypervisor import backups
 from vmha.agents.hypervisor.errors import Unsupported
-from vmha.agents.pacemaker import Cluster
+from vmha.agents.pacemaker import FROZEN_ATTRIBUTE, Cluster
 from vmha.agents.protocol.errors import AgentError
-from vmha.agents.vm.presence.record import FROZEN, REPORTED, RecordStore, resource_of
+from vmha.agents.vm.presence.record import FROZEN, RecordStore, resource_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class Frozen:
         self._instance = instance
         self._store = store
         self._cluster = Cluster(environ)
-        self.attribute = f"{REPORTED}{resource_of(instance)}"
+        self.attribute = f"{FROZEN_ATTRIBUTE}{resource_of(instance)}"
 
     def thaw(self, connection: Connection, domain: Any, deadline: Deadline) -> str:
         """Try to thaw the guest for half of the time; return why that has failed."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.agents.vm.presence.record import REPORTED
+from vmha.agents.pacemaker import FROZEN_ATTRIBUTE
 from vmha.heartbeat.doctor.cib import Cib
 
 
@@ -30,9 +30,9 @@ class FrozenGuest(NamedTuple):
 def of(cib: Cib) -> tuple[FrozenGuest, ...]:
     """Return them; what a lost node has reported stays for a while, and is left out."""
     return tuple(
-        FrozenGuest(name.removeprefix(REPORTED), node, uuid)
+        FrozenGuest(name.removeprefix(FROZEN_ATTRIBUTE), node, uuid)
         for node in cib.nodes
         if node not in cib.down
         for name, uuid in sorted(cib.configuration.attributes(node).items())
-        if name.startswith(REPORTED) and uuid
+        if name.startswith(FROZEN_ATTRIBUTE) and uuid
     )

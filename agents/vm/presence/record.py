@@ -27,7 +27,6 @@ UNNAMED = "unnamed"  # an unknown guest may have arrived by migration
 PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume it
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
 FROZEN = "frozen"  # a backup or a snapshot may have left its file systems frozen
-REPORTED = "vmha-frozen-"  # begins the node attribute of one that was not thawed
 HALTED = "halted"  # the node may have an attribute that says it does not execute
 FREEZES = "freezes"  # the lock of a backup or a snapshot, from the freeze to the thaw
 STARTS, MOVES, STOPS = "starts", "moves", "stops"  # the actions that lock an instance
