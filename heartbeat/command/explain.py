@@ -64,6 +64,7 @@ def answer(guest: Resource, now: Situation) -> dict[str, object]:
     from vmha.heartbeat.cluster import pauses
     from vmha.heartbeat.doctor.down import why_down
     from vmha.heartbeat.doctor.placement import why_here
+    from vmha.heartbeat.doctor.restarts import why_restarted
 
     node = now.where(guest.id)
     was_on = now.observed.where(guest.id)  # may still run where nobody can look
@@ -78,6 +79,7 @@ def answer(guest: Resource, now: Situation) -> dict[str, object]:
         "node": node,
         "state": state,
         "why": why,
+        "restarted": why_restarted(guest.id, now),
         "nodes": {
             name: {
                 "here": name == node,
@@ -110,6 +112,8 @@ def show(
     node, why = found["node"], found["why"]
     place = f"{found['state']} on {node}" if node else str(found["state"])
     streams.line(f"{found['guest']} {place}: {why}.")
+    if found.get("restarted"):
+        streams.line(f"  It was restarted: {found['restarted']}.")
     for line in fencing:
         streams.line(f"  {line}")
     nodes = found["nodes"]

@@ -27,6 +27,7 @@ def of_guests(found: Overview) -> list[str]:
         for one in found.frozen
     ]
     said += alike(found.banned, "Guest {} is held", "Guests {} are held")
+    said += alike(found.restarted, "Guest {} was restarted", "Guests {} were restarted")
     return said
 
 

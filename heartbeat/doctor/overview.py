@@ -21,6 +21,7 @@ from vmha.heartbeat.doctor.frozen import FrozenGuest
 from vmha.heartbeat.doctor.margin import Margin
 from vmha.heartbeat.doctor.parting import Parting
 from vmha.heartbeat.doctor.placement import Situation, why_here
+from vmha.heartbeat.doctor.restarts import why_restarted
 from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
 from vmha.heartbeat.forecast.guests import CPU, memory_name
@@ -106,6 +107,7 @@ class Overview(NamedTuple):
     parting: Parting | None = None
     frozen: tuple[FrozenGuest, ...] = ()
     banned: tuple[tuple[str, str], ...] = ()
+    restarted: tuple[tuple[str, str], ...] = ()  # why, and which guest
     alerts: tuple[str, ...] = ()  # why messages may not arrive
 
     @property
@@ -125,6 +127,7 @@ class Overview(NamedTuple):
             and not self.unfenced
             and not self.frozen
             and not self.banned
+            and not self.restarted
             and not self.lacks_backups
             and not self.alerts
             and (self.margin is None or self.margin.holds)
@@ -156,6 +159,7 @@ class Overview(NamedTuple):
             "fencings": [event._asdict() for event in self.fencings],
             "backups": [one.as_json(self.now_s) for one in self.protected],
             "alerts": list(self.alerts),
+            "restarted": [{"guest": g, "why": why} for why, g in self.restarted],
             "parting": self.parting and self.parting._asdict(),
             "frozen": [one._asdict() for one in self.frozen],
         }
@@ -191,6 +195,9 @@ def of(
         observed.fencings,
         tuple(unproven),
         frozen=frozen.of(cib),
+        restarted=tuple(
+            (why, g.id) for g in cib.guests if (why := why_restarted(g.id, now))
+        ),
         banned=tuple(
             (why_held(guest), guest.id)
             for guest in cib.guests

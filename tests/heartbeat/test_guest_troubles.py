@@ -58,3 +58,37 @@ def test_the_report_of_a_node_that_the_guest_has_left_does_not_count(ill, vmha):
     ill.attribute("n1", "vmha-paused-web1", "paused")
     assert vmha("status")[0] == vmha("explain", "web1")[0] == 0
     assert ill.found() == []
+
+
+def test_a_guest_that_a_refused_migration_has_restarted_is_named(ill, vmha):
+    """The failure on the source, and the stop after it; it runs on the target."""
+    state = ill.one("status/node_state[@uname='n1']")
+    for old in state.findall(".//lrm_resource[@id='web1']"):
+        old.getparent().remove(old)
+    agent = {"class": "ocf", "provider": "vmha", "type": "VirtualMachine"}
+    own = etree.SubElement(state.find(".//lrm_resources"), "lrm_resource", agent)
+    own.set("id", "web1")
+    for call, ident, task, code in (
+        (8, "last_failure", "migrate_to", 1),
+        (9, "last", "stop", 0),
+    ):
+        key = f"{call}:3:0:00000000-0000-0000-0000-000000000000"
+        words = {
+            "id": f"web1_{ident}_0",
+            "operation_key": f"web1_{task}_0",
+            "operation": task,
+            "transition-key": key,
+            "transition-magic": f"0:{code};{key}",
+            "exit-reason": "its disk is local" if code else "",
+            "call-id": str(call),
+            "rc-code": str(code),
+            "op-status": "0",
+            "interval": "0",
+            "last-rc-change": str(call),
+        }
+        moved = {"migrate_source": "n1", "migrate_target": "n2"} if code else {}
+        etree.SubElement(own, "lrm_rsc_op", {**words, **moved})
+    for words, expected in ((("status",), 1), (("explain", "web1"), 0)):
+        code, text = vmha(*words)
+        assert code == expected
+        assert "restarted: its live migration from n1 failed (its disk is local" in text
