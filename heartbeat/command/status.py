@@ -104,7 +104,7 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster import observed, sleepers
     from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.doctor import overview, parting
+    from vmha.heartbeat.doctor import overview, parting, sizes
     from vmha.heartbeat.doctor.cib import Cib
     from vmha.heartbeat.doctor.placement import Situation
     from vmha.heartbeat.history.alerts import delivery
@@ -129,6 +129,7 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
         cluster=name or cib.option("cluster-name") or "",
         protected=_protected(cib, streams.environ),
         alerts=delivery.look(cib.configuration.root, seen, streams.environ),
+        outgrown=() if is_saved else sizes.look(cib),
         now_s=time.time(),
         parting=parting.of(cib, seen, votes),
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from vmha.heartbeat.doctor import sizes
 from vmha.heartbeat.forecast.notes import listed
 
 if TYPE_CHECKING:
@@ -28,7 +29,9 @@ def of_guests(found: Overview) -> list[str]:
     ]
     said += alike(found.banned, "Guest {} is held", "Guests {} are held")
     said += alike(found.restarted, "Guest {} was restarted", "Guests {} were restarted")
-    return said
+    large = [(f"{why}. {sizes.REMEDY}", name) for why, name in found.outgrown]
+    wrong = "The forecast does not hold for "
+    return said + alike(large, wrong + "guest {}", wrong + "guests {}")
 
 
 def alike(pairs: Iterable[tuple[str, str]], one: str, many: str) -> list[str]:

@@ -108,6 +108,7 @@ class Overview(NamedTuple):
     frozen: tuple[FrozenGuest, ...] = ()
     banned: tuple[tuple[str, str], ...] = ()
     restarted: tuple[tuple[str, str], ...] = ()  # why, and which guest
+    outgrown: tuple[tuple[str, str], ...] = ()  # larger than the forecast assumes
     alerts: tuple[str, ...] = ()  # why messages may not arrive
 
     @property
@@ -127,6 +128,7 @@ class Overview(NamedTuple):
             and not self.unfenced
             and not self.frozen
             and not self.banned
+            and not self.outgrown
             and not self.restarted
             and not self.lacks_backups
             and not self.alerts
@@ -160,6 +162,7 @@ class Overview(NamedTuple):
             "backups": [one.as_json(self.now_s) for one in self.protected],
             "alerts": list(self.alerts),
             "restarted": [{"guest": g, "why": why} for why, g in self.restarted],
+            "outgrown": [{"guest": g, "why": why} for why, g in self.outgrown],
             "parting": self.parting and self.parting._asdict(),
             "frozen": [one._asdict() for one in self.frozen],
         }

@@ -9,6 +9,8 @@ from lxml import etree
 
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.doctor import sizes
+from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.history.alerts.cluster import Cluster
 from vmha.heartbeat.history.alerts.message import compose
 from vmha.heartbeat.history.alerts.news import Report
@@ -92,3 +94,11 @@ def test_a_guest_that_a_refused_migration_has_restarted_is_named(ill, vmha):
         code, text = vmha(*words)
         assert code == expected
         assert "restarted: its live migration from n1 failed (its disk is local" in text
+
+
+@pytest.mark.parametrize(("gib", "named"), [(2, []), (4, []), (8, ["web1"])])
+def test_a_definition_that_has_grown_is_found(ill, tmp_path, gib, named):
+    path = tmp_path / "web1.xml"
+    path.write_text(f"<domain><vcpu>2</vcpu><memory unit='G'>{gib}</memory></domain>")
+    ill.parameter("web1", "config", str(path))
+    assert [guest for _, guest in sizes.look(Cib(ill.cib))] == named

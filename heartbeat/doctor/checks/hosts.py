@@ -7,6 +7,8 @@ from collections.abc import Iterator
 
 from vmha.agents.cib import is_true
 from vmha.agents.vm.migration import virsh_options
+from vmha.heartbeat.clusterfile.sizes import Size
+from vmha.heartbeat.doctor import sizes
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
@@ -255,6 +257,27 @@ def xml_drift(evidence: Evidence) -> Iterator[Finding]:
                 ", ".join(nodes) for nodes in groups
             )
             yield Finding(f"guest {guest}", f"its definition on {versions_of}")
+
+
+@check(
+    "guest-size",
+    "Guest that is larger than the cluster counts",
+    Severity.WARNING,
+    "Pacemaker and the forecast use the guest's utilization, not its definition. After "
+    "a failure a node may get more guests than it has memory for.",
+    f"{sizes.REMEDY}.",
+    (CIB, FACTS + "guests"),
+)
+def guest_size(evidence: Evidence) -> Iterator[Finding]:
+    """Compare the size in each node's definition with the utilization."""
+    found = {}
+    for guest, _, one in evidence.hosted():
+        has = one.numbers("size")
+        size = Size(*(int(has.get(name, 0)) for name in Size._fields))
+        if text := sizes.excess(evidence.cib, guest, size):
+            found[guest] = text
+    for guest, text in found.items():
+        yield Finding(f"guest {guest}", text)
 
 
 MANAGERS = ("lockd", "sanlock")

@@ -30,6 +30,7 @@ from vmha.agents.vm.migration.storage import SHARED
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import identity as identities
 from vmha.heartbeat.cluster.disks import mounts, of_definition
+from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.node.hypervisor import USUAL
 
@@ -158,7 +159,12 @@ def _definition(
 
 
 def _described(text: str, parsed: Document) -> dict[str, object]:
+    try:
+        size = sizes.of_xml(text, parsed.source)._asdict()
+    except sizes.NoSize:  # libvirt adds up the memory of its NUMA cells
+        size = None
     return {
+        "size": size,
         "hash": comparison.fingerprint(text),
         "name": parsed.child("name"),
         "uuid": identity.canonical_uuid(parsed.child("uuid").strip()),

@@ -27,7 +27,16 @@ def denied(ill, name, value):
         ill.tell(node, "libvirt", "userfaultfd", value=node != "n2")
 
 
+def grown(ill, cpu, memory_mib):
+    size = {"cpu": cpu, "memory_mib": memory_mib}
+    ill.tell("n3", "guests", "guests", "web1", "size", value=size)
+
+
 MOVING = {
+    "guest-size": [
+        (lambda ill: grown(ill, 2, 8192), "web1: its definition has 8192 MiB, but"),
+        (lambda ill: grown(ill, 4, 4096), "4 processors, but the cluster counts 2"),
+    ],
     "guest-firmware": [(local_variables, "guest web1: on n1, n2, n3: its UEFI")],
     "guest-immovable": [
         (

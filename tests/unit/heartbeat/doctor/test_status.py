@@ -120,6 +120,7 @@ def test_a_guest_that_is_down_comes_first_and_makes_exit_code_1() -> None:
     [
         WELL._replace(has_quorum=False),
         WELL._replace(unfenced=("n1",)),
+        WELL._replace(outgrown=(("its definition has more", "web"),)),
         WELL._replace(frozen=(FrozenGuest("web", "n1", "1234"),)),
         WELL._replace(margin=Margin(0, 1, "without n1 there is no place for web")),
         WELL._replace(nodes=(WELL.nodes[0]._replace(state="unclean"),)),
