@@ -7,6 +7,7 @@ Called by the agents and by the doctor. It never contacts libvirt.
 - ``devices``     networks, storage pools and disks
 - ``needs``       everything that a node must have for the guest
 - ``features``    processor and memory, for a migration
+- ``tuning``      pinning and huge pages
 - ``firmware``    files of UEFI variables and TPM state
 - ``channel``     the guest agent's channel
 - ``secrets``     does the definition contain a secret?

@@ -9,7 +9,7 @@ from __future__ import annotations
 from vmha.agents.domainxml.document import Document
 
 HOST_CPU = "it uses its host's processor model, which must be the same"
-_KIB = {"k": 1, "kib": 1, "m": 1024, "mib": 1024, "g": 1048576, "gib": 1048576}
+_PREFIXES = "kmgtpe"
 
 
 class Features:
@@ -24,7 +24,8 @@ class Features:
     def __init__(self, document: Document) -> None:
         processors = document.parts("cpu")
         mode = processors[0].attribute("mode") if processors else ""
-        self.cpu = processors[0].xml() if mode == "custom" else ""
+        is_custom = mode == "custom" or (not mode and document.has("cpu/model"))
+        self.cpu = processors[0].xml() if is_custom else ""
         self.is_host_cpu = mode in ("host-passthrough", "maximum")
         self.has_siblings = any(
             count != "1"
@@ -36,8 +37,20 @@ class Features:
 
 def _memory_kib(document: Document) -> int:
     for element in (*document.parts("currentMemory"), *document.parts("memory")):
-        unit = _KIB.get((element.attribute("unit") or "KiB").lower())
-        number = element.text_at(".")
-        if unit and number.isdigit():
-            return int(number) * unit
+        if found := kib(element.text_at("."), element.attribute("unit")):
+            return found
     return 0
+
+
+def kib(number: str, unit: str) -> int:
+    """Return an amount in KiB, 0 if it cannot be read (libvirt's virScaleInteger)."""
+    name = unit.lower() or "k"
+    base = {"": 1024, "ib": 1024, "b": 1000}.get(name[1:])
+    if not number.isdecimal():
+        return 0
+    if name in ("b", "byte", "bytes"):
+        return int(number) // 1024
+    if base is None or name[0] not in _PREFIXES:
+        return 0
+    factor: int = base ** (_PREFIXES.index(name[0]) + 1)
+    return int(number) * factor // 1024

@@ -44,6 +44,25 @@ def security(text: str) -> dict[str, str]:
     return {m.findtext("model", ""): m.findtext("baselabel", "") for m in models}
 
 
+def pages(text: str) -> dict[int, dict[int, int]]:
+    """Return each NUMA cell with its number of pages by their size in KiB."""
+    root = _parsed(text)
+    cells = () if root is None else root.iterfind("host/topology/cells/cell")
+    return {
+        int(cell.get("id", "0")): {
+            int(one.get("size", "0")): int(one.text or "0")
+            for one in cell.iterfind("pages")
+        }
+        for cell in cells
+    }
+
+
+def has(text: str, path: str) -> bool:
+    """Return whether capabilities have an element at an ElementPath."""
+    root = _parsed(text)
+    return root is not None and root.find(path) is not None
+
+
 def _parsed(text: str) -> etree._Element | None:
     parser = etree.XMLParser(resolve_entities=False, no_network=True, load_dtd=False)
     try:

@@ -46,3 +46,9 @@ def canonical_uuid(text: str) -> str:
         return ""
     cuts = (0, 8, 12, 16, 20, 32)
     return "-".join(digits[a:b] for a, b in zip(cuts, cuts[1:]))
+
+
+def hypervisor(document: Document) -> str | None:
+    """Return the URI for a definition that is not QEMU's, None for the default."""
+    kind = document.attribute("type")
+    return f"{kind}:///system" if kind in ("lxc", "xen") else None

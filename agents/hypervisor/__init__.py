@@ -13,6 +13,7 @@ decides about a guest.
 - ``migration``     the migration job and its abort; ``progress`` has its statistics
 - ``suitability``   can this guest migrate, and to this target?
 - ``hosting``       does this node have what a guest needs?
+- ``tuning``        does it have the processors and huge pages that a guest names?
 - ``resources``     starts networks and storage pools
 - ``volumes``       the paths of the volumes in storage pools
 - ``health``        guest agent, counters and jobs of a running guest

@@ -16,9 +16,10 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Add a guest to the cluster, and to the cluster file. vmha first checks on every node
-that the guest could run there: its definition, disks, networks, processor, UEFI
-variables and TPM state. Then it shows the change and its effect, as "vmha apply" does,
-and asks for confirmation. The guest starts after the file system that its disks are on.
+that the guest could run there: its definition, disks, networks, processors, huge pages,
+UEFI variables and TPM state. It warns if the guest could not move live. Then it shows
+the change and its effect, as "vmha apply" does, and asks for confirmation. The guest
+starts after the file system that its disks are on.
 
 Run it on a node, with the guest's definition on storage that all nodes can access.
 
@@ -29,6 +30,7 @@ EXAMPLES = """\
   vmha add /srv/guests/web.xml --class gold --yes --wait 120"""
 
 NO = 1
+CONTAINERS = "lxc:///system"  # they never move live
 SSH = {"migration_transport": "ssh"}
 
 
@@ -66,7 +68,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     text, file = read(arguments.file)
     deadline = Deadline(arguments.timeout)
     guest = _guest(arguments, file, streams, deadline)
-    against = _obstacles(file, str(guest.config), streams, deadline)
+    against, ties = _obstacles(file, str(guest.config), streams, deadline)
     if against and not arguments.force:
         if arguments.json:
             streams.json({"applied": False, "done": False, "objections": against})
@@ -75,6 +77,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             streams.say(f"refused: {one}")
         streams.say("nothing was changed; --force adds the guest all the same")
         return NO
+    for tie in ties if guest.hypervisor != CONTAINERS else ():
+        streams.say(
+            f"warning: {guest.name} cannot move live, a move restarts it: {tie}"
+        )
     entry = writing.guest_entry(guest, file.classes)
     try:
         new = editing.with_guest(text, entry)
@@ -135,7 +141,7 @@ def _guest(
 ) -> Guest:
     """Return the guest of a definition, as the cluster file is to have it."""
     from vmha.agents.cib import Configuration
-    from vmha.agents.domainxml import document, needs
+    from vmha.agents.domainxml import document, identity, needs
     from vmha.agents.protocol.files import read_text
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.clusterfile import sizes
@@ -162,6 +168,7 @@ def _guest(
         size.cpu,
         size.memory_mib,
         config=path,
+        hypervisor=identity.hypervisor(domain),
         guest_class=arguments.guest_class,
         priority=file.classes.get(arguments.guest_class, GuestClass(0)).priority,
         after=storage(cib, [path, *needs.of(domain).paths]),
@@ -171,14 +178,14 @@ def _guest(
 
 def _obstacles(
     file: ClusterFile, config: str, streams: Streams, deadline: Deadline
-) -> list[str]:
+) -> tuple[list[str], list[str]]:
     """Ask every node; nobody can be asked if the environment names a saved CIB."""
     from vmha.agents.pacemaker import Cluster
     from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.setup.guest import obstacles
 
     if "CIB_file" in streams.environ:
-        return []
+        return [], []
     streams.progress("asking every node whether it could run the guest")
     own = Cluster({}).node_name(deadline)
     names = [node.name for node in file.nodes]

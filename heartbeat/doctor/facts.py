@@ -11,10 +11,13 @@ workstation with the command alone has neither vmha-agents nor libvirt.
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from vmha.agents import pacemaker
+from vmha.agents.domainxml import document, identity
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled
+from vmha.agents.protocol.files import read_text
 from vmha.agents.protocol.version import VERSION
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
@@ -63,7 +66,12 @@ def of_definition(path: str, deadline: Deadline) -> dict[str, object]:
         from vmha.heartbeat.doctor.node import guests
     except ImportError as absent:
         raise _no_agents(absent) from absent
-    guest = cibs.Resource("guest", "", {"config": path}, {}, {}, ())
+    given = {"config": path}
+    with suppress(AgentError):  # ``look`` says why it cannot be read
+        parsed = document.parse(read_text(path, deadline.part(OF_CIB_S)), path)
+        if uri := identity.hypervisor(parsed):
+            given["hypervisor"] = uri
+    guest = cibs.Resource("guest", "", given, {}, {}, ())
     return guests.look(guest, guests.Libvirts(deadline), deadline)
 
 

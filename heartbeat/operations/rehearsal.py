@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
 LONGEST_S = 30.0
 AT_ONCE = 8
-SILENT = {"HA_LOGFACILITY": "none"}
 
 
 class Rehearsed(NamedTuple):
@@ -113,28 +112,11 @@ def rehearsed(
 ) -> Rehearsed:
     """Ask the agent's own checks, with the parameters that Pacemaker would pass."""
     try:
-        from vmha.agents.protocol import parameters
-        from vmha.agents.protocol.agent import PREFIX, Operation
-        from vmha.agents.protocol.deadline import Watchdog, leave_process
-        from vmha.agents.protocol.log import Log
-        from vmha.agents.vm.migration.rehearsal import rehearse
-        from vmha.agents.vm.parameters import PARAMETERS
+        from vmha.agents.vm.migration.rehearsal import operation_of, rehearse
         from vmha.agents.vm.presence.observation import Observer
         from vmha.agents.vm.presence.record import RecordStore
     except ImportError as absent:
         raise NotInstalled(f"vmha-agents is not installed: {absent}") from absent
-    environ = {
-        **SILENT,
-        "OCF_RESOURCE_INSTANCE": guest,
-        f"{PREFIX}CRM_meta_migrate_target": target,
-    }
-    operation = Operation(
-        "migrate_to",
-        parameters.read(PARAMETERS, cib.parameters(guest) or {}),
-        deadline,
-        Log(guest, environ),
-        Watchdog(deadline, lambda _: leave_process(1)),  # never started
-        environ,
-    )
+    operation = operation_of(guest, cib.parameters(guest) or {}, target, deadline)
     memory_mib, unconfirmed = rehearse(operation, Observer(), RecordStore())
     return Rehearsed("", tuple(unconfirmed), memory_mib)

@@ -25,17 +25,24 @@ if TYPE_CHECKING:
 
 def obstacles(
     nodes: Nodes, names: Sequence[str], config: str, deadline: Deadline
-) -> list[str]:
-    """Return what the guest would miss on each node, and which node did not say it."""
+) -> tuple[list[str], list[str]]:
+    """Return what the guest would miss on each node, and why it could not move live.
+
+    A node that does not answer is among the first.
+    """
     script = f"vmha node-facts --config {shlex.quote(config)}"
     asked = {name: partial(nodes.run, name, script, deadline) for name in names}
-    return [
+    answers = together(asked, deadline)
+    said = [json.loads(a) for a in answers.values() if not isinstance(a, AgentError)]
+    ties = [one["immovable"] for one in said if one.get("immovable")]
+    missing = [
         f"{name}: {problem}"
-        for name, answer in together(asked, deadline).items()
+        for name, answer in answers.items()
         for problem in (
             [str(answer)] if isinstance(answer, AgentError) else lacks(answer)
         )
     ]
+    return missing, list(dict.fromkeys(ties))
 
 
 def lacks(answer: str) -> Iterator[str]:

@@ -8,19 +8,25 @@ the guest and starts it elsewhere.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from vmha.agents.domainxml import document, needs
 from vmha.agents.domainxml.devices import assigned, folders
 from vmha.agents.domainxml.features import Features
-from vmha.agents.hypervisor import capabilities, domains, suitability
+from vmha.agents.hypervisor import capabilities, domains, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.hypervisor.suitability import Releases
-from vmha.agents.protocol.agent import Operation
-from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol import parameters
+from vmha.agents.protocol.agent import PREFIX, Operation
+from vmha.agents.protocol.deadline import Deadline, Watchdog
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.log import Log
 from vmha.agents.vm import storage
 from vmha.agents.vm.migration import cold
 from vmha.agents.vm.migration.options import MigrationOptions
 from vmha.agents.vm.migration.preflight import Preflight, Target
+from vmha.agents.vm.migration.storage import unshared
+from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.observation import Observer, host_name, running_one
@@ -32,6 +38,21 @@ RELEASES_S = 20.0  # a libvirtd that has just started examines QEMU first
 HT_SHOWN, HT_ACCEPTED = (10, 0), (11, 10)
 """Since this QEMU a guest with sibling processors has the feature "ht". Before this
 libvirt it is then refused for an "extra feature" (libvirt's NEWS of 11.10.0)."""
+
+
+def operation_of(
+    guest: str, given: Mapping[str, str], target: str, deadline: Deadline
+) -> Operation:
+    """Return the ``migrate_to`` that Pacemaker would call with these parameters."""
+    environ = {
+        "HA_LOGFACILITY": "none",
+        "OCF_RESOURCE_INSTANCE": guest,
+        f"{PREFIX}CRM_meta_migrate_target": target,
+    }
+    values = parameters.read(PARAMETERS, dict(given))
+    watchdog = Watchdog(deadline, lambda _: None)  # never started
+    log = Log(guest, environ)
+    return Operation("migrate_to", values, deadline, log, watchdog, environ)
 
 
 def rehearse(
@@ -58,18 +79,30 @@ def rehearse(
         seen.connection, operation.deadline, seen.sight.domain
     )
     parsed = document.parse(text, f"the definition of {guest}")
-    held = assigned(parsed)
-    if held:
-        raise Refused(f"it uses {' and '.join(held)} of {host_name()}")
     options = MigrationOptions(operation)
+    if tied := tie(parsed, options, operation.deadline):
+        raise Refused(tied)
     target = Target(operation, guest)
     preflight = Preflight(operation, target, guest, is_rehearsal=True)
     preflight.check(seen, operation.deadline.part(TARGET_S))
     preflight.check_needs(seen, options.transfer(), options.unsafe)
     limit = operation.deadline.part(RELEASES_S)
+    if lacks := tuning.problems(target.connect(), limit, parsed):
+        raise target.untouched("; ".join(lacks))
     _check_releases(seen.connection, target, parsed, limit)
     shared = [f"it uses the folder {path} of its host" for path in folders(parsed)]
     return Features(parsed).memory_kib // 1024, [*preflight.unconfirmed, *shared]
+
+
+def tie(parsed: document.Document, options: MigrationOptions, limit: Deadline) -> str:
+    """Return what keeps a guest from migrating from this node to any other, else "".
+
+    It needs only the definition, so ``vmha add`` and ``vmha check`` ask it as well.
+    """
+    held = assigned(parsed)
+    if held:
+        return f"it uses {' and '.join(held)} of its node"
+    return unshared(parsed, options.transfer(), options.unsafe, limit)
 
 
 def _check_releases(

@@ -45,7 +45,7 @@ class Storage:
     def __init__(
         self, document: Document, target: Connection, deadline: Deadline
     ) -> None:
-        self._disks = [d for d in disks(document) if d.path or d.kind == "volume"]
+        self._disks = _of(document)
         self._target = target
         self._deadline = deadline
 
@@ -55,36 +55,16 @@ class Storage:
         Sets ``transfer.disks`` to the disks to copy. Raises AgentError if the target
         does not answer.
         """
-        kinds = {disk.target: self._kind(disk) for disk in self._disks}
-        problem = _copies_problem(self._disks, kinds, transfer)
+        kinds = {disk.target: _kind(disk, self._deadline) for disk in self._disks}
+        problem = _unshared(self._disks, kinds, transfer, is_unsafe)
         if problem:
             return problem
         for disk in self._disks:
-            is_copied = disk.target in transfer.disks and bool(transfer.copy)
-            if kinds[disk.target] == "local" and disk.is_written and not is_copied:
-                if not is_unsafe:
-                    return _local(disk)
-                continue
-            problem = self._absence(disk, is_copied)
+            if not _stays(disk, kinds, transfer):
+                problem = self._absence(disk, _is_copied(disk, transfer))
             if problem:
                 return problem
         return ""
-
-    def _kind(self, disk: Disk) -> str:
-        """Return "local", "shared" or "unknown" for a disk's file system.
-
-        Uses a program that can be abandoned, because the file system may hang.
-        """
-        if disk.kind != "file":
-            return "unknown"
-        argv = [STAT, "--file-system", "--format=%T", "--", disk.path]
-        try:
-            said = process.run(argv, self._deadline.part(ANSWERS_S)).stdout.strip()
-        except AgentError:
-            return "unknown"
-        if said in LOCAL:
-            return "local"
-        return "shared" if said in SHARED else "unknown"
 
     def _absence(self, disk: Disk, is_copied: bool) -> str:
         """Return the problem of a missing path, unless libvirt creates the file."""
@@ -104,6 +84,55 @@ class Storage:
             f"there is no image {disk.path} to copy into; create it there, as large as "
             f"disk {disk.target} (qemu-img create), or a storage pool for its folder"
         )
+
+
+def unshared(
+    document: Document, transfer: Transfer, is_unsafe: bool, deadline: Deadline
+) -> str:
+    """Return why the disks keep a guest from migrating to any node, "" if not."""
+    found = _of(document)
+    kinds = {disk.target: _kind(disk, deadline) for disk in found}
+    return _unshared(found, kinds, transfer, is_unsafe)
+
+
+def _of(document: Document) -> list[Disk]:
+    return [disk for disk in disks(document) if disk.path or disk.kind == "volume"]
+
+
+def _kind(disk: Disk, deadline: Deadline) -> str:
+    """Return "local", "shared" or "unknown" for a disk's file system.
+
+    Uses a program that can be abandoned, because the file system may hang.
+    """
+    if disk.kind != "file":
+        return "unknown"
+    argv = [STAT, "--file-system", "--format=%T", "--", disk.path]
+    try:
+        said = process.run(argv, deadline.part(ANSWERS_S)).stdout.strip()
+    except AgentError:
+        return "unknown"
+    if said in LOCAL:
+        return "local"
+    return "shared" if said in SHARED else "unknown"
+
+
+def _unshared(
+    found: list[Disk], kinds: dict[str, str], transfer: Transfer, is_unsafe: bool
+) -> str:
+    problem = _copies_problem(found, kinds, transfer)
+    if problem or is_unsafe:
+        return problem
+    return next((_local(d) for d in found if _stays(d, kinds, transfer)), "")
+
+
+def _is_copied(disk: Disk, transfer: Transfer) -> bool:
+    return disk.target in transfer.disks and bool(transfer.copy)
+
+
+def _stays(disk: Disk, kinds: dict[str, str], transfer: Transfer) -> bool:
+    """Return whether the guest writes to a disk that only this node would have."""
+    is_local = kinds[disk.target] == "local"
+    return is_local and disk.is_written and not _is_copied(disk, transfer)
 
 
 def _copies_problem(

@@ -89,13 +89,15 @@ def guest_network(evidence: Evidence) -> Iterator[Answer]:
 
 @check(
     "guest-machine",
-    "Machine type or processor model of a guest missing on a node",
+    "Machine type, processors or huge pages of a guest missing on a node",
     Severity.ERROR,
     "An older QEMU does not have the machine types of a newer one, and an older "
-    "processor not the models of a newer one. The guest can neither start nor "
-    "arrive there.",
+    "processor not the models of a newer one. A node may also lack the processors or "
+    "NUMA nodes that the guest is pinned to, or free huge pages. The guest can neither "
+    "start nor arrive there.",
     "Give the guest a machine type and a processor model that all nodes support, or "
-    "install the same versions on all nodes.",
+    "install the same versions on all nodes. Pin it only to processors that all "
+    "nodes have, and reserve its huge pages on each of them (vm.nr_hugepages).",
     (CIB, FACTS + "guests"),
 )
 def guest_machine(evidence: Evidence) -> Iterator[Answer]:
@@ -152,17 +154,18 @@ def guest_firmware(evidence: Evidence) -> Iterator[Answer]:
     "guest-immovable",
     "Guest that cannot migrate live",
     Severity.WARNING,
-    "libvirt cannot migrate a guest with snapshots, with a display port that is used "
-    "on the other node, or with shared TPM state and swtpm before 0.8. If its node "
-    "goes on standby, Pacemaker stops the guest and starts it elsewhere.",
+    "libvirt cannot migrate a guest with snapshots, a disk on a local file system, a "
+    "device of its host, a display port that is used on the other node, or shared TPM "
+    "state and swtpm before 0.8. If its node goes on standby, Pacemaker stops the "
+    "guest and starts it elsewhere.",
     "Delete its snapshots (virsh snapshot-delete; with --metadata only libvirt's "
-    "record of them), and set autoport='yes' in its <graphics>. Keep TPM state on "
-    "shared storage, and plan a restart for each move (vmha maintain --allow-restart) "
-    "until all nodes have a newer swtpm.",
+    "record of them), and set autoport='yes' in its <graphics>. Keep disks and TPM "
+    "state on shared storage, and plan a restart for each move (vmha maintain "
+    "--allow-restart) until all nodes have a newer swtpm.",
     (CIB, FACTS + "guests", FACTS + "libvirt"),
 )
 def guest_immovable(evidence: Evidence) -> Iterator[Finding]:
-    """Look for snapshots, a TPM that cannot move, and display ports that are taken.
+    """Look for snapshots, what ties a guest to its node, and taken display ports.
 
     What is missing on a node keeps a guest from starting there as well: the checks of
     definitions, storage and networks have it.

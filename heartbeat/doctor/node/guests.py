@@ -15,7 +15,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
 from vmha.agents.domainxml.firmware import with_kept_tpm
 from vmha.agents.domainxml.needs import INTERFACES, Needs
-from vmha.agents.hypervisor import domains, hosting, suitability
+from vmha.agents.hypervisor import domains, hosting, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection, connect
 from vmha.agents.protocol import parameters, process
 from vmha.agents.protocol.deadline import Deadline
@@ -26,6 +26,8 @@ from vmha.agents.protocol.errors import (
     Unreachable,
 )
 from vmha.agents.vm import firmware
+from vmha.agents.vm.migration import rehearsal
+from vmha.agents.vm.migration.options import MigrationOptions
 from vmha.agents.vm.migration.storage import SHARED
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import identity as identities
@@ -137,9 +139,11 @@ def _firmware(
         parsed = with_kept_tpm(parsed)  # as our agent starts it
     found = firmware.look(parsed, deadline)
     is_transient = bool(guest.parameters.get("config"))
+    moved = rehearsal.operation_of(guest.id, guest.parameters, "", deadline)
     return (
         firmware.losses(parsed, found, is_transient, moving),
-        firmware.migration_problem(found),
+        firmware.migration_problem(found)
+        or rehearsal.tie(parsed, MigrationOptions(moved), deadline),
     )
 
 
@@ -243,6 +247,15 @@ def _of_libvirt(
     cpu = Features(parsed).cpu
     problem = suitability.processor_problem
     yield "cpu", problem(connection, deadline, wanted.machine, cpu)
+    lacks = tuning.problems(connection, deadline, parsed)
+    if lacks and _is_here(connection, parsed, deadline):
+        lacks = tuning.problems(connection, deadline, parsed, is_here=True)
+    for lack in lacks:
+        yield "cpu", lack
+
+
+def _is_here(connection: Connection, parsed: Document, deadline: Deadline) -> bool:
+    return domains.look(connection, deadline, parsed.child("name"), "").state.is_active
 
 
 def _missing_paths(
