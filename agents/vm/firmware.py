@@ -14,7 +14,7 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import AgentError, Refused
 
 # Shared file systems, as named in mountinfo. libvirt knows these (virFileIsSharedFS):
 _KNOWN = (
@@ -126,6 +126,16 @@ def migration_problem(found: Firmware) -> str:
             "in a live migration; put it on NFS, GFS2, OCFS2, CephFS or GlusterFS"
         )
     return ""
+
+
+def objection(parsed: Document, deadline: Deadline) -> str:
+    """Return why a migration must not begin; an unexamined TPM may lose its state."""
+    if not firmware.tpm_path(parsed):
+        return ""
+    try:
+        return migration_problem(look(parsed, deadline))
+    except AgentError as silence:
+        return f"it is unknown whether its TPM state would survive ({silence})"
 
 
 def filesystem_of(path: str, mounted: str) -> str:

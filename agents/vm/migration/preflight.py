@@ -197,9 +197,7 @@ class Preflight:
         self._start_resources(needed)
         for ask in (
             lambda: self._snapshots(seen),
-            lambda: firmware.migration_problem(
-                firmware.look(parsed, self._operation.deadline)
-            ),
+            lambda: firmware.objection(parsed, self._operation.deadline),
             lambda: storage.Storage(
                 parsed, self._target.connect(), self._operation.deadline
             ).problem(transfer, is_unsafe),

@@ -164,3 +164,10 @@ def test_the_innermost_mount_decides(path: str, shared: bool) -> None:
     )
     kind = firmware.filesystem_of(path, mounted)
     assert firmware.Store(path, kind).is_shared is shared
+
+
+def test_a_tpm_that_cannot_be_examined_does_not_migrate(monkeypatch):
+    monkeypatch.setattr(firmware, "READLINK", "/bin/false")
+    with_tpm, without = (document.parse(domain(devices=d), "vm") for d in (KEPT, ""))
+    assert "unknown" in firmware.objection(with_tpm, Deadline(300))
+    assert firmware.objection(without, Deadline(300)) == ""
