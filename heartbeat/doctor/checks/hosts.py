@@ -138,13 +138,18 @@ def _unmovable(evidence: Evidence) -> Iterator[Answer]:
 def guest_firmware(evidence: Evidence) -> Iterator[Answer]:
     """Group the nodes by what a guest would lose; one that cannot move is left out."""
     nodes: dict[tuple[str, str], list[str]] = defaultdict(list)
+    older = set[str]()
     for guest, node, one in evidence.hosted():
         absent = one.part("missing")
         for text in absent.texts("firmware") if absent else ():
             nodes[guest, text].append(node)
+        if absent and absent.raw and "firmware" not in absent.raw:
+            older.add(node)
         for reason in one.texts("unanswered"):
             if reason.startswith("firmware:"):
                 yield Unknown(f"guest {guest}", f"on {node}: {reason}")
+    for node in sorted(older):
+        yield Unknown(f"node {node}", "its vmha is too old to look at firmware")
     for (guest, text), names in nodes.items():
         if len(evidence.cib.allowed(guest)) > 1:
             yield Finding(f"guest {guest}", f"on {', '.join(names)}: {text}")

@@ -248,7 +248,7 @@ def _domains(node: str) -> list[dict[str, Any]]:
 
 
 def _guest(name: str) -> dict[str, Any]:
-    kinds = ("definition", "disks", "pools", "networks", "machine", "cpu")
+    kinds = ("definition", "disks", "pools", "networks", "machine", "cpu", "firmware")
     return {
         "name": name,
         "uuid": UUIDS[name],

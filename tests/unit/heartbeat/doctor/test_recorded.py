@@ -33,13 +33,14 @@ def recorded(**changed: Any) -> Report:
     return examine(Evidence(None, cib, True, facts, {}, True, plan), checks())
 
 
-def test_a_recorded_healthy_cluster_has_no_fault_and_no_gap() -> None:
+def test_a_recorded_healthy_cluster_has_no_fault_and_only_the_gap_of_its_age() -> None:
     report = recorded()
     # The cluster was recorded before there was a NodeHealth or GuestWatch: hints.
     hints = ["health-unwatched", "dead-guest-late"]
     assert [r.check.id for r in report.results if r.findings] == hints
-    assert [(r.check.id, r.unknown) for r in report.results if r.unknown] == []
-    assert report.exit_code == 0
+    # Its nodes did not look at firmware yet, which does not count as fine.
+    assert [r.check.id for r in report.results if r.unknown] == ["guest-firmware"]
+    assert report.exit_code == 3
 
 
 def test_a_libvirt_that_was_silent_leaves_only_its_checks_unknown() -> None:
@@ -47,7 +48,7 @@ def test_a_libvirt_that_was_silent_leaves_only_its_checks_unknown() -> None:
     gaps = {r.check.id: r.unknown for r in report.results if r.unknown}
     assert set(gaps) == {
         *("running-twice", "running-unnoticed", "autostart", "disk-locks"),
-        *("guest-immovable", "postcopy-denied"),
+        *("guest-immovable", "postcopy-denied", "guest-firmware"),
     }
     assert report.exit_code == 3
 
