@@ -2,7 +2,7 @@
 
 Called by status and explain. Pacemaker recovers from a failed migrate_to or
 migrate_from by a stop and a start, and then shows the guest as well. Only the failure
-remains, until it expires or is removed.
+remains, until it expires or is removed. For a migration the CIB has no exit reason.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ def why_restarted(guest: str, now: Situation) -> str:
     # If the source has failed, that is the cause of a failure on the target.
     one = max(failed, key=lambda failure: failure.operation == "migrate_to")
     return (
-        f"its live migration {MIGRATIONS[one.operation]} {one.node} failed "
-        f"({one.reason}). Remove the cause, then run pcs resource refresh {guest}"
+        f"its live migration {MIGRATIONS[one.operation]} {one.node} failed. vmha "
+        f"history {guest} --stages shows why. Remove the cause, then run pcs resource "
+        f"refresh {guest}"
     )

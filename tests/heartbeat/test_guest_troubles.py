@@ -71,7 +71,7 @@ def test_a_guest_that_a_refused_migration_has_restarted_is_named(ill, vmha):
     own = etree.SubElement(state.find(".//lrm_resources"), "lrm_resource", agent)
     own.set("id", "web1")
     for call, ident, task, code in (
-        (8, "last_failure", "migrate_to", 1),
+        (8, "migrate_to", "migrate_to", 1),
         (9, "last", "stop", 0),
     ):
         key = f"{call}:3:0:00000000-0000-0000-0000-000000000000"
@@ -81,7 +81,7 @@ def test_a_guest_that_a_refused_migration_has_restarted_is_named(ill, vmha):
             "operation": task,
             "transition-key": key,
             "transition-magic": f"0:{code};{key}",
-            "exit-reason": "its disk is local" if code else "",
+            "exit-reason": "",
             "call-id": str(call),
             "rc-code": str(code),
             "op-status": "0",
@@ -93,7 +93,7 @@ def test_a_guest_that_a_refused_migration_has_restarted_is_named(ill, vmha):
     for words, expected in ((("status",), 1), (("explain", "web1"), 0)):
         code, text = vmha(*words)
         assert code == expected
-        assert "restarted: its live migration from n1 failed (its disk is local" in text
+        assert "restarted: its live migration from n1 failed" in text
 
 
 @pytest.mark.parametrize(("gib", "named"), [(2, []), (4, []), (8, ["web1"])])
