@@ -286,14 +286,14 @@ def _objections(
     from vmha.agents.cib import Configuration
     from vmha.heartbeat.backup.clone import resource
     from vmha.heartbeat.command.plan import shown
-    from vmha.heartbeat.corosync import quorum, reading
+    from vmha.heartbeat.corosync import qdevice
     from vmha.heartbeat.forecast import newcomer
     from vmha.heartbeat.forecast.failures import Forecast
 
     deadline = Deadline(FORECAST_S)
     is_saved = bool(streams.environ.get("CIB_file"))
     members = set(Configuration(document).members) if is_saved else None
-    votes = quorum.of(reading.read_own(deadline, members)[0])
+    votes = qdevice.own_quorum(deadline, members)
     now = Forecast(document, votes, deadline)
     then = now.of(resource.added(document, original, wanted))
     found = newcomer.objections(now, then, wanted.name, progress=shown(streams))

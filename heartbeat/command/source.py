@@ -124,7 +124,7 @@ def _live(streams: Streams) -> Source:
     from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.corosync import quorum, reading
+    from vmha.heartbeat.corosync import qdevice, quorum, reading
     from vmha.heartbeat.render.marks import MARK, MARKED
 
     deadline = Deadline(READ_S)
@@ -136,7 +136,7 @@ def _live(streams: Streams) -> Source:
     return Source(
         "the running cluster",
         document,
-        quorum.of(conf),
+        quorum.of(conf) if is_saved else qdevice.counted(quorum.of(conf), deadline),
         warnings=(*unread, *_waits(cib, is_saved, deadline)),
         is_ours=has_own,
     )

@@ -132,6 +132,7 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
         outgrown=() if is_saved else sizes.look(cib),
         now_s=time.time(),
         parting=parting.of(cib, seen, votes),
+        unvoted=votes.unvoted,
     )
 
 
@@ -165,14 +166,14 @@ def margin_of(
 
 
 def _votes(cib: Cib, environ: Mapping[str, str], deadline: Deadline) -> Quorum:
-    """Return what decides over quorum, by this node's corosync.conf.
+    """Return what decides over quorum, by this node's Corosync.
 
-    For a saved CIB it counts only if it names the same nodes.
+    For a saved CIB its file counts only if it names the same nodes.
     """
-    from vmha.heartbeat.corosync import quorum, reading
+    from vmha.heartbeat.corosync import qdevice
 
     nodes = set(cib.nodes) if environ.get("CIB_file") else None
-    return quorum.of(reading.read_own(deadline, nodes)[0])
+    return qdevice.own_quorum(deadline, nodes)
 
 
 def _show(
@@ -236,9 +237,11 @@ def _show_rest(found: Overview, failover: Incident | None, streams: Streams) -> 
 def problems(found: Overview) -> list[str]:
     """Return what asks for somebody, the gravest first; empty for a healthy cluster."""
     from vmha.heartbeat.command import protected, troubles
+    from vmha.heartbeat.corosync.qdevice import problem
     from vmha.heartbeat.doctor.unproven import failures
 
     said = [] if found.has_quorum else [NO_QUORUM]
+    said += [f"A vote is missing: {problem(found.unvoted)}."] if found.unvoted else []
     for one in found.unproven:
         lines = " ".join(f"{line.rstrip('.')}." for line in one.lines())
         said.append(

@@ -178,7 +178,7 @@ def _spare_mib(streams: Streams) -> int:
     from vmha.agents.cib import Configuration
     from vmha.heartbeat.backup.drill.trial import available_mib
     from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.corosync import quorum, reading
+    from vmha.heartbeat.corosync import qdevice
     from vmha.heartbeat.forecast.failures import Forecast
     from vmha.heartbeat.forecast.spare import spare_mib
 
@@ -186,7 +186,7 @@ def _spare_mib(streams: Streams) -> int:
     document = Cluster(streams.environ).read(deadline)
     is_saved = bool(streams.environ.get("CIB_file"))
     members = set(Configuration(document).members) if is_saved else None
-    votes = quorum.of(reading.read_own(deadline, members)[0])
+    votes = qdevice.own_quorum(deadline, members)
     own = os.uname().nodename
     if not is_saved:
         own = pacemaker.Cluster(streams.environ).node_name(deadline)

@@ -14,7 +14,7 @@ from vmha.heartbeat.corosync.reading import Section
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Collection, Iterator, Mapping
 
     from vmha.heartbeat.render.model import ClusterFile
 
@@ -33,7 +33,8 @@ class Quorum(NamedTuple):
     """What decides over quorum; settings that are not modelled, as sentences.
 
     ``last_man``: the arbiter uses the algorithm lms. With ``gains`` more losses may
-    leave quorum than are modelled, with ``costs`` fewer.
+    leave quorum than are modelled, with ``costs`` fewer. ``unvoted`` are the nodes that
+    lack the arbiter's vote now: it is then expected, but not counted.
     """
 
     two_node: bool = False
@@ -41,6 +42,11 @@ class Quorum(NamedTuple):
     last_man: bool = False
     costs: tuple[str, ...] = ()
     gains: tuple[str, ...] = ()
+    unvoted: tuple[str, ...] = ()
+
+    def without(self, gone: Collection[str]) -> Quorum:
+        """Return the votes of the other nodes: only their part of the vote matters."""
+        return self._replace(unvoted=tuple(n for n in self.unvoted if n not in gone))
 
     def survives(self, nodes: int, lost: int) -> bool:
         """Tell whether so many nodes keep quorum when so many of them are lost."""
@@ -50,10 +56,12 @@ class Quorum(NamedTuple):
         if self.two_node and nodes == 2:
             return True
         arbiter = 0 if not self.qdevice else nodes - 1 if self.last_man else 1
-        return 2 * (left + arbiter) > nodes + arbiter
+        return 2 * (left + (0 if self.unvoted else arbiter)) > nodes + arbiter
 
     def remedy(self, nodes: int, lost: int) -> str:
         """Return what would keep quorum after so many losses, where it is lost."""
+        if self._replace(unvoted=()).survives(nodes, lost) and self.unvoted:
+            return "a witness that votes"
         if not self.qdevice and Quorum(qdevice=True).survives(nodes, lost):
             return "two_node or a qdevice" if nodes == 2 else "a qdevice"
         return "a qdevice with the algorithm lms"

@@ -19,7 +19,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import read_text
-from vmha.heartbeat.corosync import quorum, timing
+from vmha.heartbeat.corosync import qdevice, quorum, timing
 from vmha.heartbeat.corosync.timing import Timers
 
 CMAPCTL = "/usr/sbin/corosync-cmapctl"
@@ -46,8 +46,12 @@ class Address(NamedTuple):
 
 def tell(deadline: Deadline) -> dict[str, object]:
     """Return what the running Corosync has; raises where it does not answer."""
-    found = read(settings(deadline), statistics(deadline))
-    return {**found, "realtime": has_priority(pid(deadline))}
+    keys = settings(deadline)
+    return {
+        **read(keys, statistics(deadline)),
+        "realtime": has_priority(pid(deadline)),
+        "unvoted": list(qdevice.counted(quorum.of_settings(keys), deadline).unvoted),
+    }
 
 
 def settings(deadline: Deadline) -> dict[str, str]:

@@ -89,6 +89,7 @@ class Overview(NamedTuple):
     ``protected`` has the guests that are backed up, as of ``now_s``. ``parting`` is
     None where no two nodes could fence each other. ``banned`` are guests that still
     run although the agent would refuse their next start, each with the reason.
+    ``unvoted`` are the nodes that lack the vote of the witness.
     """
 
     dc: str
@@ -109,6 +110,7 @@ class Overview(NamedTuple):
     banned: tuple[tuple[str, str], ...] = ()
     restarted: tuple[tuple[str, str], ...] = ()  # why, and which guest
     outgrown: tuple[tuple[str, str], ...] = ()  # larger than the forecast assumes
+    unvoted: tuple[str, ...] = ()
     alerts: tuple[str, ...] = ()  # why messages may not arrive
 
     @property
@@ -121,6 +123,7 @@ class Overview(NamedTuple):
         """Return whether nothing of it asks for somebody."""
         return (
             self.has_quorum
+            and not self.unvoted
             and all(node.is_as_wanted for node in self.nodes)
             and not any(node.is_sick for node in self.nodes)
             and not any(guest.state in (DOWN, PAUSED) for guest in self.guests)
@@ -149,6 +152,7 @@ class Overview(NamedTuple):
             "dc": self.dc,
             "version": self.version,
             "quorum": self.has_quorum,
+            "unvoted": list(self.unvoted),
             "nodes": [
                 {**node._asdict(), "health": node.health._asdict()}
                 for node in self.nodes

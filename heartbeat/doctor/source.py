@@ -139,7 +139,7 @@ def _votes(
         any(part.flag("last_man") for part in known),
         *(
             tuple(dict.fromkeys(text for part in known for text in part.texts(name)))
-            for name in ("quorum_costs", "quorum_gains")
+            for name in ("quorum_costs", "quorum_gains", "unvoted")
         ),
     )
 

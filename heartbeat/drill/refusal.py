@@ -14,6 +14,7 @@ from vmha.heartbeat.cluster.refusal import Refusal, of_cluster
 from vmha.heartbeat.cluster.shares import UNTIL_BOOT, Share
 from vmha.heartbeat.cluster.site import CEPH, CLUSTERED, NETWORKED, Site
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.drill.fault import (
     CONTROLLER,
     CRASH,
@@ -44,6 +45,7 @@ class Situation(NamedTuple):
     ``restarts_guest``: its failure is noticed, and it alone is restarted.
     ``has_watchdog``: a node that loses the cluster resets itself.
     ``locked`` has the residents by the shares on which they have locks.
+    ``unvoted`` are the nodes that lack the vote of the witness.
     """
 
     fault: Fault
@@ -67,6 +69,8 @@ class Situation(NamedTuple):
     restarts_guest: bool = True
     has_watchdog: bool = False
     locked: Mapping[Share, list[str]] = {}
+    witness_port: int | None = None
+    unvoted: tuple[str, ...] = ()
 
 
 Reason = Callable[[Situation], Iterator[Refusal]]
@@ -81,6 +85,8 @@ def _of_cluster(now: Situation) -> Iterator[Refusal]:
     yield from of_cluster(
         "a drill", now.nodes, now.has_quorum, now.is_maintained, now.is_idle
     )
+    if now.fault.loses_node and now.unvoted:
+        yield Refusal("witness", qdevice.problem(now.unvoted))
 
 
 def _of_place(now: Situation) -> Iterator[Refusal]:

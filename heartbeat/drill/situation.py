@@ -22,7 +22,7 @@ from vmha.heartbeat.cluster.refusal import unknown
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.controllers import OF_ONE_SERVER
-from vmha.heartbeat.corosync import quorum, reading, running
+from vmha.heartbeat.corosync import qdevice, quorum, reading, running
 from vmha.heartbeat.drill import prediction
 from vmha.heartbeat.drill.fault import GUEST, STORAGE, Fault
 from vmha.heartbeat.drill.prediction import Prediction
@@ -77,10 +77,10 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
     node = home(fault, subject, seen, cib)
     sleepers.check_awake([node], seen)
     conf, _ = reading.read_own(deadline, None)
-    votes = quorum.of(conf)
+    votes = qdevice.counted(quorum.of(conf), deadline)
     forecast = Forecast(document, votes, deadline)
     timers = running.timers(running.settings(deadline))
-    detection_s = timers.detection_ms / 1000
+    detection_s = timers.detection_ms / 1000 + (qdevice.WAITS_S if votes.qdevice else 0)
     residents = tuple(g for g in cib.of_agents(AGENTS) if seen.where(g) == node)
     locked = disks.of_guests(cib, residents if fault.loses_node else (), deadline)
     found = prediction.of(fault, subject, node, forecast, seen, detection_s, locked)
@@ -109,6 +109,8 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
         or prediction.is_restarted(fault, subject, cib),
         has_watchdog=fencing.has_watchdog(cib),
         locked=locked,
+        witness_port=qdevice.port(conf) if votes.qdevice else None,
+        unvoted=votes.unvoted,
     )
     return Known(fault, subject, now, seen, cib, found)
 

@@ -33,7 +33,7 @@ DAEMONS = ("libvirtd", "virtqemud")
 CLUSTER = ("pacemakerd", "corosync")
 UNBLOCK = f"nft delete table inet {TABLE} 2>/dev/null"
 PIDS = "/run/libvirt/qemu"
-SETS = ("ports", "addresses4", "addresses6")
+SETS = ("ports", "addresses4", "addresses6", "witness")
 # A storage server may be a member: Corosync and ssh must still reach it.
 OTHERS = ("meta l4proto udp", "tcp dport 22", "tcp sport 22")
 
@@ -45,7 +45,7 @@ def of(now: Situation, hold_s: int) -> list[Step]:
     scripts; the step is then only its repair, which switches the node on.
     """
     fault, node, site = now.fault, now.node, now.site
-    cut = Step(node, blocked(site.ports, (), hold_s), UNBLOCK)
+    cut = Step(node, blocked(site.ports, (), hold_s, witness=now.witness_port), UNBLOCK)
     if fault == POWER:
         # Two nodes see to it, because the one of the drill may die. The fencer needs no
         # quorum.
@@ -77,17 +77,21 @@ def blocked(
     addresses: Collection[str],
     hold_s: int,
     but: Collection[str] = (),
+    witness: int | None = None,
 ) -> str:
     """Return the command that drops all packets of these UDP ports and addresses.
 
-    ``but`` those that match one of these expressions (nft(8)).
+    ``but`` those that match one of these expressions (nft(8)). ``witness`` is the TCP
+    port of the witness: if both halves reach it, it votes for the lowest node ID, which
+    may be the node that is cut off.
     """
     found = (
         [str(port) for port in ports],
         [one for one in addresses if ":" not in one],
         [one for one in addresses if ":" in one],
+        [str(witness)] if witness else [],
     )
-    kinds = ("inet_service", "ipv4_addr", "ipv6_addr")
+    kinds = ("inet_service", "ipv4_addr", "ipv6_addr", "inet_service")
     sets = [
         f"set {name} {{ type {kind}; flags timeout; {_elements(own, hold_s)}}}"
         for name, kind, own in zip(SETS, kinds, found)
@@ -98,6 +102,7 @@ def blocked(
         "chain entering {",
         hook.format("input"),
         "udp dport @ports drop",
+        "tcp sport @witness drop",
         *spared,
         "ip saddr @addresses4 drop",
         "ip6 saddr @addresses6 drop",
@@ -105,6 +110,7 @@ def blocked(
         "chain leaving {",
         hook.format("output"),
         "udp sport @ports drop",
+        "tcp dport @witness drop",
         *spared,
         "ip daddr @addresses4 drop",
         "ip6 daddr @addresses6 drop",

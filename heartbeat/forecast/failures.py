@@ -182,7 +182,8 @@ class Forecast:
         if not lost and self.document.get("have-quorum") == "0":
             return False
         gone = self.gone.union(lost)
-        return not gone or self.votes.survives(len(self.now.nodes), len(gone))
+        votes = self.votes.without(gone)
+        return not gone or votes.survives(len(self.now.nodes), len(gone))
 
     def outcome(self, decision: Decision, lost: tuple[str, ...] = ()) -> Outcome:
         """Return a decision in terms of guests; ``lost`` nodes give theirs away."""

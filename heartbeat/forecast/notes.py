@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from vmha.agents.cib import number
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.obstacles import DEFAULT
 
 TYPE_CHECKING = False
@@ -40,6 +41,7 @@ SENTENCES = {
     ),
     "closed": "Gets no guest, because it has no capacity: {}.",
     "votes": "Quorum is uncertain: {}.",
+    "witness": "A vote is missing, because {}.",
 }
 
 
@@ -88,6 +90,8 @@ def of(forecast: Forecast, outcomes: Iterable[Outcome]) -> Iterator[Note]:
     yield from _of_memory(forecast, outcomes)
     for sentence in (*forecast.votes.costs, *forecast.votes.gains):
         yield Note("votes", sentence)
+    if forecast.votes.unvoted:
+        yield Note("witness", qdevice.problem(forecast.votes.unvoted))
 
 
 def of_change(now: Outcome) -> Iterator[Note]:

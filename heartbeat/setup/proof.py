@@ -15,6 +15,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.sleepers import BOOT_S
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup.machine import fenced
@@ -54,6 +55,7 @@ fi
 : >{folder}/{node}
 sync {folder}/{node}
 """
+WITNESS = f"! {qdevice.IS_CONFIGURED} || {qdevice.QUORUMTOOL} -s 2>&1 || :"
 RECORDS = "grep -h '\"fenced\"' /var/log/vmha/events 2>/dev/null || :"
 
 
@@ -78,6 +80,7 @@ class Proof:
         """Switch a node off and on, and wait until it is back."""
         partner = next(name for name in self._names if name != node)
         against = obstacle(self._look(partner), self._names)
+        against = against or self._missing_vote(partner)
         if against:
             raise Refused(f"{node} is not switched off: {against}")
         waiting = Deadline(BOOT_S)
@@ -95,6 +98,12 @@ class Proof:
                 f"{BOOT_S} s: look at its console"
             )
         return Proven(node, off_s, waiting.elapsed_s())
+
+    def _missing_vote(self, partner: str) -> str:
+        """Say if the cluster has a witness that does not vote."""
+        text = self._nodes.run(partner, WITNESS, Deadline(SEES_S))
+        unvoted = qdevice.unvoted(text) if text.strip() else ()
+        return qdevice.problem(unvoted) if unvoted else ""
 
     def _wait(
         self, partner: str, node: str, is_there: bool, deadline: Deadline

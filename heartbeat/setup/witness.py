@@ -16,6 +16,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.corosync import reading
+from vmha.heartbeat.corosync.qdevice import PORT
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.setup import machine, plan, tiebreak
 from vmha.heartbeat.setup.machine import QDEVICE, QNETD
@@ -36,7 +37,6 @@ TEXTS = {
     FILE: "write {} into the cluster file, and apply it",
     DISMISS: "remove the witness {} from the cluster and from the cluster file",
 }
-PORT = 5403
 ASKS_S = 120.0
 VOTES_S = 60.0
 PAUSE_S = 1.0

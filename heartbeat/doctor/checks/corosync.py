@@ -1,10 +1,10 @@
-"""Corosync itself: its timers, and its priority over other programs."""
+"""Corosync itself: its timers, its links, its witness and its priority."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from vmha.heartbeat.corosync import timing
+from vmha.heartbeat.corosync import qdevice, timing
 from vmha.heartbeat.doctor.check import (
     FACTS,
     Answer,
@@ -107,3 +107,25 @@ def corosync_priority(evidence: Evidence) -> Iterator[Finding]:
         if corosync.flag("realtime") is False:
             text = "its Corosync waits for a processor like any other program"
             yield Finding(f"node {node}", text)
+
+
+@check(
+    "witness-vote",
+    "The witness does not vote",
+    Severity.ERROR,
+    "Its vote is expected all the same. Of two nodes, neither has quorum without the "
+    "other: if one fails or reboots, all guests stop.",
+    "Start corosync-qnetd on the witness, and corosync-qdevice on each node. "
+    "corosync-qdevice-tool -s shows the state of a node's connection.",
+    (FACTS + "corosync",),
+)
+def witness_vote(evidence: Evidence) -> Iterator[Answer]:
+    """Look at what each node's Corosync counts."""
+    missing: set[str] = set()
+    for node, corosync in evidence.parts("corosync"):
+        if qdevice.UNKNOWN in corosync.texts("unvoted"):
+            yield Unknown(f"node {node}", "Corosync does not show its votes")
+        else:
+            missing.update(corosync.texts("unvoted"))
+    for node in sorted(missing):
+        yield Finding(f"node {node}", "it does not have the vote of the witness")

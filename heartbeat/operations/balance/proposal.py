@@ -18,7 +18,7 @@ from vmha.heartbeat.cluster import observed, refusal, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.refusal import Refusal
-from vmha.heartbeat.corosync import quorum, reading
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import Guest, meant_to_run
 from vmha.heartbeat.operations import moves
@@ -150,11 +150,11 @@ class _Judge:
     """Asks the forecast, then the guest's node, whether a move can be made."""
 
     def __init__(self, known: Known, nodes: Nodes, deadline: Deadline) -> None:
-        conf, _ = reading.read_own(deadline, None)
+        votes = qdevice.own_quorum(deadline)
         self._known = known
         self._nodes = nodes
         self._deadline = deadline
-        self._forecast = Forecast(known.document, quorum.of(conf), deadline)
+        self._forecast = Forecast(known.document, votes, deadline)
         self._plan = self._forecast.plan(1)
 
     def objection(self, move: Move) -> Objection | None:

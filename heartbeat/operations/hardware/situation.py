@@ -21,7 +21,7 @@ from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.refusal import Refusal, of_cluster, unknown
-from vmha.heartbeat.corosync import quorum, reading
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.operations.hardware import (
@@ -145,7 +145,7 @@ def _short(
     progress: Progress | None,
 ) -> list[Refusal]:
     """Return what Pacemaker's forecast has against the changed configuration."""
-    votes = quorum.of(reading.read_own(deadline, None)[0])
+    votes = qdevice.own_quorum(deadline)
     now = Forecast(document, votes, deadline)
     return list(margin.objections(now, now.of(changed), tolerate, progress))
 

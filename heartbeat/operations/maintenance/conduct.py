@@ -18,6 +18,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import claim, observed, site, sleepers
 from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.obstacles import Rules
 from vmha.heartbeat.operations import moves, rehearsal
@@ -257,7 +258,7 @@ class Maintenance:
         """Raise Halted unless the node is empty, and the cluster can do without it."""
         cib = Configuration(self._cluster.read(Deadline(ASKS_S)))
         seen = sleepers.marked(observed.look(Deadline(ASKS_S), {}), cib)
-        why = refusal.needed(one.node, seen)
+        why = refusal.needed(one.node, seen, qdevice.own_quorum(Deadline(ASKS_S)))
         if why:
             raise Halted(why)
         script = site.question({}, "")

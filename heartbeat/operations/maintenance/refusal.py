@@ -14,6 +14,8 @@ from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.refusal import ONLINE, Refusal, of_cluster
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.corosync import qdevice
+from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.operations.maintenance.situation import Situation
 
 NOT_LIVE, UNCOVERED = "not-live", "uncovered"
@@ -38,17 +40,30 @@ def reasons(now: Situation) -> list[Refusal]:
     return [found for look in _LOOKS for found in look(now)]
 
 
-def needed(node: str, seen: Observed) -> str:
+def needed(node: str, seen: Observed, votes: Quorum) -> str:
     """Return why an emptied node must not leave the cluster now, "" if it may.
 
-    The forecast of quorum and room holds only while all other nodes are still there.
+    The forecast of quorum and room holds only while all other nodes are still there,
+    and while the witness still votes.
     """
     words = {name: state.word for name, state in seen.nodes.items()}
     own = words.pop(node, "gone")
     if own != "standby":
         return f"{node} should be on standby, and it is {own}"
     away = [f"{n} is {w}" for n, w in words.items() if w not in (ONLINE, ASLEEP)]
-    return f"{listed(away)}, so the cluster may need {node}" if away else ""
+    if away:
+        return f"{listed(away)}, so the cluster may need {node}"
+    gone = {node, *(name for name, word in words.items() if word == ASLEEP)}
+    if votes.unvoted and not votes.without(gone).survives(len(seen.nodes), len(gone)):
+        return _majority(node, votes.unvoted)
+    return ""
+
+
+def _majority(node: str, unvoted: tuple[str, ...]) -> str:
+    text = f"without {node} the cluster has no quorum, and all guests would stop"
+    if unvoted:
+        return f"{text}, because {qdevice.problem(unvoted)}"
+    return f"{text}: add a quorum device"
 
 
 def _of_cluster(now: Situation) -> Iterator[Refusal]:
@@ -56,11 +71,7 @@ def _of_cluster(now: Situation) -> Iterator[Refusal]:
         "maintenance", now.nodes, now.has_quorum, now.is_maintained, now.is_idle
     )
     if not now.prediction.keeps_quorum:
-        text = (
-            f"without {now.node} the cluster has no quorum, and all guests would stop: "
-            "add a quorum device"
-        )
-        yield Refusal("majority", text)
+        yield Refusal("majority", _majority(now.node, now.unvoted))
 
 
 def _of_node(now: Situation) -> Iterator[Refusal]:

@@ -17,8 +17,7 @@ from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.refusal import unknown
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.site import Site
-from vmha.heartbeat.corosync import quorum, reading
-from vmha.heartbeat.corosync.quorum import Quorum
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.operations import moves, rehearsal
@@ -34,7 +33,8 @@ class Situation(NamedTuple):
 
     ``nodes`` has a word for each member. ``residents`` are the cluster's guests on the
     node, ``others`` are further resources there. ``rehearsed`` is what their nodes say
-    about a live move. ``at_once`` guests move together.
+    about a live move. ``at_once`` guests move together. ``unvoted`` are the nodes that
+    lack the vote of the witness.
     """
 
     node: str
@@ -48,6 +48,7 @@ class Situation(NamedTuple):
     is_idle: bool = True
     is_maintained: bool = False
     at_once: int = moves.AT_ONCE
+    unvoted: tuple[str, ...] = ()
 
     def unable(self) -> dict[str, str]:
         """Return the guests that cannot move live, each with the reason."""
@@ -62,19 +63,14 @@ def check_names(wanted: list[str], seen: Observed) -> None:
             raise unknown("node", name, seen.nodes)
 
 
-def votes(deadline: Deadline) -> Quorum:
-    """Return the votes of this cluster, by Corosync's configuration here."""
-    conf, _ = reading.read_own(deadline, None)
-    return quorum.of(conf)
-
-
 def look(node: str, nodes: Nodes, deadline: Deadline) -> Situation:
     """Ask the cluster about one node, and its guests' nodes; raises AgentError."""
     cluster = Cluster({})
     document = cluster.read(deadline)
     cib = Configuration(document)
     seen = sleepers.marked(observed.look(deadline, {}), cib)
-    found = prediction.of(node, Forecast(document, votes(deadline), deadline))
+    votes = qdevice.own_quorum(deadline)
+    found = prediction.of(node, Forecast(document, votes, deadline))
     here = tuple(name for name, one in seen.resources.items() if node in one.nodes)
     guests = set(cib.of_agents(AGENTS))
     asked = {guest: (node, target) for guest, target in found.targets.items()}
@@ -91,6 +87,7 @@ def look(node: str, nodes: Nodes, deadline: Deadline) -> Situation:
         is_idle=cluster.is_idle(deadline),
         is_maintained=is_true(cib.options.get("maintenance-mode")),
         at_once=moves.limit(cib.options),
+        unvoted=votes.unvoted,
     )
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import observed
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.operations.maintenance import job
 from vmha.heartbeat.operations.maintenance.job import State
 from vmha.heartbeat.operations.maintenance.recovery import absence
@@ -28,7 +29,7 @@ PAUSE_S = 1.0
 STEADY = 5  # looks in a row: a shutdown may begin a moment after the command
 LOST = 10
 LATE = 30  # looks at a booted node without a cluster, until it is started
-START = f"[ ! -d {job.SYSTEMD} ] || systemctl start pacemaker"
+START = f"[ ! -d {job.SYSTEMD} ] || {{ {qdevice.START_NODE}; }}"
 
 
 class Failed(Halted):

@@ -11,7 +11,7 @@ import time
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import fence_agent, sleepers
 from vmha.heartbeat.cluster.sleepers import ASLEEP
-from vmha.heartbeat.corosync import quorum, reading
+from vmha.heartbeat.corosync import qdevice, quorum, reading
 from vmha.heartbeat.forecast import fencing, fit
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.operations.balance import load, rounds
@@ -64,7 +64,7 @@ def known(
     seen: balance.Known, texts: Sequence[Mapping[str, str]], deadline: Deadline
 ) -> Known:
     """Return what the decision is made from; ``texts`` are rounds, none: not now."""
-    votes = quorum.of(reading.read_own(deadline, None)[0])
+    votes = qdevice.own_quorum(deadline)
     found = Known(hosts(seen), time.time(), most(votes, len(seen.seen.nodes)))
     if not texts:
         return found
@@ -155,6 +155,6 @@ def objections(
 
 
 def _leaves_room(node: str, seen: balance.Known, deadline: Deadline) -> bool:
-    votes = quorum.of(reading.read_own(deadline, None)[0])
+    votes = qdevice.own_quorum(deadline)
     forecast = Forecast(seen.document, votes, deadline)
     return has_room(prediction.without(node, forecast), SPARE)

@@ -29,6 +29,7 @@ from vmha.heartbeat.cluster.sleepers import (
     read,
     text,
 )
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.operations.maintenance import record, refusal
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
@@ -54,7 +55,7 @@ WAITS_S = 300.0
 PAUSE_S = 2.0
 LOOK_S = 10.0
 LEAVE = "systemctl stop pacemaker corosync"
-RETURN = "systemctl start pacemaker"
+RETURN = qdevice.START_NODE
 SWITCH_OFF = """\
 found=$(pgrep -l '^(qemu-(system|kvm|nbd|img|storage)|kvm$|libvirt_lxc)') && {
     echo "it still runs $(echo $found)" >&2
@@ -121,7 +122,8 @@ def _leave(node: str, nodes: Nodes) -> None:
         if not (is_ours and record.is_on_standby(cib, node)):
             raise Halted(f"{node} stays on: somebody has ended its standby")
         known = Configuration(cib)
-        why = refusal.needed(node, marked(observed.look(Deadline(ASKS_S), {}), known))
+        seen = marked(observed.look(Deadline(ASKS_S), {}), known)
+        why = refusal.needed(node, seen, qdevice.own_quorum(Deadline(ASKS_S)))
         if why or read(known)[node].state == NEVER:
             raise Halted(
                 f"{node} stays on: {why or 'somebody has excluded it'}. To end its "

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from lab.clusters.patient import NODES, UUIDS, Patient
 from lxml import etree
 from unit.heartbeat.doctor.backup_faults import BACKUPS
+from unit.heartbeat.doctor.corosync_faults import COROSYNC
 from unit.heartbeat.doctor.fencing_faults import FENCING
 from unit.heartbeat.doctor.health_faults import HEALTH
 from unit.heartbeat.doctor.lock_faults import LOCKS
@@ -294,6 +295,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     **HEALTH,
     **BACKUPS,
     **LOCKS,
+    **COROSYNC,
     "leftover-move": [
         (
             lambda ill: ill.constraint(

@@ -40,12 +40,15 @@ class Cluster:
         self.looks = iter(looks)
         self.fenced = fenced
         self.orders: list[str] = []
+        self.votes = ""
 
     def run(self, node: str, script: str, _: object) -> str:
         """Answer a script of the proof, which none but the partner may run."""
         assert node == "node1"
         if script == proof.SEES:
             return next(self.looks)
+        if script == proof.WITNESS:
+            return self.votes
         if script == proof.RECORDS:
             event = {"kind": "fenced", "subject": self.fenced, "result": "ok"}
             return json.dumps({**event, "at_s": AT_S + 2.1})
@@ -75,6 +78,14 @@ def test_a_node_is_proven_when_it_was_seen_off_and_is_back() -> None:
 def test_nobody_is_switched_off_in_a_cluster_that_is_not_whole(look: str) -> None:
     cluster = Cluster([look])
     with pytest.raises(Refused, match="node2 is not switched off"):
+        prove(cluster)
+    assert cluster.orders == []
+
+
+def test_nobody_is_switched_off_while_the_witness_does_not_vote() -> None:
+    cluster = Cluster([shown(ON)])
+    cluster.votes = "         1          1   A,NV,NMW node1 (local)\n"
+    with pytest.raises(Refused, match="witness"):
         prove(cluster)
     assert cluster.orders == []
 
