@@ -13,7 +13,7 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
-from vmha.heartbeat.render import backup, health, listener, timeouts
+from vmha.heartbeat.render import backup, health, listener, tiebreak, timeouts
 from vmha.heartbeat.render.marks import MARK, is_marked
 from vmha.heartbeat.render.placement import SIZE
 from vmha.heartbeat.render.start_order import AFTER, DELAY, ORDER
@@ -29,6 +29,7 @@ CARRIED = frozenset(
     )
 )
 """Meta attributes that a file says, or that vmha sets by its own rules."""
+_RETRIES = (f"{tiebreak.RETRY_S}s", f"{timeouts.DEVICE_RETRY_S}s")
 _SIZES = (CPU, *MEMORY)
 _OWN_AGENTS = (listener.AGENT, health.AGENT, health.GUARD)
 
@@ -73,7 +74,8 @@ def _settings(
         {} if is_device else backup.attributes(backup.configured(known.meta(ident)))
     )
     for name, value in _pairs(known, ident, "meta_attributes"):
-        if name not in CARRIED and name not in copied:
+        is_retry = is_device and name == "failure-timeout" and value in _RETRIES
+        if name not in CARRIED and name not in copied and not is_retry:
             yield f"meta attribute {name}={value}"
     for name, value in _pairs(known, ident, "utilization"):
         if name not in _SIZES:

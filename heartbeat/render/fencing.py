@@ -41,7 +41,8 @@ def of(file: ClusterFile) -> Fencing:
     """
     users = _users(file)
     names = _names(users)
-    devices = [_device(names[key], key, plugs) for key, plugs in users.items()]
+    retry_s = tiebreak.RETRY_S if tiebreak.is_needed(file) else timeouts.DEVICE_RETRY_S
+    devices = [_device(names[key], key, plugs, retry_s) for key, plugs in users.items()]
     properties: dict[str, str] = {}
     devices = sorted(devices, key=lambda device: device.id)
     if tiebreak.is_needed(file):
@@ -97,7 +98,7 @@ def _names(users: Mapping[Key, Plugs]) -> dict[Key, str]:
     return names
 
 
-def _device(name: str, key: Key, plugs: Plugs) -> Primitive:
+def _device(name: str, key: Key, plugs: Plugs, retry_s: int) -> Primitive:
     agent, options, is_cib_secret, _ = key
     parameters = dict(options)
     if any(plugs.values()):
@@ -111,7 +112,11 @@ def _device(name: str, key: Key, plugs: Plugs) -> Primitive:
         # An agent that reads does not disturb one that fences.
         parameters.setdefault("pcmk_action_limit", "-1")
     monitor = Operation("monitor", timeouts.DEVICE_MONITOR_INTERVAL_S)
-    return Primitive(name, f"stonith:{agent}", parameters, operations=(monitor,))
+    # Without it, one failed start bans the device from that node for ever.
+    meta = {"failure-timeout": f"{retry_s}s"}
+    return Primitive(
+        name, f"stonith:{agent}", parameters, meta=meta, operations=(monitor,)
+    )
 
 
 def _levels(file: ClusterFile, names: Mapping[Key, str]) -> list[FencingLevel]:

@@ -29,6 +29,8 @@ APART_S = 3.0
 """The two nodes order the fencing up to so long one after the other."""
 LONGEST_S = 24
 """Pacemaker 2.1.5 takes the wait from the 60 s of the fencing; an agent needs 36."""
+RETRY_S = 60
+"""A failed device of two nodes is started again soon: only running resources count."""
 
 LEAST_APART_S = 1.0
 """What must be left of that when a fencing takes longer than it was measured."""

@@ -34,6 +34,9 @@ PASSES = 2
 MIGRATION_LEAST_S = 300
 SETTLING_S = 60
 DEVICE_MONITOR_INTERVAL_S = 60
+DEVICE_RETRY_S = 600
+"""A failed fence device is started again after this time. It fences meanwhile, and each
+attempt is made on every node and can delay a failover."""
 
 
 def stop_s(memory_mib: int) -> int:

@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 from lab.clusters.examples import TWO, rendered
+from lab.clusters.failed import failed_start
 from lxml import etree
 
-from vmha.heartbeat.forecast import changes, state
+from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.forecast import changes, scheduler, state
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -23,6 +25,7 @@ quorum: {{tie_break_s: 5}}
   app: {{domain: app, cpu: 1, memory_mib: 1024, priority: 1}}
 """
 WAIT = "CRM_meta_priority_fencing_delay"
+LONG_AGO = "1000000000"
 DEVICES = {"vmha-fence-n1": "n1", "vmha-fence-n2": "n2"}
 
 
@@ -57,3 +60,22 @@ def waited(cib: etree._Element, lost: str, folder: Path) -> int:
     orders = etree.parse(str(graph)).iterfind(".//action_set/crm_event")
     (fencing,) = (one for one in orders if one.get("operation") == "stonith")
     return int(fencing[0].get(WAIT, "0"))
+
+
+def test_the_tie_break_returns_after_the_controllers_were_unreachable(tmp_path):
+    """Both devices have failed to start on both nodes, long ago; the guests tie."""
+    if shutil.which("crm_simulate") is None:
+        pytest.skip("needs crm_simulate")
+    cib = state.with_state(rendered(FILE), {"db": "n1", "app": "n2"})
+    cib.find(".//primitive[@id='web']//nvpair[@name='priority']").set("value", "0")
+    for device in DEVICES:
+        for node in NODES:
+            cib = failed_start(cib, device, node, tmp_path)
+    for one in cib.iter("lrm_rsc_op"):
+        one.set("last-rc-change", LONG_AGO)
+    for one in cib.xpath("//nvpair[starts-with(@name, 'last-failure-')]"):
+        one.set("value", LONG_AGO)
+    for one in cib.xpath("//nvpair[starts-with(@name, 'fail-count-')]"):
+        one.set("value", "INFINITY")  # as the controller counts a failed start
+    cib = state.settled(cib, scheduler.decide(cib, Deadline(60)))
+    assert sorted(waited(cib, lost, tmp_path) for lost in NODES) == [0, 5]

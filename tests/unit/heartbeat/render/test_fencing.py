@@ -51,7 +51,7 @@ def test_two_nodes_get_a_rule_for_their_race() -> None:
 def test_who_has_a_majority_needs_no_such_rule(text: str) -> None:
     other = made(text)
     assert other.properties == {}
-    assert not any(device.meta for device in other.devices)
+    assert not any("priority" in device.meta for device in other.devices)
 
 
 def test_a_secret_of_the_cib_is_named_and_not_written() -> None:
