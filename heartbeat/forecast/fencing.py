@@ -10,7 +10,7 @@ from __future__ import annotations
 from vmha.agents.cib import Configuration, is_false, number, times
 from vmha.agents.protocol.errors import BadParameter
 from vmha.fence.protocol import hosts
-from vmha.heartbeat.clusterfile.controllers import switches
+from vmha.heartbeat.clusterfile.controllers import Switch, switches
 from vmha.heartbeat.render import hostmap
 
 TYPE_CHECKING = False
@@ -57,15 +57,29 @@ def own_ways(cib: Configuration, node: str) -> list[tuple[str, ...]]:
     """Return the ways that cannot switch another node; vmha itself uses no other.
 
     A device with one switch ignores the name that it is given. Unless its host list has
-    this node alone, it may be any node's.
+    this node alone, it may be any node's. So may a switch that a device of another
+    node has as well: one of the two addresses is wrong.
     """
 
     def is_own(device: str) -> bool:
         given = cib.parameters(device) or {}
         named = {name.lower() for name in targets(given) or ()}
-        return named == {node.lower()} or not switches(cib.agent(device)[2], given)
+        own = _switches(cib, device)
+        return not own or (named == {node.lower()} and own.isdisjoint(of_others))
+
+    of_others = {
+        switch
+        for name in cib.primitives
+        if cib.agent(name)[0] == "stonith" and not _is_able(cib, name, node)
+        if cib.meta(name).get("target-role", "").lower() != "stopped"
+        for switch in _switches(cib, name)
+    }
 
     return [way for way in ways(cib, node) if all(map(is_own, way))]
+
+
+def _switches(cib: Configuration, device: str) -> frozenset[Switch]:
+    return switches(cib.agent(device)[2], cib.parameters(device) or {})
 
 
 def starts_nothing(cib: Configuration) -> bool:

@@ -21,7 +21,7 @@ from vmha.heartbeat.operations.maintenance import (
     refusal,
     situation,
 )
-from vmha.heartbeat.operations.power import decision
+from vmha.heartbeat.operations.power import decision, shutdown
 from vmha.heartbeat.operations.power.decision import SLEEP, Answer, Host, Known
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.marks import POWER
@@ -140,6 +140,9 @@ def objections(
     silent = fence_agent.unproven(seen.cib, ways[0], deadline)
     for device, why in silent.items():
         yield f"{device} could not switch {node} on again: {why}"
+    if not silent and shutdown.is_off(seen.cib, node):
+        yield f"{node} runs, but its fence device says off: correct its address"
+        return
     try:
         serves = nodes.run(node, QUESTION, deadline).split()
         now = situation.look(node, nodes, deadline)

@@ -158,10 +158,10 @@ def _await_left(node: str, deadline: Deadline) -> None:
 
 
 def _prove_off(node: str) -> None:
-    """Wait until the controller says "off"; switch off a host that hangs on the way.
+    """Wait until the controller says "off"; raises Halted if it does not.
 
-    It has left the cluster, and no guest runs there, so that does no harm. Somebody may
-    wake it meanwhile: then its power is left alone.
+    The power is never cut. "On" after a clean shutdown is also what a device says that
+    has the address of another server, and that one may run guests.
     """
     deadline = Deadline(LEAVES_S)
     while True:
@@ -174,15 +174,11 @@ def _prove_off(node: str) -> None:
         if deadline.expired():
             break
         deadline.sleep(PAUSE_S)
-    for way in fencing.own_ways(cib, node):
-        answers = [
-            fence_agent.switch(cib, name, node, fence_agent.OFF, Deadline(ASKS_S))
-            for name in way
-        ]
-        if all(one.exit_code == 0 for one in answers):
-            return
     keep(node, Rest(FAILED, time.time()))
-    raise Halted(f"{node} has left the cluster, but nothing proves that it is off")
+    raise Halted(
+        f"{node} was shut down, but its fence device does not say that it is off: look "
+        "at its console. If it is off, the device has the address of another server"
+    )
 
 
 def is_off(cib: Configuration, node: str) -> bool:

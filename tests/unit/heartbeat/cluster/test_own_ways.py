@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from lab.clusters.examples import TWO, rendered
 
-from vmha.agents.cib import parse
+from vmha.agents.cib import Configuration, parse
 from vmha.heartbeat.forecast import fencing
 
 BMC, STRIP = "fence_ipmilan", "fence_apc_snmp"
@@ -34,3 +35,11 @@ def test_a_device_with_one_switch_must_name_this_node_alone(
         </primitive></resources></configuration></cib>"""
     )
     assert fencing.own_ways(cib, "n2") == ([("f",)] if is_own else [])
+
+
+def test_an_address_that_two_nodes_have_is_used_for_neither():
+    cib = rendered(TWO)
+    first, second = cib.iterfind(".//primitive[@class='stonith']//nvpair[@name='ip']")
+    assert fencing.own_ways(Configuration(cib), "n2")
+    second.set("value", first.get("value"))
+    assert [fencing.own_ways(Configuration(cib), n) for n in ("n1", "n2")] == [[], []]

@@ -149,10 +149,13 @@ def test_a_host_that_still_runs_a_guest_stays_on(town: Hosts) -> None:
     assert town.rest().state == AWAKE
 
 
-def test_a_host_that_hangs_while_it_shuts_down_is_switched_off(town: Hosts) -> None:
+def test_a_device_that_stays_on_is_reported_and_not_switched(town: Hosts) -> None:
+    """It may have the address of a server that runs guests."""
     town.hangs = True
-    sleep(town)
-    assert town.log == ["leave", "shut down", "cut"]
+    with pytest.raises(Halted, match="another server"):
+        sleep(town)
+    assert town.log == ["leave", "shut down"]
+    assert town.rest().state == FAILED
 
 
 def test_the_power_of_a_host_that_was_woken_meanwhile_is_left_alone(
@@ -215,3 +218,13 @@ def test_a_host_whose_fencing_is_not_proven_does_not_sleep(
     seen: Any = SimpleNamespace(cib=Configuration(town.cib))
     (only,) = proposal.objections(node, seen, town, Deadline(5))
     assert "not proven" in only
+
+
+def test_a_running_host_whose_device_says_off_does_not_sleep(town, monkeypatch):
+    monkeypatch.setattr(fence_agent, "unproven", lambda *_: {})
+    monkeypatch.setattr(
+        fence_agent, "switch", lambda *_: Answer(fence_agent.IS_OFF, "", 0.0)
+    )
+    seen = SimpleNamespace(cib=Configuration(town.cib))
+    (only,) = proposal.objections(NODE, seen, town, Deadline(60))
+    assert "says off" in only
