@@ -6,8 +6,6 @@ objection is a sentence, and --force overrules them all.
 
 from __future__ import annotations
 
-import os
-
 from vmha.heartbeat.cluster import sleepers
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.render.marks import MAINTENANCE
@@ -89,25 +87,6 @@ def unfenced(cib: Configuration) -> Iterator[str]:
         if not fencing.can_fence(cib, name):
             yield (
                 f"node {name} has no fence device: if it fails, its guests stay down"
-            )
-
-
-def without_password(live: Configuration, then: Configuration) -> Iterator[str]:
-    """Yield new fence devices whose password file is not on this node.
-
-    They could not log in, and Pacemaker would ask them in the place of the former ones.
-    Asked on a node of the cluster only.
-    """
-    for name in then.primitives:
-        given = then.parameters(name) or {}
-        path = given.get("password_file", "")
-        is_new = path != (live.parameters(name) or {}).get("password_file")
-        is_device = then.agent(name)[0] == "stonith"
-        if is_device and path and is_new and not os.path.exists(path):
-            yield (
-                f"fence device {name} could not log in: its password file {path} is "
-                "missing on this node; create it on every node, readable by root "
-                "only"
             )
 
 

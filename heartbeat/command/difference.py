@@ -91,13 +91,15 @@ def of(
     arguments: argparse.Namespace,
     streams: Streams,
 ) -> Proposal:
-    """Return what applying the file would do, with the objections of this node.
+    """Return what applying the file would do, with the objections of the nodes.
 
     A saved CIB may be of another cluster: then the files of this machine do not count.
     """
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.apply import objections
+    from vmha.agents.pacemaker import Cluster
+    from vmha.heartbeat.apply import passwords
     from vmha.heartbeat.apply.proposal import propose
+    from vmha.heartbeat.cluster.remote import Nodes
 
     found = propose(
         live, file, deadline, arguments.adopt, arguments.remove, streams.progress
@@ -105,7 +107,13 @@ def of(
     if "CIB_file" in streams.environ or getattr(arguments, "cib", None) is not None:
         return found
     before, after = Configuration(found.before), Configuration(found.after)
-    lacking = objections.without_password(before, after)
+    files = passwords.new_files(before, after)
+    if not files:
+        return found
+    nodes = Nodes(Cluster({}).node_name(deadline), streams.environ)
+    lacking, unasked = passwords.ask(files, before.members, nodes, deadline)
+    for warning in unasked:
+        streams.say(f"warning: {warning}")
     return found._replace(reasons=(*found.reasons, *lacking))
 
 

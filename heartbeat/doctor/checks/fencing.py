@@ -68,8 +68,9 @@ TOO_LOW = ("user", "callback")
     "An account with the privilege USER or a wrong password cannot switch the "
     "power. The monitors of many agents only read, and do not notice a missing "
     "privilege.",
-    "Give the account the privilege OPERATOR (Redfish: Operator) on the controller, "
-    "and check its password there and in the device's password_file.",
+    "Check that the device's password_file exists on the named node, and has the "
+    "controller's password. The account needs the privilege OPERATOR (Redfish: "
+    "Operator).",
     (CIB,),
 )
 def fence_account(evidence: Evidence) -> Iterator[Finding]:

@@ -10,9 +10,11 @@ import pytest
 from lab.clusters.examples import THREE
 from lxml import etree
 
-from vmha.agents import cib
+from vmha.agents import cib, pacemaker
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.apply import objections, proposal
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.apply import objections, passwords, proposal
+from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.command import difference
 from vmha.heartbeat.command.streams import Streams
@@ -32,7 +34,8 @@ def written(**paths: str) -> str:
         f'name="password_file" value="{path}"/></instance_attributes></primitive>'
         for name, path in paths.items()
     )
-    inside = f"<resources>{primitives}</resources>"
+    nodes = '<nodes><node id="1" uname="n1"/></nodes>'
+    inside = f"{nodes}<resources>{primitives}</resources>"
     return f"<cib><configuration>{inside}</configuration></cib>"
 
 
@@ -48,10 +51,27 @@ def test_a_new_fence_device_without_its_password_file_is_an_objection(
     there.write_text("secret")
     live = devices(old=str(missing))
     then = devices(old=str(missing), new1=str(there), new2=str(missing))
-    (said,) = objections.without_password(live, then)
+    files = passwords.new_files(live, then)
+    (said,), _ = passwords.ask(files, ["n1"], Nodes("n1", {}), Deadline(60))
     assert "new2" in said
     assert str(missing) in said
-    assert list(objections.without_password(then, then)) == []
+    assert passwords.new_files(then, then) == {}
+
+
+def test_every_node_is_asked_for_the_password_file(tmp_path):
+    class Three(Nodes):
+        def run(self, node, script, deadline):
+            if node == "n3":
+                raise Refused("ssh cannot reach it")
+            own = script.replace("/etc/secret", str(tmp_path / node))
+            said = super().run(self.own, own, deadline)
+            return said.replace(str(tmp_path / node), "/etc/secret")
+
+    (tmp_path / "n1").write_text("secret")
+    files, names = {"new": "/etc/secret"}, ["n1", "n2", "n3"]
+    (said,), (warning,) = passwords.ask(files, names, Three("n1", {}), Deadline(60))
+    assert "on n2;" in said
+    assert "not checked on n3" in warning
 
 
 def test_a_change_waits_for_maintenance_but_not_for_a_node_that_sleeps() -> None:
@@ -90,9 +110,10 @@ def test_diff_has_that_objection_on_a_node_but_not_for_a_saved_cib(
     live, then = map(etree.fromstring, texts)
     found = proposal.Proposal(live, then, (), (), (), (), ())
     monkeypatch.setattr(proposal, "propose", lambda *_: found)
+    monkeypatch.setattr(pacemaker.Cluster, "node_name", lambda *_: "n1")
     arguments = argparse.Namespace(adopt=False, remove=False, cib=saved)
     streams = Streams(io.StringIO(), io.StringIO(), environ)
     shown = difference.of(
-        live, parse(THREE, "vmha.yaml"), Deadline(1.0), arguments, streams
+        live, parse(THREE, "vmha.yaml"), Deadline(60), arguments, streams
     )
     assert bool(shown.reasons) == is_shown
