@@ -78,7 +78,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     forecast = origin.forecast(Deadline(LONGEST_S))
     progress = shown(streams)
     examined = arguments.failures or max(1, origin.tolerate)
-    plan = forecast.plan(examined, progress)
+    plan = forecast.promise(examined, progress)
     holds = _holds(plan, examined, origin.tolerate, forecast, progress)
     plan = plan._replace(warnings=(*plan.warnings, *origin.warnings))
     more = None

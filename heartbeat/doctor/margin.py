@@ -17,6 +17,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.protocol.files import write_atomically
+from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.notes import listed
 
@@ -70,7 +71,8 @@ def of(
     """
     if not cib.guests or not cib.nodes:
         return None
-    configured = _digest(etree.tostring(cib.root[0]), votes, wanted)
+    failing = fencing.known_to_fail(cib.configuration)
+    configured = _digest(etree.tostring(cib.root[0]), votes, wanted, failing)
     places = {name: one.nodes for name, one in observed.resources.items()}
     placed = _digest(places, {n: one.word for n, one in observed.nodes.items()})
     known = _remembered(path)
@@ -81,7 +83,7 @@ def of(
         margin = int(known["tolerates"]), wanted, str(known["text"])
         return Margin(*margin, age_s, is_current)
     began_s = time.monotonic()
-    plan = Forecast(cib.root, votes, deadline).plan(max(1, wanted), progress)
+    plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
     found = summed_up(plan, wanted)
     _remember(
         path,

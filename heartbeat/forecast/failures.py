@@ -107,6 +107,21 @@ class Forecast:
         there = (ONLINE, STANDBY, MAINTENANCE)
         return frozenset(n for n, word in self.now.nodes.items() if word not in there)
 
+    def promise(self, failures: Failures, progress: Progress | None = None) -> Plan:
+        """Return the plan that status and plan show: none holds if fencing fails.
+
+        A change is judged by ``plan``, since it may be the repair of that fencing.
+        """
+        plan = self.plan(failures, progress)
+        failing = fencing.known_to_fail(self.cib)
+        if not failing or not plan.tolerates:
+            return plan
+        why = (
+            f"the fence devices of {notes.listed([*failing])} have failed on the other "
+            "nodes, and no guest restarts without fencing (vmha check says why)"
+        )
+        return plan._replace(tolerates=0, unknown=why)
+
     def plan(self, failures: Failures, progress: Progress | None = None) -> Plan:
         """Return what happens on each failure: of one node, of up to N, of a "rack"."""
         losses = self._examined(failures)

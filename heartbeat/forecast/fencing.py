@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 ENABLED = ("fencing-enabled", "stonith-enabled")
 ASSUMED = "vmha-fence-all"
 """A device that only a forecast has, so that Pacemaker's scheduler goes on without."""
+PENDING, CANCELLED = "-1", "1"  # op-status
 WATCHDOG_TIMEOUT = ("fencing-watchdog-timeout", "stonith-watchdog-timeout")
 
 
@@ -76,6 +77,52 @@ def own_ways(cib: Configuration, node: str) -> list[tuple[str, ...]]:
     }
 
     return [way for way in ways(cib, node) if all(map(is_own, way))]
+
+
+def known_to_fail(cib: Configuration) -> tuple[str, ...]:
+    """Return the nodes that no other node could fence, by the devices' last results.
+
+    A device fails if it has failed on another node, and works on none of them. Its
+    result on the node that is lost says nothing about the others.
+    """
+    if not is_on(cib) or has_watchdog(cib):
+        return ()
+    results = _last_results(cib)
+
+    def fails(device: str, lost: str) -> bool:
+        seen = [
+            is_ok for node, is_ok in results.get(device, {}).items() if node != lost
+        ]
+        return bool(seen) and not any(seen)
+
+    def is_failing(node: str) -> bool:
+        found = ways(cib, node)
+        return bool(found) and all(any(fails(d, node) for d in way) for way in found)
+
+    return tuple(sorted(filter(is_failing, cib.members))) if results else ()
+
+
+def _last_results(cib: Configuration) -> dict[str, dict[str, bool]]:
+    """Return whether each device's last start or monitor on each node succeeded.
+
+    Stops and probes do not reach the controller.
+    """
+    found: dict[str, dict[str, bool]] = {}
+    path = "lrm/lrm_resources/lrm_resource[@class='stonith']"
+    for state in cib.root.iterfind("status/node_state"):
+        for device in state.iterfind(path):
+            done = [
+                (number(str(op.get("call-id"))), op.get("rc-code") == "0")
+                for op in device.iterfind("lrm_rsc_op")
+                if op.get("operation") == "start" or op.get("interval", "0") != "0"
+                if op.get("op-status") not in (PENDING, CANCELLED)
+            ]
+            if done:
+                # A monitor keeps its call ID; it is the failure that counts then.
+                _, is_ok = max(done, key=lambda one: (one[0], not one[1]))
+                name = str(device.get("id")).partition(":")[0]
+                found.setdefault(name, {})[str(state.get("uname"))] = is_ok
+    return found
 
 
 def _switches(cib: Configuration, device: str) -> frozenset[Switch]:
