@@ -12,17 +12,19 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import read_text
-from vmha.heartbeat.corosync import qdevice, quorum, timing
+from vmha.heartbeat.corosync import cards, qdevice, quorum, timing
 from vmha.heartbeat.corosync.timing import Timers
 
 CMAPCTL = "/usr/sbin/corosync-cmapctl"
+GETENT = "/usr/bin/getent"
+NETWORKS_S = 3.0
 _LINE = re.compile(r"^(\S+) \((\w+)\) = (.*)$")
 _RING = re.compile(r"^nodelist\.node\.(\d+)\.ring(\d+)_addr$")
 _NAME = re.compile(r"^nodelist\.node\.(\d+)\.name$")
@@ -51,7 +53,30 @@ def tell(deadline: Deadline) -> dict[str, object]:
         **read(keys, statistics(deadline)),
         "realtime": has_priority(pid(deadline)),
         "unvoted": list(qdevice.counted(quorum.of_settings(keys), deadline).unvoted),
+        **_networks(keys, deadline.part(NETWORKS_S)),
     }
+
+
+def _networks(keys: Mapping[str, str], deadline: Deadline) -> dict[str, object]:
+    """Return the slow bonds below the links, and whether node names are on a link."""
+    rings = [value for key, value in keys.items() if _RING.match(key)]
+    try:
+        below = process.run(["/bin/sh", "-c", cards.SCRIPT], deadline).stdout
+        linked = _resolved(rings, deadline)
+        named = _resolved(names(keys).values(), deadline)
+    except AgentError:
+        return {}
+    paths = [path for address, path in cards.read(below).items() if address in linked]
+    return {
+        "slow_bonds": sorted({bond for path in paths for bond in path.slow_bonds}),
+        "names_on_link": not linked.isdisjoint(named),
+    }
+
+
+def _resolved(hosts: Iterable[str], deadline: Deadline) -> set[str]:
+    """Return the addresses of these hosts; a process, because DNS may hang."""
+    said = process.run([GETENT, "ahosts", *hosts], deadline).stdout
+    return {line.split()[0] for line in said.splitlines() if line.strip()}
 
 
 def settings(deadline: Deadline) -> dict[str, str]:

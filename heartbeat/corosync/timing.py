@@ -24,7 +24,10 @@ SHORTEST_MS = 500
 """Three nodes on two busy processors kept it in every run; with 300 ms the survivors
 lost each other for a moment as well."""
 USUAL_MS = 1000
-"""Without a measurement: Corosync may then be silent for 0.8 s and nobody is fenced."""
+"""For two links on different cards, and for a cluster file without ``detection_ms``.
+Corosync may then be silent for 0.8 s and nobody is fenced."""
+PATIENT_MS = 3000
+"""For any other new cluster: it outlasts the 3 s that fast LACP needs to fail over."""
 UNPRIORITISED_MS = 3000
 """For a Corosync that waits for a processor like any program: its own default."""
 PER_NODE_MS = 125
@@ -77,8 +80,13 @@ def shortest(nodes: int) -> Timers:
 
 
 def usual(nodes: int) -> Timers:
-    """Return the timers of a cluster that nobody has measured."""
+    """Return the timers of a cluster with redundant links that nobody has measured."""
     return of_token(_grown(USUAL_MS, nodes))
+
+
+def patient(nodes: int) -> Timers:
+    """Return the timers of a cluster that must wait for a switch's failover."""
+    return of_token(_grown(PATIENT_MS, nodes))
 
 
 def _grown(token_ms: int, nodes: int) -> int:

@@ -2,7 +2,7 @@
 
 Called by ``vmha setup`` before the first fence device exists: neither the load nor a
 restart of the cluster can hurt anybody then. A measurement of seconds never justifies
-less than the usual timers.
+less than the first timers.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.corosync import timing
 from vmha.heartbeat.setup import plan
-from vmha.heartbeat.setup.steps import CLUSTER_S, START
+from vmha.heartbeat.setup.steps import CLUSTER_S, START, first_timers
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -39,7 +39,8 @@ pcs cluster config update totem token={{token_ms}}
 def is_open(site: Site) -> bool:
     """Return whether the cluster is unused, and still has its first timers."""
     is_used = any(map(plan.has_resources, site.machines))
-    return not is_used and site.timers == timing.usual(len(site.machines))
+    first = timing.usual(len(site.machines)), first_timers(site)
+    return not is_used and site.timers in first
 
 
 def fit(nodes: Nodes, site: Site) -> None:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import shares
+from vmha.heartbeat.corosync import cards
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -53,6 +54,8 @@ part memory; sed -n 's/^MemTotal: *\([0-9]*\) kB$/\1/p' /proc/meminfo
 part kvm; ls /dev/kvm
 part addresses; ip -o address show scope global | awk '{print $4}'
 part bridged; ip -o address show type bridge scope global | awk '{print $4}'
+part cards
+{cards}
 part shares; findmnt -rno TARGET -t nfs,nfs4,cifs,ceph,gfs2,ocfs2,fuse.glusterfs
 part mounts; grep -E '^(no )?device |^.(opts|nfsv4):' /proc/self/mountstats
 part unproven; ls /var/lib/vmha/unproven
@@ -147,6 +150,7 @@ class Machine(NamedTuple):
     warns_of: frozenset[str] = frozenset()
     failed_proofs: frozenset[str] = frozenset()
     locking: tuple[Share, ...] = ()
+    paths: Mapping[str, cards.Path] = {}
 
     @property
     def plain_addresses(self) -> tuple[str, ...]:
@@ -177,7 +181,7 @@ def script(others: Sequence[str]) -> str:
     """Return what the machine's shell is given."""
     wanted = (*PACKAGES, *TIME_KEEPERS, READS_CONTROLLERS, QDEVICE, QNETD)
     words = {"packages": wanted, "units": UNITS, "names": others}
-    made = SCRIPT
+    made = SCRIPT.replace("{cards}", cards.SCRIPT)
     for place, names in words.items():
         made = made.replace(f"{{{place}}}", shlex.join(names))
     return f"{{ {made}\n}} 2>/dev/null"
@@ -221,6 +225,7 @@ def parse(name: str, text: str, asked_s: float = 0.0, error_s: float = 0.0) -> M
         frozenset(parts["unproven"].split()),
         frozenset(parts["failed-proofs"].split()),
         tuple(filter(None, shares.read(parts["mounts"]).values())),
+        cards.read(parts["cards"]),
     )
 
 

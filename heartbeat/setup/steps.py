@@ -19,7 +19,7 @@ from typing import TypeVar
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.corosync import timing
+from vmha.heartbeat.corosync import cards, timing
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup import hosts, links, machine, plan
 from vmha.heartbeat.setup.plan import Site
@@ -267,7 +267,7 @@ class Steps:
     def _make_cluster(self, step: Step, site: Site) -> None:
         """Let pcs make the cluster, after what was there of none or half a one."""
         self.run(step.nodes, DESTROY, Deadline(CLUSTER_S))
-        words = shlex.join(cluster_words(self._cluster, site.addresses))
+        words = shlex.join(cluster_words(self._cluster, site))
         self.let_pcs(MAKE_CLUSTER.format(setup=words), site)
 
     def _join(self, step: Step, site: Site) -> None:
@@ -348,12 +348,21 @@ class Steps:
         return {n: a for n, a in answers.items() if not isinstance(a, AgentError)}
 
 
-def cluster_words(cluster: str, rings: Mapping[str, Sequence[str]]) -> list[str]:
+def first_timers(site: Site) -> timing.Timers:
+    """Return the timers of a new cluster: short only if no card carries all links."""
+    rings = site.addresses
+    is_redundant = all(
+        cards.are_redundant(rings[m.name], m.paths) for m in site.machines
+    )
+    return (timing.usual if is_redundant else timing.patient)(len(rings))
+
+
+def cluster_words(cluster: str, site: Site) -> list[str]:
     """Return what ``pcs cluster setup`` is given: names, a link for each network.
 
-    The timers are those that ``vmha render`` writes.
+    The timers are those that ``vmha render`` writes for the file of this cluster.
     """
-    timers = timing.wanted(None, len(rings))
+    rings, timers = site.addresses, first_timers(site)
     words = [cluster]
     for name, addresses in rings.items():
         words += [name, *(f"addr={address}" for address in addresses)]

@@ -99,7 +99,11 @@ def _least(
     nodes: int,
 ) -> tuple[str, str, int]:
     """Return the token that no good measurement makes shorter: why, where, how long."""
+    # A brief or incomplete measurement sees no failover of a switch.
+    running_ms = max((one.token_ms for one in measured), default=0)
     usual_ms = timing.usual(nodes).token_ms
+    if running_ms == timing.patient(nodes).token_ms:
+        usual_ms = running_ms
     limits = [(SHORTEST, "", timing.shortest(nodes).token_ms)]
     if seconds < ENOUGH_S:
         limits.append((BRIEF, "", usual_ms))

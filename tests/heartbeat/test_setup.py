@@ -62,7 +62,7 @@ def made(folder: Path) -> str:
     if shutil.which("pcs") is None:
         pytest.skip("needs pcs")
     path = folder / "corosync.conf"
-    words = steps.cluster_words("vms", site("").addresses)
+    words = steps.cluster_words("vms", site(""))
     command = ["pcs", "cluster", "setup", *words, "--corosync_conf", str(path)]
     subprocess.run(command, check=True, timeout=60)
     return path.read_text()

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from vmha.agents.cib import is_true
 from vmha.heartbeat.corosync import qdevice, timing
 from vmha.heartbeat.doctor.check import (
+    CIB,
     FACTS,
     Answer,
     Finding,
@@ -14,6 +16,7 @@ from vmha.heartbeat.doctor.check import (
     check,
 )
 from vmha.heartbeat.doctor.evidence import Evidence, Reading
+from vmha.heartbeat.forecast.notes import counted
 
 SLOW_S = 6.0
 """A detection that is worth a hint."""
@@ -53,7 +56,7 @@ def corosync_token(evidence: Evidence) -> Iterator[Answer]:
         problem = _too_short(corosync, token_ms)
         if problem:
             yield Finding(f"node {node}", f"{problem}; {cost} now")
-        elif cost_s > SLOW_S and token_ms > 2 * _usual_ms(corosync):
+        elif cost_s > SLOW_S and token_ms > _patient_ms(corosync):
             hints.append(f"{cost}; vmha timing measures whether less is possible")
     if hints:
         yield Finding("the cluster", sorted(hints)[0], Severity.INFO)
@@ -87,8 +90,8 @@ def _too_short(corosync: Reading, token_ms: float) -> str:
     return ""
 
 
-def _usual_ms(corosync: Reading) -> int:
-    return timing.usual(int(corosync.number("nodes") or 2)).token_ms
+def _patient_ms(corosync: Reading) -> int:
+    return timing.patient(int(corosync.number("nodes") or 2)).token_ms
 
 
 @check(
@@ -129,3 +132,51 @@ def witness_vote(evidence: Evidence) -> Iterator[Answer]:
             missing.update(corosync.texts("unvoted"))
     for node in sorted(missing):
         yield Finding(f"node {node}", "it does not have the vote of the witness")
+
+
+@check(
+    "slow-lacp",
+    "Corosync runs over a bond with slow LACP",
+    Severity.WARNING,
+    "If a port of the bond stops forwarding but keeps its carrier, slow LACP needs "
+    "90 s to notice it, and fast LACP 3 s. A node without links so long is fenced.",
+    "Set lacp_rate=fast on the bond and on the switch.",
+    (FACTS + "corosync",),
+)
+def slow_lacp(evidence: Evidence) -> Iterator[Finding]:
+    """Look at the bonds below the addresses of each node's links."""
+    for node, corosync in evidence.parts("corosync"):
+        for bond in corosync.texts("slow_bonds"):
+            yield Finding(f"node {node}", f"{bond} has lacp_rate=slow")
+
+
+OWN_NETWORK = ("migration_network_suffix", "migrateuri")
+
+
+@check(
+    "migration-on-ring",
+    "Migrations share Corosync's only link",
+    Severity.WARNING,
+    "A live migration fills its network. If Corosync's packets are lost meanwhile, a "
+    "healthy node is fenced.",
+    "Give Corosync a second link, or give the guests a network for migrations "
+    "(migration_network_suffix).",
+    (CIB, FACTS + "corosync"),
+)
+def migration_on_ring(evidence: Evidence) -> Iterator[Finding]:
+    """Look whether the node names, to which guests migrate, lead onto the one link."""
+    is_shared = any(
+        corosync.number("links") == 1 and corosync.flag("names_on_link")
+        for _, corosync in evidence.parts("corosync")
+    )
+    guests = [
+        guest.id
+        for guest in evidence.cib.guests
+        if is_true(guest.meta.get("allow-migrate"))
+        and not any(map(guest.parameters.get, OWN_NETWORK))
+    ]
+    if is_shared and guests:
+        yield Finding(
+            "the cluster",
+            f"this link carries the migrations of {counted(len(guests), 'guest')}",
+        )

@@ -280,7 +280,8 @@ def test_names_that_no_cluster_can_have_are_refused(
         (1000, "", 2000, ["4400"]),
         (1000, "", 500, []),
         (1000, GUEST, 2000, []),
-        (3000, "", 4000, ["6600"]),
+        (3000, "", 1000, ["6600"]),
+        (3500, "", 4000, ["7700"]),
     ],
 )
 def test_only_a_new_cluster_gets_the_measured_timers_and_never_shorter_ones(

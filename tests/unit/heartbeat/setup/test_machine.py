@@ -62,6 +62,7 @@ node2 ssh-ed25519 AAAAtwo
 4
 @@secrets
 @@bridged
+@@cards
 @@shares
 @@mounts
 @@unproven
