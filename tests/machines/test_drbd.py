@@ -32,6 +32,7 @@ def test_the_guest_survives_its_node_and_the_mirror_heals(pair, web):
     dead = web.lose_its_node()
     survivor = pair.other(dead)
     assert "drbd-fence-by-handler" in survivor.run(CONSTRAINTS)
+    survivor.run(guest.THROTTLE)
     pair.bring_back(dead)
     survivor.until("drbdadm dstate web | grep -x UpToDate/UpToDate")
     survivor.until(f"! {CONSTRAINTS} | grep drbd-fence-by-handler")

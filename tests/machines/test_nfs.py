@@ -18,9 +18,6 @@ HOLD = """
 """
 IS_LOCKED = 'grep "POSIX.*:$(stat -c %i /guests/{}.qcow2) " /proc/locks'
 OPEN = "qemu-io -c quit /srv/guests/held.qcow2"
-# The guest's BIOS spins while its disk waits. Its node's clock then runs at a fifteenth
-# of the server's (machine.CLOCK), and the node may miss the grace time.
-THROTTLE = "virsh schedinfo web --live --set vcpu_quota=10000"
 FAILURE = re.compile(r'<failure op_key="(.*?)_.* exitstatus="(.*?)"')
 
 
@@ -48,7 +45,7 @@ def test_with_the_default_lease_the_guest_survives_its_node(pair, web, figures):
 def test_the_guest_runs_on_while_the_lease_is_shortened(pair, web):
     node = web.home
     boots = web.said(node, "found")
-    node.run(THROTTLE)
+    node.run(guest.THROTTLE)
     pair.type("The server's lease")
     # The server expires no client before its whole grace time is over. Only it is asked
     # meanwhile: a node that is kept busy would be too slow to reclaim its locks.

@@ -40,6 +40,9 @@ KVM = f"""\
   </devices>
 </domain>
 """
+# The guest's BIOS spins while its disk waits. Its node's clock then runs at a fifteenth
+# of the others' (machine.CLOCK): it may miss a grace time, or a node that joins.
+THROTTLE = "virsh schedinfo web --live --set vcpu_quota=10000"
 
 
 def definition(path: str) -> str:
