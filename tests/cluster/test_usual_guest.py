@@ -131,6 +131,7 @@ def test_its_copy_boots_in_a_drill_and_as_a_clone_with_an_empty_tpm(lab):
     mark(lab)
     vmha(node, "backup", "create", GUEST)
     kept = mark(lab)
+    usual.add_loop_devices(node)
     (trial,) = answer(node, "backup", "drill", GUEST, "--timeout", "400")["trials"]
     assert trial["outcome"] == "passed"
     vmha(node, "clone", GUEST, CLONE, "--address", "192.0.2.6/24", "--yes")

@@ -165,3 +165,10 @@ def await_address(lab: Lab, address: str) -> None:
     """Wait until the guest answers its node over its network card."""
     node, ping = home(lab), ["ping", "-c", "1", "-W", "1", address]
     until(60, lambda: node.run(ping, check=False).code == 0, f"{address} is silent")
+
+
+def add_loop_devices(node):
+    """Give a node what a restore drill needs; it has no devtmpfs that would."""
+    os.mknod(node.path("/dev/loop-control"), 0o020660, os.makedev(10, 237))
+    for minor in range(64):
+        os.mknod(node.path(f"/dev/loop{minor}"), 0o060660, os.makedev(7, minor))

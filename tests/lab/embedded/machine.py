@@ -42,7 +42,6 @@ DEVICES = {
     "net/tun": (10, 200),
     "tty": (5, 0),
 }
-LOOP_DEVICES = 64  # for restore drills; a node has no devtmpfs that would add them
 LINKS = {
     "fd": "/proc/self/fd",
     "stdin": "/proc/self/fd/0",
@@ -180,9 +179,6 @@ class Machine:
         os.mkdir(f"{dev}/net")
         for name, (major, minor) in DEVICES.items():
             _node(f"{dev}/{name}", 0o020666, major, minor)
-        _node(f"{dev}/loop-control", 0o020660, 10, 237)
-        for minor in range(LOOP_DEVICES):
-            _node(f"{dev}/loop{minor}", 0o060660, 7, minor)
         for name, target in LINKS.items():
             os.symlink(target, f"{dev}/{name}")
         quiet = ns.MS_NOSUID | ns.MS_NODEV
