@@ -25,7 +25,7 @@ _OTHERS = ("lustre", "9p", "virtiofs", "beegfs", "orangefs", "vxfs")  # and all 
 MOUNTS = "/proc/self/mountinfo"
 READLINK = "/usr/bin/readlink"
 CAPABILITIES = ("swtpm", "socket", "--print-capabilities")
-ANSWERS_S = 3.0
+ANSWERS_S, PATIENT_S = 3.0, 20.0
 
 
 class Store(NamedTuple):
@@ -130,10 +130,14 @@ def migration_problem(found: Firmware) -> str:
 
 def objection(parsed: Document, deadline: Deadline) -> str:
     """Return why a migration must not begin; an unexamined TPM may lose its state."""
-    if not firmware.tpm_path(parsed):
-        return ""
     try:
-        return migration_problem(look(parsed, deadline))
+        # Pacemaker restarts a guest that is refused, so ask little, and wait long.
+        limit = deadline.part(PATIENT_S)
+        tpm = _store(firmware.tpm_path(parsed), limit)
+        if tpm is None or not tpm.is_shared:
+            return ""
+        migrates = '"cmdarg-migration"' in _output(CAPABILITIES, limit)
+        return migration_problem(Firmware(None, tpm, migrates))
     except AgentError as silence:
         return f"it is unknown whether its TPM state would survive ({silence})"
 

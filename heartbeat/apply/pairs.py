@@ -44,9 +44,7 @@ class Pairs:
 
         ``alone``: there may be no others beside them.
         """
-        for one in self._owner.iterfind(self._tag):
-            if one.get("id") == self._own_set:  # as earlier versions named it
-                one.set("id", container_id(self._own_set))
+        self._rename_set()
         present = self._present()
         refused: dict[str, str] = {}
         for name, value in sorted(wanted.items()):
@@ -65,6 +63,16 @@ class Pairs:
         strange = [n for n, p in self._present().items() if n not in wanted]
         self.others = tuple(sorted(strange))
         return refused
+
+    def _rename_set(self) -> None:
+        """Give the set of an earlier version today's id; a node may still have one."""
+        sets = {str(one.get("id")): one for one in self._owner.iterfind(self._tag)}
+        former, own = sets.get(self._own_set), sets.get(container_id(self._own_set))
+        if former is not None and own is not None:
+            own.extend(list(former))
+            self._owner.remove(former)
+        elif former is not None:
+            former.set("id", container_id(self._own_set))
 
     def _present(self) -> dict[str, etree._Element]:
         return {

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.heartbeat.apply.target import canonical
+from vmha.heartbeat.render.cib import container_id
 
 FOLDER = "/var/lib/vmha/undo"
 KEPT = 20
@@ -41,12 +42,22 @@ def steps(before: etree._Element, after: etree._Element) -> list[Step]:
     found = []
     for key in dict.fromkeys([*old, *new]):
         was, becomes = old.get(key), new.get(key)
-        if _is(was, becomes):
+        if _is(_without_set_ids(was), _without_set_ids(becomes)):
             continue
         following = was.getnext() if was is not None else None
         next_id = str(following.get("id")) if following is not None else ""
         found.append(Step(key[0], key[1], was, becomes, next_id))
     return found
+
+
+def _without_set_ids(element: etree._Element | None) -> etree._Element | None:
+    """Return a copy for a comparison in which a renamed set of pairs is no change."""
+    if element is None:
+        return None
+    bare = copy.deepcopy(element)
+    for one in bare.iterfind(".//nvpair/.."):
+        one.set("id", str(one.get("id")).removeprefix(container_id("")))
+    return bare
 
 
 def _elements(cib: etree._Element) -> dict[tuple[str, str], etree._Element]:

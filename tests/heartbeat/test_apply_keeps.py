@@ -8,6 +8,7 @@ from lab.clusters.commanded import Vmha
 from lxml import etree
 
 from vmha.agents.cib import Configuration
+from vmha.heartbeat.apply import undo
 from vmha.heartbeat.cluster.live import Cluster
 
 FAILED = """\
@@ -74,3 +75,26 @@ def test_wait_fails_for_a_start_that_fails_meanwhile(vmha, monkeypatch):
     assert answer["problem"] == "web1 failed to start on n1 (no such disk)"
     vmha.edit("web3.xml", "other.xml")
     assert apply(vmha, "--wait", "5") == 0, "an earlier failure is not this one's"
+
+
+def test_undo_is_not_about_guests_whose_sets_were_only_renamed(vmha):
+    assert apply(vmha) == 0, vmha.said
+    vmha.cib.write_text(vmha.cib.read_text().replace('id="by-vmha-', 'id="vmha-'))
+    before = vmha.configured()
+    vmha.edit("web3.xml", "other.xml")
+    assert apply(vmha) == 0, vmha.said
+    assert [step.ident for step in undo.steps(before, vmha.configured())] == ["web3"]
+
+
+def test_a_set_that_an_older_node_has_added_is_merged(vmha):
+    def add(cib):
+        own = cib.find(".//primitive[@id='web1']/meta_attributes")
+        ident = own.get("id").removeprefix("by-")
+        own.addnext(etree.Element(own.tag, id=ident))
+        etree.SubElement(own.getnext(), "nvpair", id="a", name="a", value="1")
+
+    assert apply(vmha) == 0, vmha.said
+    vmha.change(add)
+    vmha.edit("web3.xml", "other.xml")
+    assert apply(vmha) == 0, vmha.said
+    assert Configuration(vmha.configured()).meta("web1")["a"] == "1"

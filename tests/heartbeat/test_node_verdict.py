@@ -52,7 +52,7 @@ TEXT = "it says 'At or Above (>=)' & \"more\""
     [
         (LEAVE, DISK, LEAVE, False),
         (NO_NEW_GUESTS, DISK, LEAVE, False),
-        (NO_NEW_GUESTS, FAN, NO_NEW_GUESTS, False),
+        (NO_NEW_GUESTS, FAN, NO_NEW_GUESTS, True),
         (NO_NEW_GUESTS, PRESSURE, NO_NEW_GUESTS, True),
         (GOOD, TEMPERATURE, GOOD, True),
     ],

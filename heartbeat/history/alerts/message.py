@@ -88,7 +88,7 @@ def _is_notable(event: Event, state: State) -> bool:
     if event.kind == kinds.LOST:
         return event.subject not in (*state.asleep, *state.guest_nodes)
     if event.kind == kinds.DEGRADED:
-        return event.subject in state.guests
+        return True  # of a storage guard, it is the only sign that all guests hang
     return event.result != OK or event.kind == kinds.FENCED
 
 
@@ -107,7 +107,7 @@ def _restarted(reports: Sequence[Report]) -> set[str]:
 def _calm(events: Sequence[Event], restarted: Collection[str]) -> str:
     """Return the first line for a cluster that has nothing left to repair."""
     if degraded := {e.subject for e in events if e.kind == kinds.DEGRADED}:
-        return f"Check {_names(degraded)}: Pacemaker does not repair a degraded guest."
+        return f"Check {_names(degraded)}: Pacemaker does not repair that."
     if restarted:
         return (
             f"All guests run. {_names(restarted)} could not move live and "

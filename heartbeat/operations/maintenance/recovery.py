@@ -7,6 +7,7 @@ guests return.
 
 from __future__ import annotations
 
+from vmha.agents.health.node.findings import NO_NEW_GUESTS
 from vmha.heartbeat.clusterfile.guesses import listed
 
 TYPE_CHECKING = False
@@ -35,7 +36,8 @@ def lacking(node: str, others: Iterable[str], seen: Observed) -> str:
     why = absence(node, seen)
     if why:
         return why
-    if seen.nodes[node].health != GOOD:
+    # With a lesser fault it still takes over if another node fails; standby would not.
+    if not seen.nodes[node].health.startswith((GOOD, NO_NEW_GUESTS)):
         return f"its health is {seen.nodes[node].health}"
     states = {name: seen.resources.get(name) for name in others}
     down = [n for n, one in states.items() if one is None or node not in one.nodes]

@@ -121,13 +121,13 @@ def _opened(machine: Machine) -> dict[str, int]:
 def _is_used(machine: Machine, block: str, opened: dict[str, int]) -> bool:
     """Return whether a guest or a mount has a device open, or one that is built on it.
 
-    A partition or logical volume is a holder, and opens the device once. A holder
+    A partition or logical volume is a holder, and opens the device once. A device
     without a count, such as a software RAID, is taken as used.
     """
     holders = machine.names(f"sys/block/{block}/holders")
-    return opened.get(block, 0) > len(holders) or any(
-        one not in opened or _is_used(machine, one, opened) for one in holders
-    )
+    if block not in opened or opened[block] > len(holders):
+        return True
+    return any(_is_used(machine, one, opened) for one in holders)
 
 
 def _names(disks: list[str]) -> str:

@@ -55,7 +55,8 @@ def test_degraded_is_not_reported_as_failed():
     said = message(record(100, "monitor", 190, "OCF_DEGRADED"))
     assert said.subject == "db is degraded"
     assert "Nothing to do" not in said.text
-    assert message(record(100, "monitor", 190, "", resource="health")) is None
+    guard = message(record(100, "monitor", 190, "", resource="guests-guard"))
+    assert guard.subject == "guests-guard is degraded"
 
 
 def test_a_guest_that_a_failed_migration_has_restarted_is_reported_with_the_reason():

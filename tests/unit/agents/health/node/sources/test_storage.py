@@ -237,8 +237,17 @@ def test_each_disk_of_a_raid_controller_is_asked_and_has_its_own_name(tmp_path):
         ("dm-1", "dm-0:1\ndm-1:1", LEAVE),
         ("md0", "dm-0:1", LEAVE),
         ("dm-1", Unreachable("it hangs"), LEAVE),
+        ("", Unreachable("it hangs"), LEAVE),
     ],
-    ids=["left over", "a guest's", "partitioned", "volume", "RAID", "no counts"],
+    ids=[
+        "left over",
+        "a guest's",
+        "partitioned",
+        "volume",
+        "RAID",
+        "no counts",
+        "none",
+    ],
 )
 def test_guests_leave_only_for_a_lost_disk_that_is_used(
     tmp_path, holder, opened, verdict
