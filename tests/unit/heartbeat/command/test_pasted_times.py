@@ -110,7 +110,7 @@ def test_pacemakers_times_are_shown_in_the_same_form_and_zone(when):
     assert SHOWN in shown(found)[0]
     assert SHOWN in shown(found, all=True)[0]
     failure = observed.Failure("db1", "start", "n1", "no disk", when)._asdict()
-    answer = {"guest": "db1", "node": "n1", "why": "", "nodes": {}}
+    answer = {"guest": "db1", "node": "n1", "state": "runs", "why": "", "nodes": {}}
     out = io.StringIO()
     explain.show({**answer, "failures": [failure]}, Streams(out, out, {}))
     assert SHOWN in out.getvalue()
