@@ -8,6 +8,7 @@ from cluster.test_doctor import connect
 from lab.backups import killing
 from lab.backups.model import Model
 from lab.backups.site import BLOCK, BLOCKS, Answer, Site, blocks
+from lab.storage import Storage
 from lab.waiting import until
 
 from vmha.heartbeat.records import attempts, protection
@@ -50,11 +51,12 @@ class Cluster:
 
     GUEST, FORMATS, copied = GUEST, Site.FORMATS, Site.copied
 
-    def __init__(self, lab):
+    def __init__(self, lab, folder):
         self.lab, self.clock = lab, (0.0, False)
+        self.storages = [Storage(folder / node.name) for node in lab.nodes]
         self.NODES = [node.name for node in lab.nodes]
         self.shared = lab.directory / "shared"
-        self.folder = self.shared / "storage" / GUEST
+        self.folder = self.shared / "db1-copies" / GUEST
 
     def node(self):
         self.lab.wait_idle()
@@ -120,8 +122,8 @@ class Cluster:
         self._home()
 
     def fill(self, left_bytes):
-        for node in self.lab.nodes:
-            node.storage.work() if left_bytes is None else node.storage.fail("full")
+        for storage in self.storages:
+            storage.work() if left_bytes is None else storage.fail("full")
 
     def new_guest(self):
         if GUEST in self.lab.cluster.resources():
@@ -145,20 +147,20 @@ class Cluster:
 
 
 @pytest.fixture
-def site(lab):
+def site(lab, tmp_path):
     connect(lab)
-    for node in lab.nodes:
+    found = Cluster(lab, tmp_path)
+    for node, storage in zip(lab.nodes, found.storages):
         node.run(["mkdir", "-p", STORE])
-        node.mount_storage(STORE)
-    found = Cluster(lab)
+        storage.serve(found.folder.parent, STORE, node.init().pid)
     found.new_guest()
     yield found
     found.fill(None)
     lab.cluster.pcs("resource", "delete", GUEST, timeout_s=STEP_S)
-    lab.cluster.run(["sh", "-c", f"rm -rf /shared/db1* {STORE}/{GUEST}"])
-    for node in lab.nodes:
+    lab.cluster.run(["sh", "-c", "rm -rf /shared/db1*"])
+    for node, storage in zip(lab.nodes, found.storages):
         node.run(["rm", "-f", protection.NOTES, attempts.PATH])
-        node.storage.end()
+        storage.end()
         node.run(["umount", STORE])
 
 
