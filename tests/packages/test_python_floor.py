@@ -22,6 +22,8 @@ from packages.overlay import OverlayRoot
 from packages.test_build import modules
 from packages.test_installed import METADATA
 
+from vmha.heartbeat.corosync.conf import LOG_FOLDERS
+
 SUITE = "bullseye"
 NEEDED = [
     "python3",
@@ -79,6 +81,9 @@ def test_the_metadata_is_the_same(
 def test_plan_render_check_and_import_say_the_same(
     old: OverlayRoot, tmp_path: Path
 ) -> None:
+    for folder in LOG_FOLDERS:  # a rendered corosync.conf names the one that exists
+        if Path(folder).is_dir():
+            old.output(["mkdir", "-p", folder])
     with ThreadPoolExecutor() as both:
         there = both.submit(installed_in, old)
         here = both.submit(from_the_tree, tmp_path, has_tools=False)
