@@ -7,7 +7,6 @@ of copies.
 
 from __future__ import annotations
 
-import errno
 import grp
 import hashlib
 import os
@@ -20,6 +19,7 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import images
 from vmha.heartbeat.records.copies import NVRAM, RECORD, TPM, Copy, Origin
+from vmha.heartbeat.records.restores import sync_folder
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ def keep(place: Path, contents: Mapping[str, bytes]) -> dict[str, str]:
     for name, content in contents.items():
         _write(place / name, content)
     for folder in folders:
-        _flush_folder(folder)
+        sync_folder(folder)
     return {name: hashlib.sha256(one).hexdigest() for name, one in contents.items()}
 
 
@@ -105,7 +105,7 @@ def record(place: Path, copy: Copy) -> None:
     _write(new, copy.text().encode())
     new.rename(place / RECORD)
     for folder in (place, place.parent, place.parent.parent):
-        _flush_folder(folder)
+        sync_folder(folder)
 
 
 def _write(path: Path, content: bytes) -> None:
@@ -113,14 +113,3 @@ def _write(path: Path, content: bytes) -> None:
         path.write_bytes(content)
     if path.read_bytes() != content:
         raise Refused(f"{path} does not read back as written")
-
-
-def _flush_folder(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    except OSError as error:
-        if error.errno != errno.EINVAL:  # this file system has no such call: fsync(2)
-            raise
-    finally:
-        os.close(descriptor)
