@@ -119,7 +119,7 @@ class Planner:
             answers = self._hosts.ask(DEFINED.format(shlex.quote(uri)))
             has = [node for node, said in answers.items() if _lists(said, name)]
             if has:
-                return None  # if this node is not among them, it says so itself
+                return None  # reading it on this node then fails with the reason
         self._notes.append("the guest's definition is lost: it gets that of the copy")
         return File(path, path) if path else Persistent(then.text_at("uuid"), uri)
 
