@@ -20,6 +20,7 @@ from vmha.heartbeat.clusterfile import (
     document,
     entries,
     exclusions,
+    former,
     ineffective,
     limits,
     references,
@@ -69,6 +70,7 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     problems += secrets.problems(root)
     problems += references.problems(root, places, guesser)
     problems += exclusions.problems(root, guesser)
+    problems += former.problems(root)
     problems += rules.problems(placed, places)
     if problems:
         problems += entries.sizes_missing(root)
@@ -84,7 +86,7 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
         entries.classes(root),
         tuple(sorted({one.rule for one in placed}, key=repr)),
         entries.policy(root),
-        root["cluster"].get("detection_ms"),
+        former.detection_ms(root),
         entries.two_node(root),
         entries.qdevice(root),
         root.section("quorum").get("tie_break_s"),
@@ -95,7 +97,8 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     problems += controllers.problems(root, file)
     if problems:
         raise BadClusterFile(path, _in_order(problems))
-    return replace(file, warnings=ineffective.warnings(file, placed))
+    warnings = (*ineffective.warnings(file, placed), *former.warnings(root))
+    return replace(file, warnings=warnings)
 
 
 def _without_echo(

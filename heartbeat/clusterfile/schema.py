@@ -115,9 +115,10 @@ class _Finding:
         return sum(kind in self._value for kind in RULES) > 1
 
     def _unknown(self) -> Iterator[Problem]:
-        known = list(self._schema["properties"])
+        declared = self._schema["properties"]
+        known = [key for key, part in declared.items() if not part.get("deprecated")]
         for key in self._value:
-            if key in known or key in self._value.odd:
+            if key in declared or key in self._value.odd:
                 continue
             if secrets.is_secret(key):
                 continue

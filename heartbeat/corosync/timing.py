@@ -40,7 +40,7 @@ LOOK_MS = 200
 """knet sends pings and looks at their answers at these intervals, whatever is set."""
 
 _DEFAULT_MS = 3000
-_DEFAULT_PER_NODE_MS = 650
+DEFAULT_PER_NODE_MS = 650
 
 
 class Timers(NamedTuple):
@@ -127,7 +127,7 @@ def configured(conf: Section) -> Timers:
     nodes = len(conf.first("nodelist").inner.get("node", []))
     token_ms = _number(words.get("token"), _DEFAULT_MS)
     if nodes > 2:
-        per_node_ms = _number(words.get("token_coefficient"), _DEFAULT_PER_NODE_MS)
+        per_node_ms = _number(words.get("token_coefficient"), DEFAULT_PER_NODE_MS)
         token_ms += (nodes - 2) * per_node_ms
     return Timers(token_ms, _number(words.get("consensus"), token_ms * 6 // 5))
 
