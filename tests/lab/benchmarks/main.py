@@ -13,6 +13,7 @@ from pathlib import Path
 
 from lab.benchmarks import cost, fencing, health, listener, table
 from lab.benchmarks.cost import OURS, THEIRS, THEIRS_TUNED, Row
+from lab.benchmarks.failover.scenarios import SCENARIOS, USUAL
 from lab.benchmarks.listener import Watched
 from lab.benchmarks.meter import facts
 from lab.checkout import ocf_root
@@ -58,6 +59,7 @@ def _arguments() -> argparse.Namespace:
     )
     copies.add_argument("--mib", type=int, default=2048, help="the size of the disk")
     copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
+    _failover_arguments(which.add_parser("failover", help="a full node is lost"))
     which.add_parser("forecast", help="vmha plan on large clusters")
     speed = which.add_parser("speed", help="the tests that assert times, one by one")
     speed.add_argument("tiers", nargs="*", metavar="TIER", help="only those of these")
@@ -70,6 +72,31 @@ def _arguments() -> argparse.Namespace:
     if options.what == "speed" and options.json:
         parser.error("speed writes no JSON; it prints its figures")
     return options
+
+
+def _failover_arguments(parser: argparse.ArgumentParser) -> None:
+    def scenario(name: str) -> str:
+        if name not in SCENARIOS:
+            raise argparse.ArgumentTypeError(f"choose from {', '.join(SCENARIOS)}")
+        return name
+
+    text = f"{', '.join(USUAL)} (default: all of these), or no-answer"
+    parser.add_argument("only", nargs="*", type=scenario, metavar="SCENARIO", help=text)
+    for flag, least, default in (("--rounds", 1, 3), ("--guests", 2, 25)):
+        parser.add_argument(
+            flag,
+            type=int,
+            choices=range(least, 100),
+            default=default,
+            metavar="N",
+            help=f"default: {default}",
+        )
+
+
+def _failover(options: argparse.Namespace) -> int:
+    from lab.benchmarks.failover.shown import run
+
+    return run(options.only or USUAL, options.rounds, options.guests, options.json)
 
 
 def _agents(options: argparse.Namespace) -> int:
@@ -261,6 +288,7 @@ COMMANDS = {
     "agents": _agents,
     "backup": _backup,
     "behaviour": _behaviour,
+    "failover": _failover,
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
