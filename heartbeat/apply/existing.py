@@ -40,6 +40,8 @@ def fitted(
     present = Cib(live).primitives
     timed = (_with_own_start(one, present.get(one.id)) for one in wanted.resources)
     wanted = _with_freeze(Cib(live), replace(wanted, resources=tuple(timed)))
+    own = {n: text for n, text in Cib(live).options.items() if n in wanted.defaults}
+    wanted = replace(wanted, properties={**wanted.properties, **own})
     if not any(one.agent == health.AGENT for one in wanted.resources):
         return wanted, ()
     why = health.obstacle(Cib(live)) or _loose(Cib(live), wanted)

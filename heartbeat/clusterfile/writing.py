@@ -205,6 +205,9 @@ def _policy(policy: Policy) -> Fields:
         migration_limit=policy.migration_limit,
         guest_overhead_mib=policy.guest_overhead_mib,
         health=policy.health,
+        load_threshold_percent=policy.load_threshold_percent,
+        node_action_limit=policy.node_action_limit,
+        batch_limit=policy.batch_limit,
     )
     default = Policy()
     return {k: v for k, v in given.items() if v != getattr(default, k)}

@@ -18,11 +18,12 @@ from vmha.heartbeat.doctor.checks import (
     locks,
     operations,
     placement,
+    throttle,
 )
 
 _TOPICS = {
     "Fencing": (fence_devices, fencing),
-    "Cluster": (cluster, corosync),
+    "Cluster": (cluster, throttle, corosync),
     "Placement": (placement,),
     "Health of nodes": (health,),
     "Guests": (guests, operations, locks, hosts),

@@ -21,7 +21,7 @@ from vmha.heartbeat.importing import acceptable, fencing, remains, rules
 from vmha.heartbeat.importing import corosync as imported_corosync
 from vmha.heartbeat.importing.cluster import Live
 from vmha.heartbeat.importing.sizes import Sizes
-from vmha.heartbeat.render import alerts, backup, health, tiebreak
+from vmha.heartbeat.render import alerts, backup, health, throttle, tiebreak
 from vmha.heartbeat.render.marks import MARK, MARKED, is_marked
 from vmha.heartbeat.render.model import ClusterFile, Guest, Node, Policy
 from vmha.heartbeat.render.scores import UNMANAGED_PRIORITY, written_priority
@@ -84,6 +84,9 @@ def imported(
         policy=Policy(
             migration_limit=int(limit) if limit.isdigit() else None,
             health=_health(asked, left_out),
+            load_threshold_percent=throttle.chosen(options, throttle.LOAD),
+            node_action_limit=throttle.chosen(options, throttle.NODE_LIMIT),
+            batch_limit=throttle.chosen(options, throttle.BATCH_LIMIT),
         ),
         detection_ms=imported_corosync.detection_ms(conf),
         two_node=imported_corosync.two_node(conf, len(nodes), left_out),

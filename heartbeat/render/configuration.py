@@ -124,7 +124,10 @@ class Alert:
 
 @dataclass(frozen=True)
 class Configuration:
-    """A whole configuration; each tuple sorted by id, since order changes placement."""
+    """A whole configuration; each tuple sorted by id, since order changes placement.
+
+    ``defaults`` names the properties for which a running cluster keeps its own value.
+    """
 
     properties: Mapping[str, str]
     nodes: tuple[NodeSettings, ...]
@@ -132,3 +135,4 @@ class Configuration:
     constraints: tuple[Constraint, ...] = ()
     fencing_levels: tuple[FencingLevel, ...] = ()
     alerts: tuple[Alert, ...] = ()
+    defaults: frozenset[str] = frozenset()

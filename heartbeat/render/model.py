@@ -171,6 +171,9 @@ class Policy:
     migration_limit: int | None = None
     guest_overhead_mib: int = 0
     health: bool = True
+    load_threshold_percent: int | None = None
+    node_action_limit: int | None = None
+    batch_limit: int | None = None
 
 
 @dataclass(frozen=True)

@@ -22,6 +22,7 @@ from vmha.heartbeat.render import (
     listener,
     scores,
     start_order,
+    throttle,
     timeouts,
 )
 from vmha.heartbeat.render.configuration import (
@@ -105,6 +106,7 @@ def configuration(file: ClusterFile) -> Configuration:
         constraints=unique(constraints),
         fencing_levels=fences.levels,
         alerts=alerts.rendered(file.alerts),
+        defaults=frozenset(throttle.DEFAULTS.keys() - throttle.given(file.policy)),
     )
 
 
@@ -140,6 +142,8 @@ def _properties(file: ClusterFile) -> dict[str, str]:
         "no-quorum-policy": "stop",
         "concurrent-fencing": "true",
         "transition-delay": TRANSITION_DELAY,
+        **throttle.DEFAULTS,
+        **throttle.given(file.policy),
     }
     limit = file.policy.migration_limit
     if health.is_wanted(file):

@@ -104,8 +104,9 @@ def findings(lab: Lab) -> dict[str, list[str]]:
 
 
 def faults(found: Mapping[str, Any]) -> list[Any]:
-    """Return the findings but for one hint: the lab's nodes have no NodeHealth."""
-    return [one for one in found["findings"] if one["check"] != "health-unwatched"]
+    """Return the findings but for hints: no NodeHealth, and the machine's own load."""
+    hints = ("health-unwatched", "node-throttled")
+    return [one for one in found["findings"] if one["check"] not in hints]
 
 
 def until(holds: Callable[[], bool], seen: Callable[[], object]) -> None:

@@ -39,6 +39,7 @@ def host(_: Deadline) -> dict[str, object]:
     host = Host()
     return {
         "cpus": host.online_cpus(),
+        "load": round(os.getloadavg()[0], 2),
         "memory_mib": host.memory_mib(),
         "link_mbit_s": link_mbit_s(NET),
     }

@@ -32,6 +32,7 @@ OPTIONS = (
     *("cluster-name", "concurrent-fencing", "enable-acl", "maintenance-mode"),
     *("migration-limit", "no-quorum-policy", "node-health-base", "transition-delay"),
     *("node-health-strategy", "placement-strategy", "priority-fencing-delay"),
+    *("batch-limit", "load-threshold", "node-action-limit"),
     *("stonith-enabled", "stonith-timeout", "symmetric-cluster"),
 )
 

@@ -16,6 +16,7 @@ from unit.heartbeat.doctor.health_faults import HEALTH
 from unit.heartbeat.doctor.lock_faults import LOCKS
 from unit.heartbeat.doctor.moving_faults import MOVING
 from unit.heartbeat.doctor.rule_faults import RULES
+from unit.heartbeat.doctor.throttle_faults import THROTTLE
 
 from vmha.heartbeat.forecast.outcome import Outcome, Plan, Unplaced
 
@@ -215,6 +216,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
             "after 8.0 s; vmha timing measures whether less is possible",
         ),
     ],
+    **THROTTLE,
     "corosync-priority": [
         (
             lambda ill: ill.tell("n3", "corosync", "realtime", value=False),
