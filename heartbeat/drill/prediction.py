@@ -1,7 +1,8 @@
 """What a drill should lead to: who starts again where, and for how long it is down.
 
 Where is Pacemaker's own answer. The times are those of this cluster: Corosync's timers,
-the interval of the monitor, and how long the guest's last start took.
+the interval of the monitor, how long the guest's last start took, and how long it waits
+for the starts before it.
 """
 
 from __future__ import annotations
@@ -20,7 +21,8 @@ from vmha.heartbeat.drill.fault import (
     STORAGE,
     Fault,
 )
-from vmha.heartbeat.forecast import changes
+from vmha.heartbeat.forecast import changes, recovery
+from vmha.heartbeat.forecast.recovery import START_S
 from vmha.heartbeat.render import tiebreak
 
 TYPE_CHECKING = False
@@ -37,7 +39,6 @@ if TYPE_CHECKING:
 FENCING_S = 2.0
 """How long vmha's fence agents usually take until a node is proven off."""
 SLOW_FENCING_S = 60.0  # Pacemaker's default, after which it tries the next level
-START_S = 2.0  # of a guest of which no start is recorded
 MONITOR_S = 10.0
 LOST_STORAGE_S = 30.0  # StorageGuard's default on multipath devices
 REACTION_S = 0.5
@@ -103,7 +104,9 @@ def of(
     waits_s = _waits_s(locked or {}, outcome.placed)
     # A node that still reaches its storage renews its locks until it is fenced.
     silent_s = 0.0 if fault in (POWER, STORAGE) else fenced_s
-    outage_s = {name: fenced_s + started_s(name, seen) for name in outcome.placed}
+    took_s = {name: started_s(name, seen) for name in outcome.placed}
+    running_s = recovery.running_s(forecast.cib, outcome.placed, took_s)
+    outage_s = {name: fenced_s + running_s[name] for name in outcome.placed}
     for name, wait_s in waits_s.items():
         # No sum: a recorded start may contain an earlier wait.
         outage_s[name] = max(outage_s[name], silent_s + (wait_s or 0) + START_S)
