@@ -102,8 +102,9 @@ def _least(
     # A brief or incomplete measurement sees no failover of a switch.
     running_ms = max((one.token_ms for one in measured), default=0)
     usual_ms = timing.usual(nodes).token_ms
-    if running_ms == timing.patient(nodes).token_ms:
-        usual_ms = running_ms
+    # The token of a new cluster stays as it is when nodes join.
+    if timing.PATIENT_MS <= running_ms <= timing.patient(nodes).token_ms:
+        usual_ms = max(usual_ms, running_ms)
     limits = [(SHORTEST, "", timing.shortest(nodes).token_ms)]
     if seconds < ENOUGH_S:
         limits.append((BRIEF, "", usual_ms))

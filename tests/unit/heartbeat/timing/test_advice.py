@@ -95,3 +95,28 @@ def test_a_running_token_is_too_short_if_it_or_its_links_do_not_bear_a_silence(
 ) -> None:
     silence_ms = advise([node(), one], DAY_S).silence_ms
     assert is_too_short([node(), one], silence_ms) == expected
+
+
+@pytest.mark.parametrize("nodes", [2, 3, 8])
+@pytest.mark.parametrize(
+    ("seconds", "different", "stays"),
+    [
+        (20.0, {}, True),
+        (DAY_S, {"was_busy": False}, True),
+        (DAY_S, {"links": ()}, True),
+        (DAY_S, {}, False),
+    ],
+)
+def test_only_a_long_and_complete_measurement_shortens_the_token_of_3_s(
+    nodes, seconds, different, stays
+):
+    patient = timing.patient(nodes)
+    found = advise([node(nodes=nodes, token_ms=patient.token_ms, **different)], seconds)
+    wanted = patient if stays else timing.shortest(nodes)
+    assert 0 <= found.timers.token_ms - wanted.token_ms < advice.STEP_MS
+
+
+def test_a_brief_measurement_keeps_3_s_also_after_a_node_has_joined():
+    """Corosync's token stays as setup wrote it for three nodes."""
+    found = advise([node(nodes=4, token_ms=timing.patient(3).token_ms)], 20.0)
+    assert found.timers.token_ms >= timing.PATIENT_MS
