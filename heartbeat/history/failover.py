@@ -232,6 +232,8 @@ def _of_end(end: Event) -> Stage:
         text = f"fencing failed{f': {end.text}' if end.text else ''}"
     elif end.source == AGENT:
         text = f"{text}, read twice from its controller"
+    elif end.node == kinds.HUMAN:
+        text, source = f"{end.subject} was confirmed as off by hand", kinds.HUMAN
     kind = kinds.FENCED if end.is_ok else ""
     return Stage(end.at_s, text, source, end.error_s, kind)
 

@@ -37,7 +37,7 @@ _OPERATIONS = (
 _CANCELLED, _TIMED_OUT = 1, 2  # pcmk_exec_status; cancelled: replaced by another one
 _NOT_RUNNING = "7"  # what a probe expects
 FAILED, TIMEOUT = "failed", "timeout"
-_BY = re.compile(r" by (\S+) for ")
+_BY = re.compile(rf" by (\S+|{event.HUMAN}) for ")
 _UNFENCING = "Operation on "  # so begins its description; its task is that of fencing
 
 

@@ -24,6 +24,8 @@ LINK_DOWN, LINK_UP = "link-down", "link-up"
 FENCING, FENCED = "fencing", "fenced"
 """The fencing of a node was ordered; the node is proven off, or it failed. The order's
 ``result`` is its reason: LEFT, FAILED_THERE or BY_HAND."""
+HUMAN = "a human"
+"""Pacemaker's ``node`` of FENCED after ``stonith_admin --confirm``: no device ran."""
 START, STOP = "start", "stop"
 MIGRATE_TO, MIGRATE_FROM = "migrate_to", "migrate_from"
 MONITOR = "monitor"

@@ -18,6 +18,7 @@ from vmha.heartbeat.records.event import (
     FAILED_THERE,
     FENCED,
     FENCING,
+    HUMAN,
     JOINED,
     LEFT,
     LOG,
@@ -205,7 +206,8 @@ class Reader:
         done = _FENCED.search(text)
         if done is None:
             return None
-        by = "" if " " in done[2] or "<" in done[2] else done[2]
+        is_unknown = done[2] != HUMAN and (" " in done[2] or "<" in done[2])
+        by = "" if is_unknown else done[2]
         result = OK if done[3].strip() == "OK" else done[3].strip()
         return self._made(line, FENCED, done[1], by, result)
 

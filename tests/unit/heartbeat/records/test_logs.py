@@ -123,6 +123,10 @@ C, F, E = (
             "pacemaker-controld.54@node1: No such device (unable to fence)",
             ("fenced", "node2", "", "No such device", 0.0, ""),
         ),
+        (
+            f"{F}Operation 'off' targeting node2 by a human for x.1@node1: OK",
+            ("fenced", "node2", "a human", "ok", 0.0, ""),
+        ),
         (f"{F}Operation 'on' targeting node2 by node1 for x.1@node1: OK", None),
         (
             f"{E}guest-watch:0 stop (call 9) exited with status 1 (Error)",
