@@ -11,6 +11,7 @@ from functools import partial
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.forecast import fencing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,10 +36,34 @@ def new_files(live: Configuration, then: Configuration) -> dict[str, str]:
     return found
 
 
+def must_answer(live: Configuration, then: Configuration) -> list[str]:
+    """Return the nodes that are online, if a node's fencing gets new password files.
+
+    A node without any fencing has nothing to lose.
+    """
+    files = new_files(live, then)
+    is_replaced = any(
+        fencing.ways(live, node) and not files.keys().isdisjoint(way)
+        for node in live.members
+        for way in fencing.ways(then, node)
+    )
+    # "offline" until Pacemaker 2.1.6, then "0"; otherwise "online", or since when.
+    states = live.root.iterfind("status/node_state")
+    online = (one for one in states if one.get("crmd", "0") not in ("offline", "0"))
+    return [str(one.get("uname")) for one in online] if is_replaced else []
+
+
 def ask(
-    files: Mapping[str, str], names: Collection[str], nodes: Nodes, deadline: Deadline
+    files: Mapping[str, str],
+    names: Collection[str],
+    nodes: Nodes,
+    deadline: Deadline,
+    required: Collection[str] = (),
 ) -> tuple[list[str], list[str]]:
-    """Return the objections, and a warning for each node that cannot be asked."""
+    """Return the objections, and a warning for each node that cannot be asked.
+
+    For a ``required`` node that is an objection too.
+    """
     script = MISSING.format(shlex.join(sorted(set(files.values()))))
     part = deadline.part(ASKS_S)
     answers = together({n: partial(nodes.run, n, script, part) for n in names}, part)
@@ -52,9 +77,11 @@ def ask(
                 f"missing or empty on {', '.join(lacking)}; create it on every node, "
                 "readable by root only"
             )
-    warnings = [
-        f"the password files of the new fence devices are not checked on {node}: {why}"
-        for node, why in sorted(answers.items())
-        if isinstance(why, AgentError)
-    ]
+    warnings: list[str] = []
+    for node, why in sorted(answers.items()):
+        if isinstance(why, AgentError):
+            (objections if node in required else warnings).append(
+                "the password files of the new fence devices are not checked on "
+                f"{node}: {why}"
+            )
     return objections, warnings

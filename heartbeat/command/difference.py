@@ -111,7 +111,8 @@ def of(
     if not files:
         return found
     nodes = Nodes(Cluster({}).node_name(deadline), streams.environ)
-    lacking, unasked = passwords.ask(files, before.members, nodes, deadline)
+    required = passwords.must_answer(Configuration(live), after)
+    lacking, unasked = passwords.ask(files, before.members, nodes, deadline, required)
     for warning in unasked:
         streams.say(f"warning: {warning}")
     return found._replace(reasons=(*found.reasons, *lacking))

@@ -15,6 +15,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from cluster.test_drill import logged_in
 from lab import Lab, Progress
 from lab.embedded import sweep
 from lab.errors import LabError
@@ -314,7 +315,11 @@ def test_a_cluster_made_by_hand_is_imported_and_adopted(empty: Lab) -> None:
     with empty.watch() as witness:  # a guest that still boots obeys no shutdown
         for name in ("web1", "web2"):
             witness.wait_tick(name, 0.0, SETTLED_S)
-    applied(empty, "--adopt")
+    unasked = vmha(empty, "apply", FILE, *SETTLE, "--adopt")
+    assert unasked.code == 1, "no ssh: the new devices might not be able to log in"
+    assert "are not checked on node2" in unasked.stderr
+    with logged_in(empty):
+        applied(empty, "--adopt")
     again = parse(imported(empty), FILE)
     assert again.nodes == file.nodes
     assert again.rules == file.rules

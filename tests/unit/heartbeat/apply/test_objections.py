@@ -117,3 +117,34 @@ def test_diff_has_that_objection_on_a_node_but_not_for_a_saved_cib(
         live, parse(THREE, "vmha.yaml"), Deadline(60), arguments, streams
     )
     assert bool(shown.reasons) == is_shown
+
+
+@pytest.mark.parametrize(
+    ("had", "crmd", "objects"),
+    [
+        ({"old": "/a"}, "online", True),
+        ({"old": "/a"}, "1766437964", True),
+        ({"old": "/a"}, "offline", False),
+        ({"old": "/a"}, "0", False),
+        ({}, "online", False),
+    ],
+)
+def test_fencing_is_not_replaced_while_an_online_node_cannot_be_asked(
+    monkeypatch, had, crmd, objects
+):
+    def refuse(*_):
+        raise Refused("ssh cannot reach it")
+
+    status = f'<status><node_state uname="n1" crmd="{crmd}"/></status></cib>'
+    texts = written(**had).replace("</cib>", status), written(new="/b")
+    live, then = map(etree.fromstring, texts)
+    found = proposal.Proposal(live, then, (), (), (), (), ())
+    monkeypatch.setattr(proposal, "propose", lambda *_: found)
+    monkeypatch.setattr(pacemaker.Cluster, "node_name", lambda *_: "n2")
+    monkeypatch.setattr(Nodes, "run", refuse)
+    arguments = argparse.Namespace(adopt=False, remove=False, cib=None)
+    said = io.StringIO()
+    file = parse(THREE, "vmha.yaml")
+    shown = difference.of(live, file, Deadline(60), arguments, Streams(said, said, {}))
+    assert bool(shown.reasons) == objects
+    assert ("warning" in said.getvalue()) != objects
