@@ -33,7 +33,12 @@ def run(names: Sequence[str], rounds: int, guests: int, file: Path | None) -> in
         with tempfile.TemporaryDirectory() as folder:
             debs = list(built(ROOT, Path(folder)).values())
             with staged(debs, guests, progress) as stage:
-                _measure(stage, rounds, found, progress)
+                try:
+                    for number, name, kit in _order(list(found), rounds):
+                        found[name].append(_trial(stage, number, name, kit, progress))
+                        _save(found, file)
+                finally:
+                    stage.lab.keep_logs(KEPT)
         is_whole = True
     except (LabError, KeyboardInterrupt) as error:
         print(f"tests/bench: {str(error) or 'interrupted'}")
@@ -41,29 +46,34 @@ def run(names: Sequence[str], rounds: int, guests: int, file: Path | None) -> in
     verdicts = list(_verdicts(found))
     print(*table.lines([HEADING, *rows], 2), "", sep="\n")
     print(*(line for line, _ in verdicts), sep="\n")
-    if file:
-        measured = {name: list(map(asdict, trials)) for name, trials in found.items()}
-        file.write_text(json.dumps(measured, indent=2) + "\n")
     return int(not is_whole or not all(is_kept for _, is_kept in verdicts))
 
 
-def _measure(
-    stage: Stage, rounds: int, found: Mapping[str, list[Trial]], progress: Progress
-) -> None:
-    """Add the trials to ``found``; the kits change their order with each round."""
+def _order(names: Sequence[str], rounds: int) -> Iterator[tuple[int, str, str]]:
+    """Yield round, scenario and kit; the kits change their order with each round."""
+    for number in range(1, rounds + 1):
+        for name in names:
+            if number == 1 or SCENARIOS[name].is_repeated:
+                for kit in SCENARIOS[name].kits[:: 1 if number % 2 else -1]:
+                    yield number, name, kit
+
+
+def _trial(stage: Stage, number: int, name: str, kit: str, progress: Progress) -> Trial:
+    """Run a trial and print its row; an error is its fault, and the run continues."""
     try:
-        for number in range(rounds):
-            for name, trials in found.items():
-                scenario = SCENARIOS[name]
-                if number and not scenario.is_repeated:
-                    continue
-                for kit in scenario.kits[:: -1 if number % 2 else 1]:
-                    with progress.step(f"round {number + 1}, {name}, {kit}"):
-                        trials.append(stage.trial(kit, scenario.setting))
-                    cells = list(zip(HEADING, _cells(name, trials[-1])))[2:]
-                    progress.say(", ".join(" ".join(cell) for cell in cells))
-    finally:
-        stage.lab.keep_logs(KEPT)
+        with progress.step(f"round {number}, {name}, {kit}"):
+            trial = stage.trial(kit, SCENARIOS[name].setting)
+    except Exception as error:  # noqa: BLE001
+        trial = Trial.failed(kit, f"{type(error).__name__}: {error}")
+    row = ", ".join(" ".join(cell) for cell in zip(HEADING, _cells(name, trial)))
+    print(row, *(f"  FAULT: {fault}" for fault in trial.faults), sep="\n", flush=True)
+    return trial
+
+
+def _save(found: Mapping[str, Sequence[Trial]], file: Path | None) -> None:
+    if file:
+        measured = {name: list(map(asdict, trials)) for name, trials in found.items()}
+        file.write_text(json.dumps(measured, indent=2) + "\n")
 
 
 def _cells(name: str, trial: Trial) -> tuple[str, ...]:

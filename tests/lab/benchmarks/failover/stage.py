@@ -73,6 +73,11 @@ class Trial:
     load: float
     faults: list[str]
 
+    @classmethod
+    def failed(cls, kit: str, why: str) -> Trial:
+        """Return a trial that has measured nothing."""
+        return cls(kit, [], None, 0.0, 0.0, 0.0, 0, os.getloadavg()[0], [why])
+
 
 @contextmanager
 def staged(
@@ -114,12 +119,13 @@ class Stage:
     def trial(self, kit: str, setting: Setting) -> Trial:
         """Fill the node, lose or empty it, and measure."""
         self._clear()
+        # Only the measured burst is to test an option such as peer_unknown=fail.
+        self._set("batch-limit", "1" if setting.parameters else "0")
         self._fill(kit, setting)
+        if setting.batch_limit or setting.parameters:
+            self._set("batch-limit", setting.batch_limit or "0")
+            self.lab.wait_idle()
         with ExitStack() as stack:
-            if setting.batch_limit:
-                self._set("batch-limit", setting.batch_limit)
-                stack.callback(self._set, "batch-limit", "0")
-                self.lab.wait_idle()
             for node in () if setting.has_sshd else self.others:
                 node.service("stop", "sshd")
                 stack.callback(node.service, "start", "sshd")
@@ -133,14 +139,19 @@ class Stage:
             return self._measured(kit, setting, starters)
 
     def _clear(self) -> None:
-        """Stop and remove all resources, and bring the full node back."""
+        """Stop and remove all resources, and bring the full node back.
+
+        The trial before may have failed at any point.
+        """
+        self.full.bmc.thaw()
         self._set("stop-all-resources", "true")
+        self._set("batch-limit", "0")
         self.lab.wait_idle(LIMIT_S)
         for node in self.others:
             if left := node.guests():  # those of the floor
                 node.run(["virsh", "; ".join(f"destroy {name}" for name in left)], 120)
         self._replace(etree.Element("constraints"), etree.Element("resources"))
-        if self.full.init() is None:
+        if self.full.init() is None or self.full.is_cut():
             self.full.power_off()
             self.full.heal()
             self.full.bmc.set_boot_delay(0)
@@ -149,6 +160,8 @@ class Stage:
             self.full.bmc.set_boot_delay(STAYS_OFF_S)
         self._standby("off")
         self.cluster.wait_online(timeout_s=LIMIT_S)
+        if self.cluster.status().find("./failures/failure") is not None:
+            self.cluster.run(["crm_resource", "--cleanup"], 120)
         self.lab.wait_idle(LIMIT_S)
 
     def _fill(self, kit: str, setting: Setting) -> None:
