@@ -101,7 +101,8 @@ class Nodes:
         if node == self.own:
             return ["/bin/sh", "-c", script]
         _refuse_if_saved(node, self._caller)
-        return words(node, f"sh -c {shlex.quote(script)}")
+        # The login has the node's language, and scripts read what programs print.
+        return words(node, f"env LC_ALL=C sh -c {shlex.quote(script)}")
 
     def run(self, node: str, script: str, deadline: Deadline, stdin: str = "") -> str:
         """Return what a script prints on a node; raises Refused, Unreachable."""

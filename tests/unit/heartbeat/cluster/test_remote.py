@@ -27,3 +27,11 @@ def test_a_failed_ssh_says_why(
     monkeypatch.setattr(remote, "SSH", str(ssh))
     with pytest.raises(Refused, match=reason):
         remote.Nodes("n1", {}).run("n2", "true", Deadline(60))
+
+
+def test_a_script_does_not_run_in_the_language_of_the_node(tmp_path, monkeypatch):
+    ssh = tmp_path / "ssh"
+    ssh.write_text('#!/bin/sh\nfor last; do :; done\nLC_ALL=de_DE sh -c "$last"\n')
+    ssh.chmod(0o755)
+    monkeypatch.setattr(remote, "SSH", str(ssh))
+    assert remote.Nodes("n1", {}).run("n2", "echo $LC_ALL", Deadline(60)) == "C\n"
