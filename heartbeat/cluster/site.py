@@ -24,18 +24,27 @@ CLUSTERED = ("gfs2", "ocfs2")
 MAPPED = "/dev/mapper/"
 QEMU = "qemu:///system"
 
+# Needs $virsh, with timeout(1). A guest that does not answer in time may have a job.
+HAS_JOB = """\
+has_job() {
+    case $($virsh domjobinfo "$1" </dev/null; echo "code=$?") in
+        *Operation:* | *code=124) ;;
+        *) return 1 ;;
+    esac
+}
+"""
+BUSY = "is being migrated or backed up, or does not answer: wait and try again"
+# driver.pid is that of libvirt's daemon.
 GENERAL = """\
 if command -v nft >/dev/null; then echo nft=yes; fi
 ss -Huanp | grep '"corosync"' | sed 's/^/socket=/'
 virsh="timeout 3 virsh --quiet --connect qemu:///system"
 names=$($virsh list --name) ||
-    ! ls /run/libvirt/qemu/*.pid >/dev/null || echo silent=yes
+    ! ls /run/libvirt/qemu/*.pid | grep -qv '/driver\\.pid$' || echo silent=yes
 printf '%s\\n' "$names" | while read -r name; do
     [ -n "$name" ] || continue
     printf 'runs=%s\\n' "$name"
-    case $($virsh domjobinfo "$name" </dev/null) in
-        *Operation:*) printf 'busy=%s\\n' "$name" ;;
-    esac
+    ! has_job "$name" || printf 'busy=%s\\n' "$name"
 done
 for record in /run/libvirt/lxc/*.xml; do
     [ ! -e "$record" ] || printf 'runs=%s\\n' "$(basename "$record" .xml)"
@@ -52,10 +61,10 @@ _ADDRESS = re.compile(r"(?:^|,)addr=([^,]+)")
 class Site(NamedTuple):
     """What a node has: Corosync's UDP ports, libvirt's guests, a storage.
 
-    ``busy`` are guests that are migrated or backed up. ``domain`` is libvirt's name of
-    the guest that is to fail. ``storage`` is the type of a file system, ``servers``
-    and ``device`` are where it comes from. ``is_silent``: guests run, and libvirt does
-    not say which.
+    ``busy`` are guests that are migrated or backed up, or do not answer. ``domain`` is
+    libvirt's name of the guest that is to fail. ``storage`` is the type of a file
+    system, ``servers`` and ``device`` are where it comes from. ``is_silent``: guests
+    run, and libvirt does not say which.
     """
 
     has_nft: bool = False
@@ -75,7 +84,7 @@ def question(parameters: Mapping[str, str], directory: str) -> str:
     ``parameters`` are those of the guest that is to fail, ``directory`` is the mount
     point that a StorageGuard watches; both may be empty.
     """
-    parts = [GENERAL]
+    parts = [HAS_JOB, GENERAL]
     if parameters.get("domain"):
         named = shlex.quote(parameters["domain"])
         parts.append(f"$virsh dominfo {named} | sed -n 's/^Name: */domain=/p'\n")
@@ -96,7 +105,8 @@ def read(text: str) -> Site:
         name, _, value = line.partition("=")
         found.setdefault(name, []).append(value)
     sockets = (_PORT.search(line) for line in found.get("socket", ()))
-    kind, source, options = (*"".join(found.get("storage", ())).split(), "", "", "")[:3]
+    mount = found.get("storage", [""])[-1]  # it hides the earlier ones, such as autofs
+    kind, source, options = (*mount.split(), "", "", "")[:3]
     servers = tuple(_ADDRESS.findall(options)) if kind in NETWORKED else ()
     if kind == GLUSTER:
         servers = tuple(sorted(set(map(_peer, found.get("connection", ())))))

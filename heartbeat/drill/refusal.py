@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from vmha.heartbeat.cluster.refusal import Refusal, of_cluster
 from vmha.heartbeat.cluster.shares import UNTIL_BOOT, Share
-from vmha.heartbeat.cluster.site import CEPH, CLUSTERED, NETWORKED, Site
+from vmha.heartbeat.cluster.site import BUSY, CEPH, CLUSTERED, NETWORKED, Site
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.drill.fault import (
@@ -95,8 +95,7 @@ def _of_place(now: Situation) -> Iterator[Refusal]:
         yield Refusal("own-node", text)
     if now.site.busy:
         names = listed(now.site.busy)
-        text = f"{names} on {now.node} is being migrated or backed up: wait for its end"
-        yield Refusal("busy", text)
+        yield Refusal("busy", f"{names} on {now.node} {BUSY}")
 
 
 def _of_guests(now: Situation) -> Iterator[Refusal]:

@@ -38,7 +38,7 @@ MARGIN_S = 10.0
 
 ASK = """\
 virsh="timeout 5 virsh --quiet --connect {uri}"
-case $($virsh domjobinfo {domain}) in *Operation:*) echo busy=yes ;; esac
+! has_job {domain} || echo busy=yes
 $virsh qemu-agent-command --timeout 2 {domain} '{{"execute":"guest-ping"}}' \\
     >/dev/null 2>&1 && echo answers=yes
 echo definition=
@@ -107,7 +107,7 @@ class Restart(NamedTuple):
 def question(parameters: Mapping[str, str], domain: str) -> str:
     """Return the script that asks the guest's node."""
     uri = parameters.get("hypervisor") or QEMU
-    return ASK.format(uri=shlex.quote(uri), domain=shlex.quote(domain))
+    return site.HAS_JOB + ASK.format(uri=shlex.quote(uri), domain=shlex.quote(domain))
 
 
 def read(
@@ -141,7 +141,7 @@ def _watched_by(parameters: Mapping[str, str]) -> str:
 def check(guest: Guest) -> None:
     """Raise Refused if a restart in place is not possible now."""
     if guest.is_busy:
-        raise Refused(f"{guest.name} is being migrated or backed up: wait for its end")
+        raise Refused(f"{guest.name} {site.BUSY}")
     if guest.watched_by:
         raise Refused(
             f"{guest.name} has {guest.watched_by}, so its monitor may fail while it "

@@ -28,7 +28,7 @@ sed -n 's/^\\(MemTotal\\|MemAvailable\\|SwapTotal\\|SwapFree\\): */\\1=/p' /proc
 sed -n 's/^some .*total=/stalled=/p' /proc/pressure/memory 2>/dev/null
 page=$(getconf PAGESIZE)
 for file in /run/libvirt/qemu/*.pid; do
-    [ -e "$file" ] || continue
+    [ -e "$file" ] && [ "${{file##*/}}" != driver.pid ] || continue
     pid='' ran=0 waited=0 resident=0
     read -r pid <"$file" || :
     read -r size resident rest <"/proc/$pid/statm" || continue

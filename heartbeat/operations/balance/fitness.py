@@ -12,7 +12,7 @@ import shlex
 
 from vmha.agents.domainxml.features import HOST_CPU
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster.site import QEMU
+from vmha.heartbeat.cluster.site import HAS_JOB, QEMU
 from vmha.heartbeat.operations import rehearsal
 from vmha.heartbeat.operations.balance.trial import Objection
 from vmha.heartbeat.render.timeouts import LINK_MIB_PER_S
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 QUESTION = """\
 virsh="timeout 5 virsh --quiet --connect {uri}"
-case $($virsh domjobinfo {domain}) in *Operation:*) echo job= ;; esac
+! has_job {domain} || echo job=
 if $virsh domdirtyrate-calc {domain} --seconds 1 >/dev/null 2>&1; then
     sleep 2
     $virsh domstats --dirtyrate {domain} |
@@ -37,7 +37,7 @@ PROCESSOR = "grep -m 3 -E '^(model name|microcode|flags)' /proc/cpuinfo"
 
 UNFIT, JOB, CHANGES = "unfit", "job", "changes"
 TEXTS = {
-    JOB: "it is being backed up or migrated",
+    JOB: "it is being backed up or migrated, or does not answer",
     CHANGES: "it changes its memory too fast for a live migration",
 }
 
@@ -54,7 +54,7 @@ def objection(
     found = rehearsal.ask(places, nodes, deadline)[move.guest]
     if found.problem:
         return Objection(move, UNFIT, found.problem)
-    question = QUESTION.format(uri=QEMU, domain=shlex.quote(domain))
+    question = HAS_JOB + QUESTION.format(uri=QEMU, domain=shlex.quote(domain))
     try:
         for problem in found.unconfirmed:
             if problem != HOST_CPU or not _are_alike(move, nodes, deadline):

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.refusal import ONLINE, Refusal, of_cluster
+from vmha.heartbeat.cluster.site import BUSY
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.corosync import qdevice
@@ -80,8 +81,7 @@ def _of_node(now: Situation) -> Iterator[Refusal]:
         yield Refusal("silent", text)
     if now.site.busy:
         names = listed(now.site.busy)
-        text = f"{names} on {now.node} is being migrated or backed up: wait for its end"
-        yield Refusal("busy", text)
+        yield Refusal("busy", f"{names} on {now.node} {BUSY}")
     if len(now.site.domains) > len(now.residents):
         text = (
             f"{now.node} runs {len(now.site.domains)} guests, and the cluster has only "

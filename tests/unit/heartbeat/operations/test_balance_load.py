@@ -66,6 +66,7 @@ def test_a_guest_is_counted_by_its_virtual_processors(tmp_path: Path) -> None:
     try:
         for name, process in zip(("web 1", "idle"), words):
             (tmp_path / f"{name}.pid").write_text(str(process.pid))
+        (tmp_path / "driver.pid").write_text(str(words[1].pid))  # libvirt's daemon
         (tmp_path / "gone.pid").write_text("4194304")
 
         def found() -> dict[str, Counted]:
