@@ -21,6 +21,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import read_text
+from vmha.heartbeat.cluster.answers import reason
 from vmha.heartbeat.cluster.live import parsed
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.records import (
@@ -135,8 +136,8 @@ def _text(paths: list[str], since_s: float) -> list[str]:
 def _fencings(deadline: Deadline) -> list[Event]:
     words = [STONITH_ADMIN, "--history=*", "--verbose", "--output-as=xml"]
     result = process.run(words, deadline)
-    if "<pacemaker-result" not in result.stdout:
-        raise Refused(f"the fencer does not answer: {result.stderr.strip()}")
+    if result.exit_code != 0 or "<pacemaker-result" not in result.stdout:
+        raise Refused(f"the fencer does not answer: {reason(result)}")
     return state.fencings(result.stdout)
 
 

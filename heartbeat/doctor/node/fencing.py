@@ -16,6 +16,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled, Unreachable
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster import fence_agent
+from vmha.heartbeat.cluster.answers import reason
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.doctor import devices
 from vmha.heartbeat.doctor.cib import Cib, Resource
@@ -100,9 +101,8 @@ def _fencers(node: str, deadline: Deadline) -> list[str]:
 def _admin(words: list[str], deadline: Deadline) -> str:
     """Ask the local fencer; raises Unreachable where it does not run."""
     result = process.run([ADMIN, *words, "--output-as=xml"], deadline)
-    if "<pacemaker-result" not in result.stdout:
-        said = " ".join((result.stderr or result.stdout).split())
-        raise Unreachable(f"the fencer does not answer here: {said}")
+    if result.exit_code != 0 or "<pacemaker-result" not in result.stdout:
+        raise Unreachable(f"the fencer does not answer here: {reason(result)}")
     return result.stdout
 
 
