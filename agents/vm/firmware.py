@@ -63,8 +63,8 @@ class Firmware(NamedTuple):
 def look(parsed: Document, deadline: Deadline) -> Firmware:
     """Return a definition's firmware; raises AgentError if it cannot be examined."""
     limit = deadline.part(ANSWERS_S)
-    variables = _store(firmware.nvram_path(parsed), limit)
-    tpm = _store(firmware.tpm_path(parsed), limit)
+    variables = store_of(firmware.nvram_path(parsed), limit)
+    tpm = store_of(firmware.tpm_path(parsed), limit)
     if tpm is None:
         return Firmware(variables)
     return Firmware(
@@ -133,7 +133,7 @@ def objection(parsed: Document, deadline: Deadline) -> str:
     try:
         # Pacemaker restarts a guest that is refused, so ask little, and wait long.
         limit = deadline.part(PATIENT_S)
-        tpm = _store(firmware.tpm_path(parsed), limit)
+        tpm = store_of(firmware.tpm_path(parsed), limit)
         if tpm is None or not tpm.is_shared:
             return ""
         migrates = '"cmdarg-migration"' in _output(CAPABILITIES, limit)
@@ -157,7 +157,7 @@ def filesystem_of(path: str, mounted: str) -> str:
     return kind
 
 
-def _store(path: str, limit: Deadline) -> Store | None:
+def store_of(path: str, limit: Deadline) -> Store | None:
     """Resolve a path in a child process, because a dead mount would block us."""
     if not path:
         return None

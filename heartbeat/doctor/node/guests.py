@@ -28,7 +28,6 @@ from vmha.agents.protocol.errors import (
 from vmha.agents.vm import firmware
 from vmha.agents.vm.migration import rehearsal
 from vmha.agents.vm.migration.options import MigrationOptions
-from vmha.agents.vm.migration.storage import SHARED
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import identity as identities
 from vmha.heartbeat.cluster.disks import mounts, of_definition
@@ -278,11 +277,9 @@ def _missing_paths(
 def _shared(parsed: Document, deadline: Deadline) -> list[str]:
     """Return the written disks whose file system several nodes can have mounted."""
     written = [d.path for d in disks(parsed) if d.path and d.is_written]
-    if not written:
-        return []
-    words = [STAT, "--file-system", "--printf", r"%n\0%T\0", "--", *written]
+    limit = deadline.part(3.0)
     try:
-        said = process.run(words, deadline.part(3.0)).stdout.split("\0")
+        stores = {path: firmware.store_of(path, limit) for path in written}
     except AgentError:
         return []
-    return [path for path, kind in zip(said[::2], said[1::2]) if kind in SHARED]
+    return [path for path, store in stores.items() if store and store.is_shared]
