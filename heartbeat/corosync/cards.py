@@ -2,6 +2,7 @@
 
 Called by setup, which chooses the detection time by them, and by the facts of a node.
 Source: Linux's sysfs-class-net (``lower_*``, ``device``) and networking/bonding.
+A virtual function (SR-IOV) names its card in ``physfn`` (sysfs-bus-pci).
 """
 
 from __future__ import annotations
@@ -16,7 +17,9 @@ if TYPE_CHECKING:
 
 SCRIPT = r"""
 below() {
-    [ ! -e "$2/device" ] || echo "$1 device $(readlink -f "$2/device")"
+    card=$2/device
+    [ ! -e "$card/physfn" ] || card=$card/physfn
+    [ ! -e "$card" ] || echo "$1 device $(readlink -f "$card")"
     if grep -qs '^802.3ad' "$2/bonding/mode" && grep -qs '^slow' "$2/bonding/lacp_rate"
     then echo "$1 slow $(basename "$(readlink -f "$2")")"; fi
     for lower in "$2"/lower_*; do [ ! -e "$lower" ] || below "$1" "$lower"; done

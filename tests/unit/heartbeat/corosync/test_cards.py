@@ -11,6 +11,7 @@ from vmha.heartbeat.setup import links, plan, steps
 from vmha.heartbeat.setup.machine import Machine
 
 PORTS = {"eth0": "0000:3b:00.0", "eth1": "0000:3b:00.1", "eth2": "0000:5e:00.0"}
+PORTS["eth0v0"] = "0000:3b:02.0"
 LOWER = {"bond0": ("eth0", "eth1"), "br0": ("bond0", "vnet0"), "vnet0": ()}
 
 
@@ -24,6 +25,7 @@ def paths(tmp_path):
         device = tmp_path / "pci0000:00" / "0000:00:02.0" / port
         device.mkdir(parents=True)
         (net / name / "device").symlink_to(device)
+    (net / "eth0v0/device/physfn").symlink_to(f"../{PORTS['eth0']}")
     for name, lower in LOWER.items():
         for one in lower:
             (net / name / f"lower_{one}").symlink_to(f"../{one}")
@@ -46,6 +48,11 @@ def paths(tmp_path):
 def test_a_slow_bond_is_found_below_a_bridge(paths):
     (path,) = paths([("10.0.0.1/24", "br0")]).values()
     assert path == ({"0000:3b:00"}, {"bond0"})
+
+
+def test_a_virtual_function_is_on_the_card_of_its_port(paths):
+    (path,) = paths([("10.0.0.1/24", "eth0v0")]).values()
+    assert path.cards == {"0000:3b:00"}
 
 
 @pytest.mark.parametrize(
