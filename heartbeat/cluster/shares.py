@@ -72,13 +72,14 @@ def read(mountstats: str) -> dict[str, Share | None]:
     for block in re.split(r"\n(?!\t|\n)", mountstats):
         mount = _MOUNT.match(block)
         if mount:
-            source, directory, kind = map(_unescaped, mount.groups(""))
+            source, directory, kind = map(unescaped, mount.groups(""))
             locks = _locks(kind, block)
             found[directory] = Share(directory, source, *locks) if locks else None
     return found
 
 
-def _unescaped(text: str) -> str:
+def unescaped(text: str) -> str:
+    """Return a name from a table of mounts, where a space is written in octal."""
     return _OCTAL.sub(lambda digits: chr(int(digits[1], 8)), text)
 
 

@@ -56,7 +56,8 @@ part addresses; ip -o address show scope global | awk '{print $4}'
 part bridged; ip -o address show type bridge scope global | awk '{print $4}'
 part cards
 {cards}
-part shares; findmnt -rno TARGET -t nfs,nfs4,cifs,ceph,gfs2,ocfs2,fuse.glusterfs
+part shares
+findmnt -rno TARGET -t nfs,nfs4,cifs,smb3,ceph,fuse.ceph-fuse,gfs2,ocfs2,fuse.glusterfs
 part mounts; grep -E '^(no )?device |^.(opts|nfsv4):' /proc/self/mountstats
 part unproven; ls /var/lib/vmha/unproven
 part failed-proofs; find /var/lib/vmha/unproven -type f -size +0 -printf '%f\n'

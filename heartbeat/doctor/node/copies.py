@@ -11,6 +11,7 @@ import os
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import private
+from vmha.heartbeat.cluster.shares import unescaped
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.render.backup import backed_up
@@ -48,7 +49,7 @@ def mounts(text: str) -> dict[str, str]:
         before, _, after = line.partition(" - ")
         point, source = before.split()[4], after.split()[1]
         if "/" in source or ":" in source:
-            found[point] = source
+            found[unescaped(point)] = unescaped(source)
     return found
 
 

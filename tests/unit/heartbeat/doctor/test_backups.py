@@ -22,6 +22,11 @@ def test_a_mount_point_has_the_source_that_fails_with_it() -> None:
     assert copies.mounts(MOUNTS) == {"/": "/dev/vda1", "/srv/backup": "nas2:/b"}
 
 
+def test_a_mount_point_may_have_a_space() -> None:
+    mounted = "91 22 0:52 / /srv/our\\040copies rw - nfs4 nas2:/b\\040c rw\n"
+    assert copies.mounts(mounted) == {"/srv/our copies": "nas2:/b c"}
+
+
 def test_a_node_tells_why_it_could_not_send_copies_and_no_secret(
     tmp_path: Path,
 ) -> None:

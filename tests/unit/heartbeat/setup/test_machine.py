@@ -120,6 +120,19 @@ def test_the_shell_of_a_machine_understands_the_script() -> None:
     assert found.hosts
 
 
+def test_mounted_shares_are_found(tmp_path):
+    table = tmp_path / "mountinfo"
+    table.write_text(
+        "22 1 254:1 / / rw - ext4 /dev/vda1 rw\n"
+        "51 22 0:60 / /smb rw - smb3 //nas/guests rw\n"
+        "52 22 0:61 / /ceph rw - fuse.ceph-fuse ceph-fuse rw\n"
+    )
+    tools = f'findmnt() {{ command findmnt -F {table} "$@"; }}; timeout() {{ :; }}\n'
+    words = ["/bin/sh", "-c", tools + script(("node1",))]
+    said = subprocess.check_output(words, text=True, timeout=60)
+    assert parse("here", said).shares == {"/smb", "/ceph"}
+
+
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
