@@ -2,16 +2,19 @@
 
 Written by ``vmha backup drill``, read by its schedule and by the report. It is a file
 in the guest's folder of copies, one line of JSON for each drill, and outlives the copy.
+
+Version 1 skips a line with a key that it does not know. So the owners of all drills are
+in a line of their own. That is the last one, because version 1 trims from the top.
 """
 
 from __future__ import annotations
 
 import fcntl
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.records import copies
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.records.copies import Copy, Owner
 
 FILE, LOCK = "trials.json", ".trials.lock"
+OWNERS = "owners"
 DEPTH = 2
 MOST = 60  # are kept of each guest: monthly ones for five years
 
@@ -62,15 +66,40 @@ def read(
 def by_guest(lines: Iterable[str]) -> dict[str, list[Trial]]:
     """Read lines of the history; pure. What is no drill is left out."""
     found: dict[str, list[Trial]] = {}
-    for line in lines:
-        try:
-            trial = Trial(**json.loads(line))
-        except (ValueError, TypeError):
-            continue
-        found.setdefault(trial.guest, []).append(trial)
+    for _, trial in _entries(lines):
+        if trial:
+            found.setdefault(trial.guest, []).append(trial)
     for trials in found.values():
         trials.sort(key=lambda one: one.at_s, reverse=True)
     return found
+
+
+def _entries(lines: Iterable[str]) -> list[tuple[str, Trial | None]]:
+    """Return each line but those of owners, with its drill, None if it is none."""
+    owners: dict[str, dict[str, Any]] = {}
+    found: list[tuple[str, Trial | None]] = []
+    for line in filter(None, lines):
+        try:
+            pairs = json.loads(line)
+            if pairs.keys() == {OWNERS}:
+                for key, (cluster, uuid) in pairs[OWNERS].items():
+                    owners[key] = {"cluster": cluster, "uuid": uuid}
+                continue
+            trial = Trial(**{n: v for n, v in pairs.items() if n in Trial._fields})
+            found.append((_line(pairs), trial._replace(at_s=float(trial.at_s))))
+        except (ValueError, TypeError, AttributeError):
+            found.append((line, None))
+    return [
+        (line, one and one._replace(**owners.get(_key(one), {}))) for line, one in found
+    ]
+
+
+def _key(trial: Trial) -> str:
+    return f"{trial.guest} {trial.copy} {trial.node} {float(trial.at_s)}"
+
+
+def _line(pairs: Mapping[str, object]) -> str:
+    return json.dumps({n: v for n, v in pairs.items() if n not in ("cluster", "uuid")})
 
 
 def own(trials: Iterable[Trial], owner: Owner, every: Sequence[Copy]) -> list[Trial]:
@@ -93,14 +122,25 @@ def last(trials: Iterable[Trial]) -> Trial | None:
 
 
 def add(folder: Path, trial: Trial) -> None:
-    """Add a drill to the history in a guest's folder; raises OSError."""
+    """Add a drill to the history in a guest's folder; raises OSError.
+
+    Lines that cannot be read stay.
+    """
     path = folder / FILE
     with (folder / LOCK).open("ab") as lock:  # another cluster may use the folder
         with suppress(OSError):  # storage without locks
             fcntl.flock(lock, fcntl.LOCK_EX)
-        before = path.read_text("utf-8").splitlines() if path.exists() else []
-        found = [trial, *by_guest(before).get(trial.guest, [])]
+        text = path.read_text("utf-8", "backslashreplace") if path.exists() else ""
+        entries = [*_entries(text.split("\n")), (_line(trial._asdict()), trial)]
         whose = ((trial.cluster, trial.uuid), ("", ""))
-        old = [one for one in found if (one.cluster, one.uuid) in whose][MOST:]
-        lines = [json.dumps(one._asdict()) for one in reversed(found) if one not in old]
+        found = [one for _, one in entries if one and one.guest == trial.guest]
+        earlier = [one for one in found[:-1] if (one.cluster, one.uuid) in whose]
+        old = sorted(earlier, key=lambda one: one.at_s)[: 1 - MOST]
+        lines = [line for line, one in entries[:-1] if one not in old]
+        lines.append(entries[-1][0])
+        kept = [trial, *(one for _, one in entries if one and one not in old)]
+        if owners := {
+            _key(one): (one.cluster, one.uuid) for one in kept if one.cluster
+        }:
+            lines.append(json.dumps({OWNERS: owners}))
         write_atomically(str(path), "".join(f"{line}\n" for line in lines))

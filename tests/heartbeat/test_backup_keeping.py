@@ -134,4 +134,5 @@ def test_the_drills_of_another_cluster_neither_count_nor_displace_ours(site):
     for at_s in range(1, trials.MOST + 2):
         trials.add(site.folder, ours._replace(at_s=at_s, cluster="other"))
     assert db1(site).trials() == [ours]
-    assert len((site.folder / trials.FILE).read_text().splitlines()) == trials.MOST + 1
+    lines = (site.folder / trials.FILE).read_text().splitlines()
+    assert len(trials.by_guest(lines)["db1"]) == trials.MOST + 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -69,3 +70,30 @@ def test_the_history_outlives_the_copies_and_has_an_end(tmp_path: Path) -> None:
 
 def test_a_damaged_line_of_the_history_is_left_out() -> None:
     assert trials.by_guest(["{", "[]", '{"guest": "db1"}']) == {}
+
+
+def test_lines_that_cannot_be_read_stay_in_the_history(tmp_path):
+    newer = json.dumps({**tried(FAILED, 3)._asdict(), "more": 1})
+    (tmp_path / trials.FILE).write_text(f'{{"torn\n[]\n{newer}\n')
+    trials.add(tmp_path, tried(PASSED, 1))
+    lines = (tmp_path / trials.FILE).read_text().splitlines()
+    assert lines[:2] == ['{"torn', "[]"]
+    assert json.loads(lines[2])["more"] == 1
+    assert trials.by_guest(lines) == {"db1": [tried(PASSED, 1), tried(FAILED, 3)]}
+
+
+def test_version_1_reads_each_drill_and_adds_its_own(tmp_path):
+    """It takes only lines with these keys, and appends to the file."""
+    keys = {"guest", "copy", "at_s", "node", "outcome", "text", "took_s"}
+    first, second = (tried(FAILED, n)._replace(cluster="c", uuid="u") for n in (4, 3))
+    file = tmp_path / trials.FILE
+    file.write_text(f"{json.dumps(first._asdict())}\n")
+    trials.add(tmp_path, second)
+    lines = file.read_text().splitlines()
+    read = [one["at_s"] for one in map(json.loads, lines) if set(one) == keys]
+    assert read == [first.at_s, second.at_s]
+    theirs = json.dumps({key: getattr(tried(PASSED, 2), key) for key in keys})
+    file.write_text("\n".join([*lines, theirs, ""]))
+    trials.add(tmp_path, tried(PASSED, 1))
+    found = trials.by_guest(file.read_text().splitlines())["db1"]
+    assert found == [tried(PASSED, 1), tried(PASSED, 2), second, first]
