@@ -124,17 +124,27 @@ class Store:
             )
         return copies.up_to(foreign, until_s) or copies.up_to(own, until_s)
 
-    def unreadable(self, found: Sequence[Copy]) -> list[str]:
-        """Return the copies whose record is damaged; ``found`` were read just now."""
+    def unreadable(self, found: Sequence[Copy] = ()) -> dict[str, str]:
+        """Return the copies whose record cannot be read, each with what to do.
+
+        ``found`` were read just now. A copy without a record is only unfinished.
+        """
         names = {copy.name for copy in found}
-        damaged = []
+        reasons = {}
         for record in sorted(self.folder.glob(f"????-??-??T??????Z/{copies.RECORD}")):
-            if record.parent.name not in names:
+            place = record.parent
+            if place.name not in names:
                 try:
-                    copies.at(record.parent)  # a backup may have ended since
+                    copies.at(place)  # a backup may have ended since
+                except copies.Newer as error:
+                    reasons[place.name] = str(error)
                 except Refused:
-                    damaged += [record.parent.name] if record.exists() else []
-        return damaged
+                    if record.exists():
+                        reasons[place.name] = (
+                            f"the record of the copy {place.name} is damaged, so it "
+                            f"cannot be verified; move {place} away"
+                        )
+        return reasons
 
     def reread(self, copy: Copy, say: Callable[[str], None]) -> Copy:
         """Verify a copy again; raises Refused if it was deleted meanwhile."""

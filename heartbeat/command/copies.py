@@ -67,14 +67,11 @@ def verify(
 
 
 def _unreadable(store: Store, every: Sequence[Copy], streams: Streams) -> list[str]:
-    """Name the copies whose record is damaged, and return them."""
-    names = store.unreadable(every)
-    for name in names:
-        streams.say(
-            f"{store.guest}: the record of the copy {name} is damaged, so it cannot be "
-            f"verified; move {store.folder / name} away"
-        )
-    return names
+    """Name the copies whose record cannot be read, and return them."""
+    reasons = store.unreadable(every)
+    for reason in reasons.values():
+        streams.say(f"{store.guest}: {reason}")
+    return list(reasons)
 
 
 def _all(store: Store, streams: Streams) -> list[Copy]:

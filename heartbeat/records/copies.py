@@ -44,6 +44,16 @@ AHEAD_S = 60.0
 """The clocks of two nodes may differ by so much."""
 
 
+class Newer(Refused):
+    """A record has the format of a newer vmha, and must stay as it is."""
+
+
+def check_format(file: Path, pairs: Mapping[str, Any], known: int) -> None:
+    """Raise Newer if a record's format is above the ``known`` one."""
+    if isinstance(pairs.get("format"), int) and pairs["format"] > known:
+        raise Newer(f"{file} is from a newer vmha: upgrade this node")
+
+
 class CopiedDisk(NamedTuple):
     """A disk in a copy: its name in the guest, its file there, where it came from.
 
@@ -171,17 +181,27 @@ def read(
     Refused if the folder cannot be read, Unreachable if it does not answer in time.
     A record counts only in the folder of its own guest and copy.
     """
+    return survey(folder, deadline, guest, through)[0]
+
+
+def survey(
+    folder: str, deadline: Deadline, guest: str = "", through: Sequence[str] = ()
+) -> tuple[dict[str, list[Copy]], list[str]]:
+    """Return what ``read`` does, and the guest's folder for each unreadable record."""
     found: dict[str, Copy] = {}
+    unreadable = []
     for path, text in texts(folder, RECORD, DEPTH, deadline, guest, through).items():
         copy, place = _copy(text), os.path.dirname(path)
         if copy and place == os.path.join(folder, name_for(copy.guest), copy.name):
             found[os.path.join(place, DEFINITION)] = copy
+        elif not copy and named_s(os.path.basename(place)):
+            unreadable.append(os.path.basename(os.path.dirname(place)))
     old = [path for path, copy in found.items() if not (copy.cluster or copy.uuid)]
     if old:
         answer = ask(folder, [*through, *LINES, "--", *old], deadline)
         for path, text in _by_path(answer.stdout).items():
             found[path] = found[path]._replace(uuid=uuid_in(text))
-    return _grouped(found.values())
+    return _grouped(found.values()), unreadable
 
 
 def texts(
@@ -197,12 +217,14 @@ def texts(
     if guest:  # the folders of others are not opened
         own = _literal(os.path.join(folder, name_for(guest)))
         words += ["-not", "-path", own, "-not", "-path", f"{own}/*", "-prune", "-o"]
-    words += ["-name", name, "-exec", *LINES, "{}", "+"]
+    # grep prints nothing of a file that is empty or cannot be opened, so find does.
+    words += ["-name", name, "-printf", r"%p\0\n", "-exec", *LINES, "{}", "+"]
     answer = ask(folder, words, deadline)
-    if answer.exit_code != 0 and answer.stderr and not answer.stdout:
+    found = _by_path(answer.stdout)
+    if answer.exit_code != 0 and answer.stderr and not any(found.values()):
         said = " ".join(answer.stderr.split()).removeprefix(f"{FIND}: ")
         raise Refused(f"the copies in {folder} cannot be read: {said}")
-    return _by_path(answer.stdout)
+    return {p: t for p, t in found.items() if f"{p}: No such file" not in answer.stderr}
 
 
 def _by_path(output: str) -> dict[str, str]:
@@ -254,6 +276,8 @@ def _grouped(copies: Iterable[Copy]) -> dict[str, list[Copy]]:
 def _copy(line: str) -> Copy | None:
     try:
         pairs: Mapping[str, Any] = json.loads(line)
+        if pairs.get("format", FORMAT) != FORMAT:
+            return None
         disks = tuple(CopiedDisk(**disk) for disk in pairs["disks"])
         known = {n: v for n, v in pairs.items() if n in Copy._fields}
         origins = {n: Origin(**one) for n, one in pairs.get("origins", {}).items()}
@@ -268,9 +292,12 @@ def _copy(line: str) -> Copy | None:
 
 def at(place: Path) -> Copy:
     """Return the copy in a folder; raises Refused, also if it was deleted."""
-    record = place / RECORD
+    record, copy = place / RECORD, None
     try:
-        copy = _copy(record.read_text("utf-8"))
+        with suppress(ValueError, AttributeError):
+            text = record.read_text("utf-8")
+            check_format(record, json.loads(text), FORMAT)
+            copy = _copy(text)
     except OSError as error:
         raise Refused(f"{record} cannot be read: {error.strerror}") from error
     if copy is None:

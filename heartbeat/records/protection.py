@@ -44,8 +44,9 @@ class Newest(NamedTuple):
     """The moments of a guest's newest restorable copies, 0.0 for none.
 
     ``verified_s`` is when the one in the folder was verified. ``damaged`` counts the
-    damaged ones. ``sending_s`` is how long a transfer off site took lately. ``drill``
-    is the outcome of the last restore drill, which was at ``drill_s``.
+    damaged ones, including those with an ``unreadable`` record. ``sending_s`` is how
+    long a transfer off site took lately. ``drill`` is the outcome of the last restore
+    drill, which was at ``drill_s``.
 
     Only the copies of ``owner`` count, which is "" in notes of version 1; ``foreign``
     counts the others. ``is_unknown``: the node could not read the guest's definition.
@@ -61,6 +62,11 @@ class Newest(NamedTuple):
     owner: str = ""
     foreign: int = 0
     is_unknown: bool = False
+    unreadable: int = 0
+
+    def with_unreadable(self, count: int) -> Newest:
+        """Return it with so many copies whose record cannot be read."""
+        return self._replace(damaged=self.damaged + count, unreadable=count)
 
 
 class Place(NamedTuple):
@@ -139,18 +145,20 @@ def look(
         known, deadline = before.get(folder, Place()), Deadline(limit_s)
         try:
             _check_mount(folder, deadline)
-            found = copies.read(folder, deadline, through=_once(folder))
+            found, unreadable = copies.survey(folder, deadline, through=_once(folder))
             drills = trials.read(folder, deadline, through=_once(folder))
         except AgentError as error:
             notes[folder] = known._replace(tried_s=now_s, problem=str(error))
             continue
         guests = {}
-        for guest in found.keys() & owners.keys():
-            owner, every = owners[guest], found[guest]
+        for guest, owner in owners.items():
+            every, count = found.get(guest, []), unreadable.count(name_for(guest))
+            if not (every or count):
+                continue
             one = newest(every, owner, known.guests.get(guest, Newest()), now_s)
             if last := trials.last(trials.own(drills.get(guest, ()), owner, every)):
                 one = one._replace(drill_s=last.at_s, drill=last.outcome)
-            guests[guest] = one
+            guests[guest] = one.with_unreadable(count)
         notes[folder] = Place(now_s, now_s, "", guests)
     _write(notes, path)
     return notes
@@ -163,7 +171,8 @@ def note(
     notes, now_s = read(path), time.time()
     place = notes.get(folder)
     if place is not None:  # else the next look is due
-        one = newest(found, owner, place.guests.get(guest, Newest()), now_s)
+        before = place.guests.get(guest, Newest())
+        one = newest(found, owner, before, now_s).with_unreadable(before.unreadable)
         place = place._replace(guests={**place.guests, guest: one}, problem="")
         _write({**notes, folder: place}, path)
 

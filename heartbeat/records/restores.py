@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for, write_atomically
+from vmha.heartbeat.records.copies import check_format
 
 FILE = "restore.json"
 FORMAT = 2
@@ -109,8 +110,9 @@ class RestoreRecord:
         """Return the open restore, None if there is none."""
         try:
             pairs = json.loads(self._file.read_text("utf-8"))
+            check_format(self._file, pairs, FORMAT)
             if pairs["format"] != FORMAT:
-                raise Refused(f"{self._file} is from a newer vmha: upgrade this node")
+                raise ValueError(pairs["format"])
             parts = [Part(**_known(Part._fields, one)) for one in pairs["parts"]]
             return Restore(**_known(Restore._fields, pairs))._replace(
                 phase=Phase(pairs["phase"]),

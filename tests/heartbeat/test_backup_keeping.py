@@ -136,3 +136,30 @@ def test_the_drills_of_another_cluster_neither_count_nor_displace_ours(site):
     assert db1(site).trials() == [ours]
     lines = (site.folder / trials.FILE).read_text().splitlines()
     assert len(trials.by_guest(lines)["db1"]) == trials.MOST + 1
+
+
+@pytest.mark.parametrize("text", [b"", b'{"format": 1', b"\xff", b'{"format": 2}'])
+def test_no_copy_is_deleted_while_a_record_cannot_be_read(site, text):
+    parent = site.copy(3)
+    child = site.copy(2, parent)
+    (site.folder / child / copies.RECORD).write_bytes(text)
+    made = back_up(site)
+    assert site.here() == [parent, child, made.name]
+
+
+def test_a_copy_without_a_record_keeps_no_other_one(site):
+    site.copy(3)
+    (site.folder / site.copy(2) / copies.RECORD).unlink()
+    made = back_up(site)
+    assert site.here() == [made.name]
+
+
+def test_the_record_of_a_newer_vmha_is_reported_and_stays_as_it_is(site):
+    record = site.folder / site.copy(1) / copies.RECORD
+    text = record.read_text().replace('"format": 1', '"format": 2')
+    record.write_text(text)
+    with pytest.raises(Refused):
+        copies.noted(record.parent, verified_s=1.0)
+    assert site.vmha("backup", "list") == 1
+    assert "upgrade this node" in site.vmha.said
+    assert record.read_text() == text

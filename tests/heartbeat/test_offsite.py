@@ -338,3 +338,15 @@ def test_a_fetch_over_a_slow_line_goes_on_while_data_flow(site, tmp_path, monkey
     assert site.vmha("backup", "fetch") == 0, site.vmha.said
     assert site.here() == [copy]
     assert any("fetching" in line and "/s" in line for line in shown), shown
+
+
+def test_a_fetch_replaces_no_record_that_it_cannot_read(site):
+    as_documented(site, "restic init")
+    record = site.folder / site.copy(1) / copies.RECORD
+    send(site)
+    for text in ('{"format": 2}', "{"):
+        record.write_text(text)
+        assert site.vmha("backup", "fetch") == 1
+        assert record.read_text() == text
+    record.parent.rename(site.store / "away")
+    assert site.vmha("backup", "fetch") == 0, site.vmha.said

@@ -232,3 +232,13 @@ def test_a_second_restore_by_an_older_vmha_is_not_deleted(nodes):
     done(nodes, *RESTORE)
     (nodes.folder / "restore.json").write_text('{"copy": "c", "paths": []}')
     assert "older vmha" in refused(nodes, *CONFIRM)
+
+
+def test_the_restore_of_a_newer_vmha_is_not_given_up(nodes):
+    then_and_now(nodes)
+    done(nodes, *RESTORE)
+    (record,) = nodes.folder.glob("restore-*/restore.json")
+    text = json.dumps({**json.loads(record.read_text()), "format": 3})
+    record.write_text(text)
+    assert "newer vmha" in refused(nodes, *RESTORE, "--force")
+    assert record.read_text() == text

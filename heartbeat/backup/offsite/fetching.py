@@ -125,6 +125,8 @@ class _Way:
         try:
             copy = copies.at(self._store.folder / name)
         except Refused:
+            if reason := self._store.unreadable().get(name):
+                raise Refused(reason) from None  # it may be anybody's copy
             return False
         if snapshot.is_tagged and copy.cluster and not snapshot.owner.owns(copy):
             raise Refused(f"the folder has a copy {name} of another guest")

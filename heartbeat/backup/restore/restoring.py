@@ -35,6 +35,7 @@ from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.plan import OtherDisks, Plan, Planner
 from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
+from vmha.heartbeat.records.copies import Newer
 from vmha.heartbeat.records.restores import (
     FILE,
     Kind,
@@ -99,10 +100,15 @@ class Restoring:
         return self._downtime.is_held()
 
     def is_stuck(self) -> bool:
-        """Return whether there is an open exchange, or a record that cannot be read."""
+        """Return whether there is an open exchange, or a damaged record.
+
+        Raises Newer: only a newer vmha can tell whether its restore is stuck.
+        """
         try:
-            self._downtime.check_free("backup")
             restore = self.state()
+            self._downtime.check_free("backup")
+        except Newer:
+            raise
         except Refused:
             return True
         return restore is not None and restore.is_open

@@ -213,3 +213,17 @@ nas2:/all /mnt/nas nfs x-systemd.automount
 systemd-1 /mnt/nas autofs rw 0 0
 """
     assert protection.missing_mount(folder, fstab, mounts) == missing
+
+
+@pytest.mark.parametrize("text", ["", '{"format": 1', '{"format": 2}'])
+def test_a_record_that_cannot_be_read_counts_as_damage(folder, tmp_path, text):
+    sound, torn, unfinished = (copy(NOW - HOUR_S * age) for age in range(3))
+    put(folder, sound, torn, unfinished)
+    (folder / "db1" / torn.name / RECORD).write_text(text)
+    (folder / "db1" / unfinished.name / RECORD).unlink()
+    notes = tmp_path / "notes"
+    assert look(folder, notes).guests["db1"].damaged == 1
+    protection.note(str(folder), "db1", OWNER, [sound], str(notes))
+    assert protection.read(str(notes))[str(folder)].guests["db1"].damaged == 1
+    (folder / "db1" / torn.name).rename(folder / "db1" / f"{torn.name}.deleted")
+    assert look(folder, notes).guests["db1"].damaged == 0
