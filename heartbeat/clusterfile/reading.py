@@ -28,7 +28,7 @@ from vmha.heartbeat.clusterfile import (
     schema,
     secrets,
 )
-from vmha.heartbeat.clusterfile.document import Section
+from vmha.heartbeat.clusterfile.document import Section, value_at
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.render.model import ClusterFile
@@ -66,7 +66,8 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     malformed = {(problem.line, problem.path) for problem in problems}
     places = references.places_of(root)
     placed = rules.read(root)
-    problems += schema.problems(root, guesser)
+    differences, ignored = schema.problems(root, guesser)
+    problems += differences
     problems += secrets.problems(root)
     problems += references.problems(root, places, guesser)
     problems += exclusions.problems(root, guesser)
@@ -75,6 +76,8 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     if problems:
         problems += entries.sizes_missing(root)
         raise BadClusterFile(path, _in_order(_without_echo(problems, malformed)))
+    for section, key in [(value_at(root, at[:-1]), at[-1]) for at in ignored]:
+        section.pop(key, None)  # an alias may name the same section twice
     guests, problems = entries.guests(root)
     if problems:
         raise BadClusterFile(path, _in_order(problems))
@@ -97,7 +100,11 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     problems += controllers.problems(root, file)
     if problems:
         raise BadClusterFile(path, _in_order(problems))
-    warnings = (*ineffective.warnings(file, placed), *former.warnings(root))
+    warnings = (
+        *sorted(ignored.values()),
+        *ineffective.warnings(file, placed),
+        *former.warnings(root),
+    )
     return replace(file, warnings=warnings)
 
 

@@ -17,6 +17,7 @@ from vmha.heartbeat.clusterfile import secrets
 from vmha.heartbeat.clusterfile.document import (
     Path,
     Section,
+    path_text,
     read_as,
     value_at,
     written,
@@ -47,17 +48,24 @@ def refused_agent(name: str) -> bool:
     return re.fullmatch(declared["pattern"], name) is None
 
 
-def problems(root: Section, guesser: Guesser) -> list[Problem]:
-    """Return everything in which a document differs from the schema."""
+def problems(root: Section, guesser: Guesser) -> tuple[list[Problem], dict[Path, str]]:
+    """Return everything in which a document differs from the schema, and warnings.
+
+    An unknown key that is named like a secret only gets a warning, because releases
+    have accepted it. Where it can be a secret, ``secrets`` refuses the file.
+    """
     from jsonschema import Draft7Validator, validators
 
     types = Draft7Validator.TYPE_CHECKER.redefine("integer", _is_whole)
     validator_class = validators.extend(Draft7Validator, type_checker=types)
     validator = validator_class(resolved(load()))
     found: list[Problem] = []
+    ignored: dict[Path, str] = {}
     for error in validator.iter_errors(root):
-        found += _Finding(root, error, guesser).problems()
-    return found
+        finding = _Finding(root, error, guesser)
+        found += finding.problems()
+        ignored |= finding.ignored
+    return found, ignored
 
 
 def resolved(schema: Mapping[str, Any]) -> dict[str, Any]:
@@ -97,6 +105,7 @@ class _Finding:
         self._schema: Mapping[str, Any] = error.schema
         self._value: Any = error.instance
         self._is_name = "propertyNames" in list(error.absolute_schema_path)[-2:]
+        self.ignored: dict[Path, str] = {}
 
     def problems(self) -> Iterator[Problem]:
         """Yield the problems of this error, each at its own line."""
@@ -121,6 +130,10 @@ class _Finding:
             if key in declared or key in self._value.odd:
                 continue
             if secrets.is_secret(key):
+                self.ignored[(*self._path, key)] = (
+                    f"{path_text((*self._path, key))} is an unknown key and has no "
+                    f"effect: remove it (accepted: {', '.join(known)})."
+                )
                 continue
             guess = self._guesser.meant(key, known)
             sentence = f"unknown key {key!r}{guess} (accepted: {', '.join(known)})"

@@ -45,3 +45,20 @@ def test_a_typing_error_is_not_led_to_the_older_key():
     with pytest.raises(BadClusterFile) as caught:
         read("tokn_ms: 1000")
     assert "token_ms" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("keys", "path"),
+    [
+        ("token: 4711", "cluster.token"),
+        ("}\npolicy: {password: 4711", "policy.password"),
+        ("}\nclasses: {gold: {priority: 1, secret: 4711}", "classes.gold.secret"),
+        ("}\ntoken: {ms: 4711", "token"),
+    ],
+)
+def test_an_unknown_key_named_like_a_secret_gets_a_warning_without_its_value(
+    keys, path
+):
+    (warning,) = set(read(keys).warnings) - set(read("").warnings)
+    assert warning.startswith(f"{path} ")
+    assert "4711" not in warning
