@@ -27,7 +27,7 @@ from vmha.heartbeat.doctor.verdict import Verdict
 from vmha.heartbeat.forecast.guests import CPU, memory_name
 from vmha.heartbeat.records.protection import Protection
 from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
-from vmha.heartbeat.render.scores import written_priority
+from vmha.heartbeat.render.scores import is_former_scale, written_priority
 
 RUNS, DOWN, STOPPED, MOVING = "running", "down", "stopped", "moving"
 PAUSED = "paused"
@@ -186,8 +186,9 @@ def of(
     tells_itself = any(devices.targets(d) is None for d in cib.devices)
     bare = [] if tells_itself or devices.has_watchdog(cib) else cib.nodes
     paused = pauses.of(cib.configuration, observed)
+    is_former = is_former_scale(guest.meta for guest in cib.guests)
     guests = [
-        _guest(guest, now, classes.get(guest.id, ""), paused.get(guest.id))
+        _guest(guest, now, classes.get(guest.id, ""), paused.get(guest.id), is_former)
         for guest in cib.guests
     ]
     return Overview(
@@ -236,13 +237,17 @@ def _node(name: str, now: Situation) -> NodeRow:
 
 
 def _guest(
-    guest: Resource, now: Situation, guest_class: str, pause: pauses.Pause | None
+    guest: Resource,
+    now: Situation,
+    guest_class: str,
+    pause: pauses.Pause | None,
+    is_former: bool,
 ) -> GuestRow:
     node = now.where(guest.id)
     state = now.observed.resources.get(guest.id)
     priority = number(guest.meta.get("priority", "0"))
     if guest.meta.get(MARK) == MARKED:
-        priority = written_priority(priority)
+        priority = written_priority(priority, is_former)
     if node is None:
         word = STOPPED if is_stopped(guest, now) else DOWN
         return GuestRow(

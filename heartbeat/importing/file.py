@@ -24,8 +24,12 @@ from vmha.heartbeat.importing.sizes import Sizes
 from vmha.heartbeat.render import alerts, backup, health, throttle, tiebreak
 from vmha.heartbeat.render.marks import MARK, MARKED, is_marked
 from vmha.heartbeat.render.model import ClusterFile, Guest, Node, Policy
-from vmha.heartbeat.render.scores import UNMANAGED_PRIORITY, written_priority
-from vmha.heartbeat.render.start_order import AFTER, DELAY, ORDER
+from vmha.heartbeat.render.scores import (
+    UNMANAGED_PRIORITY,
+    is_former_scale,
+    written_priority,
+)
+from vmha.heartbeat.render.start_order import AFTER, DELAY, FORMER_ORDER, ORDER
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -67,8 +71,9 @@ def imported(
         _node(node, addresses, fences, capacity, left_out) for node in live.nodes
     )
     orders = rules.orders(cib, {g.name for g in live.guests})
+    is_former = is_former_scale(asked.meta(guest.name) for guest in live.guests)
     guests = tuple(
-        _guest(guest, asked, asked.meta(guest.name), orders, sizes or Sizes(), left_out)
+        _guest(guest, asked, is_former, orders, sizes or Sizes(), left_out)
         for guest in live.guests
     )
     options = asked.options
@@ -183,19 +188,19 @@ def _node(
 def _guest(
     guest: Guest,
     asked: Configuration,
-    meta: Mapping[str, str],
+    is_former: bool,
     orders: rules.Orders,
     sizes: Sizes,
     left_out: list[str],
 ) -> Guest:
-    name = guest.name
+    name, meta = guest.name, asked.meta(guest.name)
     parameters = asked.parameters(name)
     if parameters is None:
         left_out.append(f"guest {name}: its parameters depend on a rule")
         parameters = {}
     cpu, memory_mib = _size(guest, parameters, sizes, left_out)
-    priority = _priority(guest, meta, left_out)
-    order, after = meta.get(ORDER, ""), meta.get(AFTER, "")
+    priority = _priority(guest, meta, is_former, left_out)
+    order, after = meta.get(ORDER, meta.get(FORMER_ORDER, "")), meta.get(AFTER, "")
     delay_s = orders.delay_s.get(name, 0)
     if order or after:  # what the start is held back for both, and for its own sake
         delay_s = number(meta.get(DELAY, "0"))
@@ -217,7 +222,9 @@ def _guest(
     )
 
 
-def _priority(guest: Guest, meta: Mapping[str, str], left_out: list[str]) -> int:
+def _priority(
+    guest: Guest, meta: Mapping[str, str], is_former: bool, left_out: list[str]
+) -> int:
     """Return the priority as a file has it; what vmha added for itself is taken off."""
     is_marked = meta.get(MARK) == MARKED
     is_written = is_marked and guest.priority == UNMANAGED_PRIORITY
@@ -225,7 +232,7 @@ def _priority(guest: Guest, meta: Mapping[str, str], left_out: list[str]) -> int
         said = "it is not managed, so it has ha: false"
         left_out.append(f"guest {guest.name}: {said}")
     if is_marked:
-        return written_priority(guest.priority)
+        return written_priority(guest.priority, is_former)
     if abs(guest.priority) > MOST_PRIORITY:
         kept = MOST_PRIORITY if guest.priority > 0 else -MOST_PRIORITY
         left_out.append(

@@ -16,7 +16,7 @@ from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.render import backup, health, listener, tiebreak, timeouts
 from vmha.heartbeat.render.marks import MARK, is_marked
 from vmha.heartbeat.render.placement import SIZE
-from vmha.heartbeat.render.start_order import AFTER, DELAY, ORDER
+from vmha.heartbeat.render.start_order import AFTER, DELAY, FORMER_ORDER, ORDER
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 CARRIED = frozenset(
     (
         *("priority", "is-managed", "allow-migrate", "resource-stickiness", "critical"),
-        *(MARK, SIZE, ORDER, AFTER, DELAY, health.EXEMPT),
+        *(MARK, SIZE, ORDER, FORMER_ORDER, AFTER, DELAY, health.EXEMPT),
     )
 )
 """Meta attributes that a file says, or that vmha sets by its own rules."""

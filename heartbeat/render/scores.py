@@ -5,6 +5,13 @@ The choice between these numbers and others was measured: docs/decisions/0021.
 
 from __future__ import annotations
 
+from vmha.agents.cib import number
+from vmha.heartbeat.render.marks import MARK, MARKED
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
 INFINITY = 1_000_000
 """Always, or with a minus never (Pacemaker Explained, "Scores")."""
 
@@ -64,6 +71,9 @@ MOST_PRIORITY = 8_000
 UNMANAGED_PRIORITY = 900_000
 """For guests that are not restarted: what they use is counted before anything else."""
 
+FORMER_LEAST_PRIORITY, FORMER_STICKINESS = 10, 100_000
+"""The first release added this to a file's priority, and wrote this stickiness."""
+
 RACK_ATTRIBUTE = "vmha-rack"
 CPU = "cpu"
 MEMORY = "hv_memory"
@@ -74,10 +84,31 @@ def priority(written: int) -> int:
     return LEAST_PRIORITY + PRIORITY_STEP * written
 
 
-def written_priority(priority: int) -> int:
+def is_former_scale(guests: Iterable[Mapping[str, str]]) -> bool:
+    """Return whether the first release wrote the priorities of a cluster.
+
+    ``guests`` are the meta attributes of each guest.
+    One priority cannot tell: 104 is 94 of that release, and 1 of today's.
+    """
+    found = [
+        (priority, number(meta.get("resource-stickiness", "0")))
+        for meta in guests
+        if meta.get(MARK) == MARKED
+        and (priority := number(meta.get("priority", "0"))) != UNMANAGED_PRIORITY
+    ]
+    if any(p < FORMER_LEAST_PRIORITY or s == STICKINESS for p, s in found):
+        return False
+    return any(
+        s == FORMER_STICKINESS or p % PRIORITY_STEP != LEAST_PRIORITY for p, s in found
+    )
+
+
+def written_priority(priority: int, is_former: bool) -> int:
     """Return the priority in a file of a guest that vmha has given this one."""
     if priority == UNMANAGED_PRIORITY:
         return 0
+    if is_former:
+        return max(0, priority - FORMER_LEAST_PRIORITY)
     return max(0, priority - LEAST_PRIORITY) // PRIORITY_STEP
 
 

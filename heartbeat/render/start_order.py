@@ -17,6 +17,8 @@ STEP_S = 3
 
 ORDER, AFTER, DELAY = "vmha-start-order", "vmha-after", "vmha-delay"
 """Meta attributes that keep what the file says, for ``vmha import``."""
+FORMER_ORDER = "vmha-turn"
+"""The first release's name for ORDER."""
 
 
 def delays_s(file: ClusterFile) -> dict[str, int]:
