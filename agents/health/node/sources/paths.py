@@ -7,6 +7,9 @@ other nodes' before guests leave. Source of the JSON: multipath-tools
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
+
 from vmha.agents.health.node.findings import (
     LEAVE,
     NO_NEW_GUESTS,
@@ -102,7 +105,7 @@ def _failed(disk: dict[str, Any]) -> list[bool]:
 def _unused(machine: Machine, maps: list[dict[str, Any]]) -> list[str]:
     """Return the names of the disks without a path that nothing uses."""
     lost = [one for one in maps if all(_failed(one)) and "sysfs" in one]
-    opened = _opened(machine) if lost else {}
+    opened = (_opened(machine) or _seen_open(machine)) if lost else {}
     return [
         str(one["name"]) for one in lost if not _is_used(machine, one["sysfs"], opened)
     ]
@@ -116,6 +119,31 @@ def _opened(machine: Machine) -> dict[str, int]:
         return {}
     pairs = (line.partition(":") for line in lines)
     return {block: int(count) for block, _, count in pairs if count.isdecimal()}
+
+
+def _seen_open(machine: Machine) -> dict[str, int]:
+    """Count without dmsetup: holders, and one for a mount, swap or process.
+
+    Returns {} if /proc cannot be read. Reading a link touches no file system.
+    """
+    users = set(machine.text("proc/self/mountinfo").split())
+    if not users:
+        return {}
+    users.update(machine.text("proc/swaps").split())
+    for pid in filter(str.isdecimal, machine.names("proc")):
+        for number in machine.names(f"proc/{pid}/fd"):
+            with suppress(OSError):  # it was closed meanwhile
+                link = os.readlink(machine.path(f"proc/{pid}/fd/{number}"))
+                users.add(link.removesuffix(" (deleted)"))
+    found = {}
+    for block in (b for b in machine.names("sys/block") if b.startswith("dm-")):
+        at = f"sys/block/{block}"
+        name, numbers = machine.text(f"{at}/dm/name"), machine.text(f"{at}/dev")
+        is_open = not users.isdisjoint(
+            (f"/dev/{block}", f"/dev/mapper/{name}", numbers)
+        )
+        found[block] = len(machine.names(f"{at}/holders")) + is_open
+    return found
 
 
 def _is_used(machine: Machine, block: str, opened: dict[str, int]) -> bool:

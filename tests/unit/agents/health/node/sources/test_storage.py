@@ -260,3 +260,30 @@ def test_guests_leave_only_for_a_lost_disk_that_is_used(
     node.answers = {"multipathd": json.dumps({"maps": maps}), "dmsetup": opened}
     (found,) = look(paths.SOURCE, node).findings
     assert (found.code, found.verdict) == (NO_PATH, verdict)
+
+
+@pytest.mark.parametrize(
+    ("mounted", "opened", "verdict"),
+    [
+        ("8:1", "/dev/dm-10", NO_NEW_GUESTS),
+        ("8:1", "/dev/dm-1", LEAVE),
+        ("253:1", "/dev/null", LEAVE),
+    ],
+)
+def test_without_dmsetup_mounts_and_processes_show_whether_a_lost_disk_is_used(
+    tmp_path, mounted, opened, verdict
+):
+    node = Node(tmp_path)
+    node.write(
+        {
+            "sys/block/dm-1/dm/uuid": "mpath-3600a",
+            "sys/block/dm-1/dev": "253:1",
+            "proc/self/mountinfo": f"29 1 {mounted} / /srv rw - xfs /dev/root rw",
+            "proc/77/fd/0": "",
+        }
+    )
+    (tmp_path / "proc/77/fd/9").symlink_to(opened)
+    maps = json.dumps({"maps": [{**mapped("a"), "sysfs": "dm-1"}]})
+    node.answers = {"multipathd": maps, "dmsetup": Unreachable("it hangs")}
+    (found,) = look(paths.SOURCE, node).findings
+    assert found.verdict == verdict
