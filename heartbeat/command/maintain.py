@@ -314,7 +314,7 @@ def _tell(stage: Stage, streams: Streams) -> None:
     said = {
         conduct.EMPTIED: f"is empty, after {took}",
         conduct.WORKED: f"is a member again, after {took}",
-        conduct.BACK: f"is healthy, after {took}",
+        conduct.BACK: f"is {'back' if stage.text else 'healthy'}, after {took}",
         conduct.RETURNED: f"is done, after {took}",
     }[stage.kind]
     streams.line(f"{stage.node}  {said}")

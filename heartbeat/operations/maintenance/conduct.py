@@ -311,16 +311,15 @@ class Maintenance:
             limit.sleep(PAUSE_S)
             why = self._lacking(one)
         if why:
-            again = one._replace(phase=WORKING, ident="")
+            why = f"{one.node} is back, but {why}"
             self._cluster.amend(
-                lambda cib: records.on_standby(
-                    records.known(cib, again), one.node, is_on=True
-                ),
+                lambda cib: recovery.withdrawn(cib, one, why, Deadline(ASKS_S)),
                 Deadline(ASKS_S),
             )
-            raise Halted(f"{one.node} is back, but {why}; it is on standby again")
+            raise Halted(f"{why}; it is on standby again")
+        seen = observed.look(Deadline(ASKS_S), {})
         self._keep(one._replace(phase=RETURNING))
-        self._reach(one, BACK)
+        self._reach(one, BACK, recovery.fault(one.node, seen))
         return None
 
     def _lacking(self, one: Record) -> str:

@@ -285,3 +285,41 @@ def test_nothing_is_taken_back_while_pacemaker_is_still_busy(
     with pytest.raises(moves.Halted):
         maintain(town, lambda work: work.undo())
     assert town.effects == effects
+
+
+def returning(town, monkeypatch, health, taken=()):
+    """Let n1 come back with this health, and take these guests over."""
+    maintain(town, begin("n1", command=""))
+
+    def look(*_):
+        if not record.is_on_standby(town.cib, "n1"):
+            town.by_hand.update(dict.fromkeys(taken, "n1"))
+            town.places.update(town.by_hand)
+        seen = town.look()
+        seen.nodes["n1"] = seen.nodes["n1"]._replace(health=health)
+        return seen
+
+    monkeypatch.setattr(observed, "look", look)
+
+
+@pytest.mark.parametrize("taken", [(), ("c",)])
+def test_a_sick_node_goes_on_standby_again_only_without_guests(
+    build, monkeypatch, taken
+):
+    town = build()
+    returning(town, monkeypatch, "leave (a DIMM fails)", taken)
+    with pytest.raises(moves.Halted, match="is back, but"):
+        Maintenance(town, 0.05, lambda _: None).resume()
+    assert record.is_on_standby(town.cib, "n1") == (not taken)
+    assert tuple(g for g, node in town.places.items() if node == "n1") == taken
+    monkeypatch.setattr(observed, "look", town.look)
+    assert maintain(town, lambda work: work.resume()) == End(DONE)
+    assert is_clean(town)
+
+
+def test_a_node_that_is_back_with_a_lesser_fault_has_it_named(build, monkeypatch):
+    town, stages = build(), []
+    returning(town, monkeypatch, "no-new-guests (a fan has stopped)")
+    assert Maintenance(town, 60.0, stages.append).resume() == End(DONE)
+    (back,) = (one for one in stages if one.kind == conduct.BACK)
+    assert "a fan has stopped" in back.text
