@@ -7,6 +7,7 @@ happen to several guests together, for one reason, are one incident.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from itertools import takewhile
 from typing import Callable, TypeVar
 
 from vmha.heartbeat.history import blackouts, failover, losses, wording
@@ -28,7 +29,7 @@ TOGETHER_S = 10.0
 """Guests that fail or start within this time of each other share a line."""
 MOVING_S = 120.0
 DRILL_S = 900.0
-"""The longest drill; one whose end is not recorded counts so long."""
+"""What begins later is never a drill's, also if it still waits for its node to boot."""
 
 ORDERS = (kinds.STANDBY, kinds.MAINTENANCE, kinds.HEALTH, kinds.STORAGE, kinds.QUORUM)
 
@@ -175,28 +176,25 @@ def _with_drills(
 ) -> list[Incident]:
     """Mark what a drill has caused, and add drills that harmed no guest."""
     for drill in (one for one in events if one.kind == kinds.DRILL):
+        later = [one for one in events if one.at_s >= drill.at_s and one != drill]
+        # One drill runs at a time, so what follows the next one's begin is not its own.
+        before_next = list(takewhile(lambda one: one.kind != kinds.DRILL, later))
         ends = [
             one
-            for one in events
-            if one.kind == kinds.DRILLED
-            and one.subject == drill.subject
-            and one.at_s >= drill.at_s
+            for one in before_next
+            if one.kind == kinds.DRILLED and one.subject == drill.subject
         ]
         deaths = [  # of the node that runs it, which then records no end
             one
-            for one in events
-            if one.kind == kinds.FENCED
-            and one.subject == drill.node
-            and one.at_s >= drill.at_s
+            for one in later
+            if one.kind == kinds.FENCED and one.subject == drill.node
         ]
-        is_over = bool(ends or deaths) or now_s - drill.at_s > DRILL_S
-        end_s = min([*(end.at_s for end in ends + deaths), drill.at_s + DRILL_S])
-        its = [
-            one
-            for one in found
-            if (drill.at_s - 1.0 <= one.at_s <= end_s or _lasts(one, drill))
-            and drill.subject in _subjects(one)
-        ]
+        nexts = [one for one in later if one.kind == kinds.DRILL]
+        last_s = min(
+            [*(end.at_s for end in ends + deaths + nexts), drill.at_s + DRILL_S]
+        )
+        is_over = bool(ends or deaths or nexts) or now_s - drill.at_s > DRILL_S
+        its = _caused(drill, found, last_s, is_over and not ends)
         title = f"Drill {drill.text}".rstrip()
         if not its:
             sentence = f"{title} on {drill.subject}; no guest was down"
@@ -207,9 +205,31 @@ def _with_drills(
     return found
 
 
+def _caused(
+    drill: Event, found: Sequence[Incident], last_s: float, lacks_end: bool
+) -> list[Incident]:
+    """Return the incidents of a drill, which makes one fault.
+
+    A second failover is real. If the drill's end was not recorded, so is all that
+    begins after its first guests run again.
+    """
+    its: list[Incident] = []
+    for one in sorted(found, key=lambda one: one.at_s):
+        is_within = drill.at_s - 1.0 <= one.at_s <= last_s or _lasts(one, drill)
+        if one.kind == DRILL or not is_within or drill.subject not in _subjects(one):
+            continue
+        if one.kind == FAILOVER and any(other.kind == FAILOVER for other in its):
+            break
+        its.append(one)
+        ended_s = [outage.ended_s or last_s for outage in one.outages]
+        if lacks_end and ended_s:
+            last_s = min(last_s, max(ended_s))
+    return its
+
+
 def _subjects(incident: Incident) -> tuple[str, ...]:
     """Return the guests and nodes whose drill may have caused an incident."""
-    nodes = () if incident.kind in (FAILOVER, DRILL) else incident.nodes
+    nodes = () if incident.kind == FAILOVER else incident.nodes
     return (incident.subject, *incident.guests, *nodes)
 
 
