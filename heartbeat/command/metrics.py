@@ -169,6 +169,7 @@ def _forecast(ledger: Ledger, seen: Seen, streams: Streams, now_s: float) -> Non
     from vmha.heartbeat.cluster import observed
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.command.status import margin_of
+    from vmha.heartbeat.doctor import sizes
     from vmha.heartbeat.doctor.cib import Cib
 
     notes = ledger.remembered()
@@ -179,5 +180,6 @@ def _forecast(ledger: Ledger, seen: Seen, streams: Streams, now_s: float) -> Non
     cib = Cib(Cluster(streams.environ).read(deadline))
     now = observed.look(deadline, streams.environ)
     found = margin_of(cib, now, 1, streams, deadline)
+    found = found and found.unless(sizes.unknown(sizes.look(cib)))
     tolerates = found.tolerates if found is not None else None
     ledger.remember({**notes, "forecast": state, "tolerates": tolerates})

@@ -78,12 +78,14 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     forecast = origin.forecast(Deadline(LONGEST_S))
     progress = shown(streams)
     examined = arguments.failures or max(1, origin.tolerate)
-    plan = forecast.promise(examined, progress)
+    plan = origin.limited(forecast.promise(examined, progress))
     holds = _holds(plan, examined, origin.tolerate, forecast, progress)
     plan = plan._replace(warnings=(*plan.warnings, *origin.warnings))
     more = None
-    if arguments.fit is not None:
-        more = _room(arguments.fit, origin, forecast, progress)
+    if arguments.fit is not None:  # no room is promised beside an outgrown guest
+        more = (
+            0 if origin.outgrown else _room(arguments.fit, origin, forecast, progress)
+        )
     if arguments.json:
         answer = plan.as_json()
         streams.json(answer if more is None else {**answer, "fit": more})

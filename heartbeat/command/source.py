@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.corosync.quorum import Quorum
     from vmha.heartbeat.forecast.failures import Forecast
+    from vmha.heartbeat.forecast.outcome import Plan
 
 
 class Source(NamedTuple):
@@ -39,6 +40,19 @@ class Source(NamedTuple):
     overhead_mib: int = 0
     is_ours: bool = False
     is_file: bool = False
+    outgrown: tuple[tuple[str, str], ...] = ()
+
+    def limited(self, plan: Plan, changed: str | None = None) -> Plan:
+        """Return a plan without its promise if a guest is larger than it is counted.
+
+        The guest ``changed`` gets a new size, or is removed.
+        """
+        from vmha.heartbeat.doctor.sizes import unknown
+
+        why = unknown(one for one in self.outgrown if one[1] != changed)
+        return (
+            plan._replace(tolerates=0, unknown=why) if why and plan.tolerates else plan
+        )
 
     def forecast(self, deadline: Deadline) -> Forecast:
         """Return the forecast; in a file's cluster, what runs nowhere starts first."""
@@ -125,6 +139,8 @@ def _live(streams: Streams) -> Source:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.corosync import qdevice, quorum, reading
+    from vmha.heartbeat.doctor import sizes
+    from vmha.heartbeat.doctor.cib import Cib
     from vmha.heartbeat.render.marks import MARK, MARKED
 
     deadline = Deadline(READ_S)
@@ -139,6 +155,7 @@ def _live(streams: Streams) -> Source:
         quorum.of(conf) if is_saved else qdevice.counted(quorum.of(conf), deadline),
         warnings=(*unread, *_waits(cib, is_saved, deadline)),
         is_ours=has_own,
+        outgrown=() if is_saved else sizes.look(Cib(document)),
     )
 
 

@@ -123,13 +123,15 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
     found = margin_of(cib, seen, wanted, streams, deadline)
     votes = _votes(cib, streams.environ, deadline)
     is_saved = "CIB_file" in streams.environ
+    outgrown = () if is_saved else sizes.look(cib)
+    found = found and found.unless(sizes.unknown(outgrown))
     failing = [] if is_saved else memory.look(Situation(cib, seen))
     whole = overview.of(cib, seen, found, classes, failing)
     return whole._replace(
         cluster=name or cib.option("cluster-name") or "",
         protected=_protected(cib, streams.environ),
         alerts=delivery.look(cib.configuration.root, seen, streams.environ),
-        outgrown=() if is_saved else sizes.look(cib),
+        outgrown=outgrown,
         now_s=time.time(),
         parting=parting.of(cib, seen, votes),
         unvoted=votes.unvoted,

@@ -93,6 +93,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     then, at_once = _changed(arguments, origin, before)
     examined = max(1, origin.tolerate)
     later = then.settled().plan(examined, planning.shown(streams))
+    changed = arguments.remove or getattr(arguments.resize, "name", None)
+    later = origin.limited(later, changed)
     plan = later._replace(
         failures=(at_once,),
         reservation=then.reservation([at_once]),

@@ -36,6 +36,7 @@ QUICK_S = 3.0
 """A forecast that took no longer is made anew whenever anything has changed."""
 OLDEST_S = 3600.0
 PRIVATE = 0o600
+UNKNOWN = "the number of failures that the cluster survives is unknown"
 
 
 class Margin(NamedTuple):
@@ -54,6 +55,12 @@ class Margin(NamedTuple):
     def holds(self) -> bool:
         """Return whether as many failures are survived as are wanted."""
         return self.tolerates >= self.wanted
+
+    def unless(self, unknown: str) -> Margin:
+        """Return it without its promise if there is a reason against that."""
+        if not (unknown and self.tolerates):
+            return self
+        return Margin(0, self.wanted, f"{UNKNOWN}: {unknown}")
 
 
 def of(
@@ -104,10 +111,7 @@ def summed_up(plan: Plan, wanted: int) -> Margin:
     text = "there is no second node for a failover"
     failed = next((one for one in plan.failures if one.down()), None)
     if plan.unknown:
-        text = (
-            "the number of failures that the cluster survives is unknown: "
-            f"{plan.unknown}"
-        )
+        text = f"{UNKNOWN}: {plan.unknown}"
     elif plan.tolerates >= wanted:
         count = "one node" if wanted == 1 else f"{wanted} nodes"
         text = f"any {count} may fail, and all guests would run again"

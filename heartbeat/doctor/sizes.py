@@ -1,14 +1,17 @@
 """Guests whose definition is larger than the size that Pacemaker counts for them.
 
-Called by status and check. After an edit of the definition the forecast would promise
-room that no node has. A smaller definition only wastes room, and is not reported.
+Called by status, check, plan and whatif. After an edit of the definition the forecast
+would promise room that no node has. A smaller one only wastes room, and is no fault.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from vmha.heartbeat.clusterfile.sizes import Configs, NoSize, Size
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.forecast.guests import size
+from vmha.heartbeat.forecast.notes import listed
 
 REMEDY = (
     "Correct cpu and memory_mib in the cluster file and run vmha apply; without a "
@@ -49,3 +52,10 @@ def look(cib: Cib) -> tuple[tuple[str, str], ...]:
         if why:
             found.append((why, guest.id))
     return tuple(found)
+
+
+def unknown(outgrown: Iterable[tuple[str, str]]) -> str:
+    """Return why no failover is promised, "" if no guest has outgrown its size."""
+    names = [guest for _, guest in outgrown]
+    text = f"it counts too small a size for {listed(names)} (vmha check says more)"
+    return text if names else ""

@@ -7,9 +7,11 @@ import pytest
 from lab.clusters.patient import Patient
 from lxml import etree
 
+from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.cluster import live, observed
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.doctor import sizes
+from vmha.heartbeat.doctor import margin, sizes
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.history.alerts.cluster import Cluster
 from vmha.heartbeat.history.alerts.message import compose
@@ -102,3 +104,28 @@ def test_a_definition_that_has_grown_is_found(ill, tmp_path, gib, named):
     path.write_text(f"<domain><vcpu>2</vcpu><memory unit='G'>{gib}</memory></domain>")
     ill.parameter("web1", "config", str(path))
     assert [guest for _, guest in sizes.look(Cib(ill.cib))] == named
+
+
+@pytest.mark.parametrize(("gib", "tolerates"), [(4, 1), (8, 0)])
+def test_no_failover_is_promised_beside_a_definition_that_has_grown(
+    ill, saved, tmp_path, monkeypatch, gib, tolerates
+):
+    path = tmp_path / "web1.xml"
+    path.write_text(f"<domain><vcpu>2</vcpu><memory unit='G'>{gib}</memory></domain>")
+    ill.parameter("web1", "config", str(path))
+    for recorded in ill.cib.iter("lrm_rsc_op"):  # or Pacemaker would restart web1
+        recorded.attrib.pop("op-digest", None)
+    seen = observed.look(Deadline(300), saved())
+    monkeypatch.setattr(observed, "look", lambda *_: seen)
+    monkeypatch.setattr(live.Cluster, "read", lambda *_: ill.cib)
+    monkeypatch.setattr(margin, "place", lambda _: "")
+
+    def answer(*words):
+        out = io.StringIO()
+        main.run((*words, "--json"), Streams(out, io.StringIO(), {}))
+        return json.loads(out.getvalue())
+
+    assert answer("plan")["tolerates"] == tolerates
+    assert answer("status")["margin"]["tolerates"] == tolerates
+    assert answer("whatif", "--remove", "db1")["tolerates"] == tolerates
+    assert answer("whatif", "--resize", "web1=,8192")["tolerates"] == 1
