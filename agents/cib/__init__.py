@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 INFINITY = 1_000_000  # Pacemaker's own
 REFERENCES = ("resource_ref", "obj_ref", "role")
 """References, which have the ids of other elements."""
+GUEST_AGENTS = ("VirtualMachine", "VirtualDomain")
+"""A guest is a primitive with one of these agents, of any provider."""
 COLLECTIVE = ("group", "clone", "master", "bundle")
 OPTIONS = "cib-bootstrap-options"
 """The set of cluster options that precedes all others, whatever their scores."""

@@ -10,11 +10,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration, is_false, number
+from vmha.agents.cib import GUEST_AGENTS, Configuration, is_false, number
 from vmha.heartbeat.render.placement import SIZE
 
-AGENTS = ("VirtualMachine", "VirtualDomain")
-"""A guest is a primitive with one of these agents, of any provider."""
+AGENTS = GUEST_AGENTS
 CPU = "cpu"
 MEMORY = ("hv_memory", "host_memory", "memory")
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration, is_true
+from vmha.agents.cib import GUEST_AGENTS, Configuration, is_true
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.parallel import together
@@ -22,7 +22,6 @@ from vmha.heartbeat.history.book import Book, Line
 from vmha.heartbeat.history.ledger import GAP_S, Ledger
 from vmha.heartbeat.history.recent import Recent
 
-GUESTS = ("VirtualMachine", "VirtualDomain")
 SETTLES_S = 180.0
 """So long after a change more may be learnt: a guest answers, a node is back."""
 SELDOM_S = 3600.0
@@ -64,7 +63,7 @@ def see(cib: Configuration, own: str) -> Seen:
         is_true(root.get("have-quorum")) and bool(dc),
         bool(dc) and members.get(own) == dc,
         tuple(name for name in members if name != own and name in online),
-        tuple(sorted(cib.of_agents(GUESTS))),
+        tuple(sorted(cib.of_agents(GUEST_AGENTS))),
         hashlib.sha256("\n".join(sorted(marks)).encode()).hexdigest()[:16],
         f"{root.get('admin_epoch')}.{root.get('epoch')}",
     )

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import remote, sleepers
@@ -24,7 +24,6 @@ from vmha.heartbeat.records.clocks import Comparison
 from vmha.heartbeat.records.event import JOINED, LOG, LOST, Event, merged, read
 from vmha.heartbeat.records.node import Place, Written
 
-GUESTS = ("VirtualMachine", "VirtualDomain")
 MEMBERSHIP = (LOST, JOINED)
 ANSWER_S = 2.0
 """For ssh, of the time that a node has to answer."""
@@ -78,7 +77,7 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     return Gathered(
         merged(e for e in events if not (e.subject in inside and e.kind in MEMBERSHIP)),
         unasked,
-        frozenset(cib.of_agents(GUESTS)),
+        frozenset(cib.of_agents(GUEST_AGENTS)),
         tuple(names),
         {
             f"{name}: {source}": reason

@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.parameters import Values
     from vmha.agents.vm.presence.identity import Identity
 
-AGENTS = ("VirtualMachine", "VirtualDomain")
 CIB_ANSWERS_S = 2.0
 PATIENCE_S = 5.0  # for a restarting CIB manager, because a failed stop fences the node
 POLL_S = 0.5
@@ -104,6 +103,8 @@ class Claims:
         resource, kept to undo a switch, has no guest. Raises AgentError if the cluster
         does not answer.
         """
+        from vmha.agents.cib import GUEST_AGENTS
+
         name = "domain" if values.given("domain") else "config"
         wanted = os.path.normpath(values.text(name))
         driver = uris.driver(values.text("hypervisor"))
@@ -119,7 +120,7 @@ class Claims:
             return wanted in map(os.path.normpath, found) and driver in drivers
 
         ours = configuration.guests("vmha", "VirtualMachine")
-        every = sorted(configuration.of_agents(AGENTS), key=ours.__contains__)
+        every = sorted(configuration.of_agents(GUEST_AGENTS), key=ours.__contains__)
         return [resource for resource in every if may_mean_it(resource)]
 
     def _others(self) -> list[Claim]:
