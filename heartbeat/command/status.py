@@ -302,10 +302,7 @@ def _age(margin: Margin) -> str:
     age = (
         f"{margin.age_s:.0f} s" if margin.age_s < 90 else f"{margin.age_s / 60:.0f} min"
     )
-    changed = "still valid"
-    if not margin.is_current:
-        changed = "guests have moved since; for the present state: vmha plan"
-    return f" (forecast of {age} ago, {changed})"
+    return f" (forecast of {age} ago, still valid)"
 
 
 def _node(node: NodeRow, found: Overview) -> tuple[str, ...]:

@@ -1,9 +1,9 @@
 """How many failures the running cluster survives now, remembered between two calls.
 
 Called by ``vmha status``, which is to be quick: a forecast of 16 nodes with 500 guests
-takes a quarter of a minute. It holds for one configuration with the guests where they
-are. When only guests have moved and a new one would take long, the old one is shown
-with its age. The file holds a digest and one sentence, nothing of the CIB.
+takes a quarter of a minute. It holds for one configuration and one state of nodes and
+guests; after any change it is made anew. The file holds digests and one sentence,
+nothing of the CIB.
 """
 
 from __future__ import annotations
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.forecast.failures import Progress
     from vmha.heartbeat.forecast.outcome import Plan
 
-QUICK_S = 3.0
-"""A forecast that took no longer is made anew whenever anything has changed."""
 OLDEST_S = 3600.0
 PRIVATE = 0o600
 UNKNOWN = "the number of failures that the cluster survives is unknown"
@@ -42,7 +40,7 @@ UNKNOWN = "the number of failures that the cluster survives is unknown"
 class Margin(NamedTuple):
     """How many failures are survived; ``text`` names what is lost on the first not.
 
-    ``is_current`` is whether all is still where it was ``age_s`` ago.
+    It was worked out ``age_s`` ago. ``is_current`` is always true, and kept for --json.
     """
 
     tolerates: int
@@ -80,16 +78,12 @@ def of(
         return None
     failing = fencing.known_to_fail(cib.configuration)
     configured = _digest(etree.tostring(cib.root[0]), votes, wanted, failing)
-    places = {name: one.nodes for name, one in observed.resources.items()}
-    placed = _digest(places, {n: one.word for n, one in observed.nodes.items()})
+    placed = _state(cib, observed)
     known = _remembered(path)
     age_s = time.time() - float(known.get("time", 0))
     is_same = known.get("configured") == configured and 0 <= age_s < OLDEST_S
-    is_current = known.get("placed") == placed
-    if is_same and (is_current or float(known.get("took_s", 0)) > QUICK_S):
-        margin = int(known["tolerates"]), wanted, str(known["text"])
-        return Margin(*margin, age_s, is_current)
-    began_s = time.monotonic()
+    if is_same and known.get("placed") == placed:
+        return Margin(int(known["tolerates"]), wanted, str(known["text"]), age_s)
     plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
     found = summed_up(plan, wanted)
     _remember(
@@ -98,7 +92,6 @@ def of(
             "configured": configured,
             "placed": placed,
             "time": time.time(),
-            "took_s": time.monotonic() - began_s,
             "tolerates": found.tolerates,
             "text": found.text,
         },
@@ -123,6 +116,19 @@ def summed_up(plan: Plan, wanted: int) -> Margin:
         if others:
             text += f". Guests also stay down without {listed(others)}"
     return Margin(plan.tolerates, wanted, text)
+
+
+def _state(cib: Cib, observed: Observed) -> str:
+    """Return a digest of what the scheduler reads besides the configuration.
+
+    Transient attributes hold health, fail counts and whether a node can host a guest.
+    """
+    return _digest(
+        sorted(observed.resources.items()),
+        sorted((name, node.word) for name, node in observed.nodes.items()),
+        [sorted(cib.configuration.attributes(node).items()) for node in cib.nodes],
+        [sorted(one.items()) for one in cib.root.iterfind("status/tickets/*")],
+    )
 
 
 def _digest(*parts: object) -> str:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
-import pytest
 from lab.clusters.examples import deadline
 from lxml import etree
 
@@ -15,6 +15,7 @@ from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.margin import Margin
 from vmha.heartbeat.forecast.state import DOWN
 
+NODES = ("node1", "node2", "node3")
 PLAIN = Path(__file__).resolve().parents[1] / "data/forecast/plain-pcs-cluster.xml"
 
 
@@ -25,9 +26,10 @@ class Status:
         self.path = folder / "margin.json"
         self.cib = etree.parse(str(PLAIN)).getroot()
         self.places = {"vm1": "node1", "vm2": "node2"}
+        self.online = set(NODES)
 
     def __call__(self) -> Margin:
-        nodes = {n: observed.NodeState(n, True) for n in ("node1", "node2", "node3")}
+        nodes = {n: observed.NodeState(n, n in self.online) for n in NODES}
         resources = {
             name: observed.ResourceState(name, "Started", (node,))
             for name, node in self.places.items()
@@ -52,16 +54,31 @@ def test_a_margin_is_remembered_until_something_changes(tmp_path: Path) -> None:
     assert status().age_s == 0
 
 
-def test_a_slow_forecast_is_shown_with_its_age_when_guests_have_moved(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(margin, "QUICK_S", 0.0)
+def test_a_slow_forecast_promises_nothing_after_a_node_is_lost(tmp_path):
     status = Status(tmp_path)
-    status()
-    status.places["vm1"] = "node3"
-    found = status()
-    assert (found.tolerates, found.is_current) == (1, False)
-    assert found.age_s > 0
+    assert status().holds
+    kept = json.loads(status.path.read_text())
+    status.path.write_text(json.dumps({**kept, "took_s": 15.0}))
+    (third,) = status.cib.iterfind("status/node_state[@uname='node3']")
+    third[:] = []
+    third.attrib.update(DOWN)
+    status.online.remove("node3")
+    assert not status().holds
+
+
+def test_a_forecast_promises_nothing_after_starts_have_failed_elsewhere(tmp_path):
+    status = Status(tmp_path)
+    assert status().holds
+    for state in status.cib.iterfind("status/node_state"):
+        name = state.get("uname")
+        for old in state.findall("transient_attributes"):
+            state.remove(old)
+        outer = etree.SubElement(state, "transient_attributes", id=state.get("id"))
+        pairs = etree.SubElement(outer, "instance_attributes", id=f"status-{name}")
+        if name != "node1":
+            count = {"name": "fail-count-vm1#start_0", "value": "INFINITY"}
+            etree.SubElement(pairs, "nvpair", count, id=f"failed-{name}")
+    assert not status().holds
 
 
 def test_what_is_remembered_holds_nothing_of_the_cib(tmp_path: Path) -> None:
