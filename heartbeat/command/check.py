@@ -59,6 +59,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.doctor import examination, shown
     from vmha.heartbeat.doctor.catalogue import checks
     from vmha.heartbeat.doctor.source import Request, gather
+    from vmha.heartbeat.history.alerts import delivery
 
     if arguments.list:
         if arguments.json:
@@ -75,7 +76,14 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         not arguments.no_ask,
     )
     try:
-        evidence = gather(request, streams.environ, progress_of(streams))
+        evidence = gather(
+            request,
+            streams.environ,
+            progress_of(streams),
+            lambda cib: delivery.of_nodes(
+                cib.root, [n for n in cib.nodes if n not in cib.down], streams.environ
+            ),
+        )
     except Unusable as problem:
         raise CannotDo(str(problem)) from problem
     except AgentError as problem:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from vmha.heartbeat.doctor.check import Check
 from vmha.heartbeat.doctor.checks import (
+    alerts,
     backups,
     cluster,
     corosync,
@@ -23,7 +24,7 @@ from vmha.heartbeat.doctor.checks import (
 
 _TOPICS = {
     "Fencing": (fence_devices, fencing),
-    "Cluster": (cluster, throttle, corosync),
+    "Cluster": (cluster, throttle, corosync, alerts),
     "Placement": (placement,),
     "Health of nodes": (health,),
     "Guests": (guests, operations, locks, hosts),

@@ -109,7 +109,7 @@ class Evidence:
     nodes were to be asked: then what is missing is a failure and not a choice. ``cib``
     without nodes and resources stands for one that is not known (``has_cib``). ``plan``
     is the forecast for the failures that are to be survived, None with the reason where
-    there is none.
+    there is none. ``undelivered`` says why alerts may not arrive; None if not asked.
     """
 
     file: ClusterFile | None = None
@@ -120,6 +120,7 @@ class Evidence:
     was_asked: bool = False
     plan: Plan | None = None
     why_no_plan: str = ""
+    undelivered: tuple[str, ...] | None = None
 
     @property
     def wanted(self) -> int:

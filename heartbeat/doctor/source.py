@@ -5,7 +5,7 @@ Called by ``command.check``; here the effects are, and none in the checks.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -45,13 +45,16 @@ class Request:
 
 
 def gather(
-    request: Request, environ: Mapping[str, str], progress: Progress | None = None
+    request: Request,
+    environ: Mapping[str, str],
+    progress: Progress | None = None,
+    undelivered: Callable[[Cib], tuple[str, ...]] | None = None,
 ) -> Evidence:
     """Return the evidence; raises AgentError or BadClusterFile for an unusable source.
 
     Without any source the cluster of this node is meant. A CIB counts before the one
     that a cluster file would become. Unusable (an AgentError) is raised for a file that
-    was named.
+    was named. ``undelivered`` asks a running cluster why alerts may not arrive.
     """
     is_live = request.live or not (request.file or request.cib or request.facts)
     if is_live and "CIB_file" in environ:  # it stands for the running cluster
@@ -79,6 +82,7 @@ def gather(
         facts={**answers, **given},
         unasked=unasked,
         was_asked=asks,
+        undelivered=undelivered(found) if is_live and undelivered else None,
     )
 
 

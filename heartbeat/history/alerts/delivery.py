@@ -1,7 +1,7 @@
 """Whether messages would arrive: does each node's sender run, and did a target fail?
 
-Called by ``vmha status`` and ``vmha alerts``. It reads what the senders publish, and
-sends nothing.
+Called by ``vmha status``, ``vmha check`` and ``vmha alerts``. It reads what the senders
+publish, and sends nothing.
 """
 
 from __future__ import annotations
@@ -33,13 +33,20 @@ def published(environ: Mapping[str, str]) -> dict[str, News]:
 def look(
     cib: etree._Element, seen: Observed, environ: Mapping[str, str]
 ) -> tuple[str, ...]:
+    """Return the problems of the nodes that crm_mon shows as online."""
+    online = [node.name for node in seen.nodes.values() if node.is_online]
+    return of_nodes(cib, online, environ)
+
+
+def of_nodes(
+    cib: etree._Element, online: list[str], environ: Mapping[str, str]
+) -> tuple[str, ...]:
     """Return the problems; there are none without targets, or in a saved CIB."""
     alerts = configured(cib)
     if not alerts.are_wanted or environ.get("CIB_file"):
         return ()
     from vmha.heartbeat.history.alerts import targets  # 40 ms
 
-    online = [node.name for node in seen.nodes.values() if node.is_online]
     return problems(published(environ), online, targets.of(alerts), time.time())
 
 

@@ -52,6 +52,7 @@ class Patient:
         self.offsets = dict.fromkeys(nodes, 0.01)
         self.silent: dict[str, str] = {}
         self.plan = Plan(1, (), (), {}, {})
+        self.undelivered: tuple[str, ...] = ()
 
     def evidence(self) -> Evidence:
         """Return what the checks get."""
@@ -61,7 +62,8 @@ class Patient:
             if node not in self.silent
         }
         cib = Cib(self.cib)
-        return Evidence(self.file, cib, True, told, self.silent, True, self.plan)
+        known = (self.file, cib, True, told, self.silent, True, self.plan)
+        return Evidence(*known, undelivered=self.undelivered)
 
     def report(self) -> Report:
         """Examine it with the whole catalogue."""

@@ -381,6 +381,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     "guest-paused": [
         (lambda ill: ill.attribute("n2", "vmha-paused-web1", "no_space"), "is full")
     ],
+    "alerts-unsent": [(lambda ill: setattr(ill, "undelivered", ("n2 is",)), "n2 is")],
     "xml-drift": [
         (
             lambda ill: ill.tell("n2", "guests", "guests", "web1", "hash", value="x"),
