@@ -192,6 +192,24 @@ def guest_paused(evidence: Evidence) -> Iterator[Finding]:
     for one in pauses.reported(cib.configuration, online):
         if not _is_gone(_last(evidence, one.guest).get(one.node)):
             yield Finding(f"guest {one.guest}", one.why)
+    yield from _unreported(evidence)
+
+
+def _unreported(evidence: Evidence) -> Iterator[Finding]:
+    """Find pauses of VirtualDomain's guests in libvirt; a migration pauses, too."""
+    silent = {guest.id for guest in evidence.cib.guests if guest.agent == OLD}
+    uuids = evidence.uuids()
+    for node, libvirt in evidence.parts("libvirt"):
+        for domain in libvirt.objects("domains"):
+            guest = uuids.get(domain.text("uuid"), "")
+            is_paused = domain.flag("active") and domain.flag("running") is False
+            if guest not in silent or not is_paused:
+                continue
+            done = _last(evidence, guest)
+            if not (any(map(_is_under_way, done.values())) or _is_gone(done.get(node))):
+                asked = f"virsh domstate --reason {domain.text('name')}"
+                text = f"it does not execute on {node}; {asked} shows why"
+                yield Finding(f"guest {guest}", text)
 
 
 @check(
