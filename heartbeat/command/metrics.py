@@ -112,7 +112,7 @@ def look(
         if is_kept:
             keeping.keep(ledger, seen, streams.environ, deadline, now_s)
         if is_kept and seen.is_dc:
-            _forecast(ledger, seen, streams, now_s)
+            _forecast(ledger, cib, seen, streams, now_s)
     except OSError as error:
         problems.append(f"the ledger cannot be written: {error}")
     except AgentError as error:
@@ -163,23 +163,32 @@ def _protected(
     return protection.of(cib, notes)
 
 
-def _forecast(ledger: Ledger, seen: Seen, streams: Streams, now_s: float) -> None:
-    """Note how many nodes may fail, if it may have changed or an hour is over."""
+def _forecast(
+    ledger: Ledger, known: Configuration, seen: Seen, streams: Streams, now_s: float
+) -> None:
+    """Note how many nodes may fail, if it may have changed or an hour is over.
+
+    If the forecast fails, the former number is dropped.
+    """
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster import observed
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.command.status import margin_of
-    from vmha.heartbeat.doctor import sizes
+    from vmha.heartbeat.doctor import margin, sizes
     from vmha.heartbeat.doctor.cib import Cib
 
     notes = ledger.remembered()
-    state = f"{seen.digest} {seen.configured} {now_s // SELDOM_S:.0f}"
+    passing = margin.transient(known)
+    state = f"{seen.digest} {seen.configured} {passing} {now_s // SELDOM_S:.0f}"
     if notes.get("forecast") == state:
         return
-    deadline = Deadline(FORECAST_S)
-    cib = Cib(Cluster(streams.environ).read(deadline))
-    now = observed.look(deadline, streams.environ)
-    found = margin_of(cib, now, 1, streams, deadline)
-    found = found and found.unless(sizes.unknown(sizes.look(cib)))
-    tolerates = found.tolerates if found is not None else None
-    ledger.remember({**notes, "forecast": state, "tolerates": tolerates})
+    result: dict[str, object] = {"forecast": "", "tolerates": None}
+    try:
+        deadline = Deadline(FORECAST_S)
+        cib = Cib(Cluster(streams.environ).read(deadline))
+        now = observed.look(deadline, streams.environ)
+        found = margin_of(cib, now, 1, streams, deadline)
+        found = found and found.unless(sizes.unknown(sizes.look(cib)))
+        result = {"forecast": state, "tolerates": found and found.tolerates}
+    finally:
+        ledger.remember({**notes, **result})

@@ -25,6 +25,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.observed import Observed
     from vmha.heartbeat.corosync.quorum import Quorum
@@ -119,14 +120,18 @@ def summed_up(plan: Plan, wanted: int) -> Margin:
 
 
 def _state(cib: Cib, observed: Observed) -> str:
-    """Return a digest of what the scheduler reads besides the configuration.
-
-    Transient attributes hold health, fail counts and whether a node can host a guest.
-    """
+    """Return a digest of what the scheduler reads besides the configuration."""
     return _digest(
         sorted(observed.resources.items()),
         sorted((name, node.word) for name, node in observed.nodes.items()),
-        [sorted(cib.configuration.attributes(node).items()) for node in cib.nodes],
+        transient(cib.configuration),
+    )
+
+
+def transient(cib: Configuration) -> str:
+    """Return a digest of tickets, and of attributes such as health and fail counts."""
+    return _digest(
+        [sorted(cib.attributes(node).items()) for node in cib.members],
         [sorted(one.items()) for one in cib.root.iterfind("status/tickets/*")],
     )
 
