@@ -57,6 +57,13 @@ def pages(text: str) -> dict[int, dict[int, int]]:
     }
 
 
+def most_vcpus(text: str) -> int:
+    """Return the limit in ``<domainCapabilities>``, 0 if they name none."""
+    root = _parsed(text)
+    said = "" if root is None else str(root.xpath("string(vcpu/@max)"))
+    return int(said) if said.isdecimal() else 0
+
+
 def has(text: str, path: str) -> bool:
     """Return whether capabilities have an element at an ElementPath."""
     root = _parsed(text)

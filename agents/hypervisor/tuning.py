@@ -2,20 +2,22 @@
 
 Called for ``vmha add`` and ``vmha check`` on each node, and before a migration for its
 target. libvirt refuses such a guest only when it starts it. Raises AgentError if
-libvirt does not answer. Not covered: a missing mount of hugetlbfs, and huge pages that
-the kernel would allocate on demand.
+libvirt does not answer. Not covered: huge pages that the kernel would allocate on
+demand.
 """
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Iterator
 
-from vmha.agents.domainxml import host, tuning
+from vmha.agents.domainxml import host, needs, tuning
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.tuning import ANY_SIZE, Tuning
 from vmha.agents.hypervisor import inventory
 from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Refused
 
 MIB_KIB = 1024
 MOST_NAMED = 8
@@ -43,6 +45,47 @@ def problems(
     found += _absent("NUMA node", wanted.cells - set(pages))
     if not is_here:
         found += _lacking_pages(connection, deadline, wanted, pages)
+    return found
+
+
+def excess_vcpus(connection: Connection, deadline: Deadline, parsed: Document) -> str:
+    """Compare the guest's maximum of vCPUs with the host's limit for its machine."""
+    wanted = parsed.text_at("vcpu")
+    if not wanted.isdecimal() or int(wanted) <= 1:
+        return ""
+    words = [text or None for text in needs.of(parsed).machine]
+    ask = connection.handle.getDomainCapabilities
+    try:
+        said = connection.call("ask for the limit of vCPUs", deadline, ask, *words, 0)
+    except Refused:  # the driver cannot say, or lacks the machine type: another check
+        return ""
+    most = host.most_vcpus(str(said))
+    text = f"it may have {wanted} vCPUs, and the node allows {most}"
+    return text if 0 < most < int(wanted) else ""
+
+
+def unmounted(parsed: Document, mounts: str) -> list[str]:
+    """Return the guest's huge pages that have no hugetlbfs in /proc/mounts; pure.
+
+    libvirt does not show its mounts, so only the node itself can ask this. Source:
+    qemuGetDomainHupageMemPath; memory from memfd needs no mount.
+    """
+    is_memfd = "memfd" in parsed.attributes("memoryBacking/source", "type")
+    if is_memfd or parsed.attribute("type") not in ("kvm", "qemu"):
+        return []
+    mounted = {
+        option
+        for fields in map(str.split, mounts.splitlines())
+        if fields[2:3] == ["hugetlbfs"]
+        for option in fields[3].split(",")
+    }
+    found, ordinary_kib = [], os.sysconf("SC_PAGE_SIZE") // 1024
+    for size_kib in tuning.of(parsed).pages_kib:
+        size = f"{size_kib // MIB_KIB}M" if size_kib >= MIB_KIB else f"{size_kib}K"
+        if size_kib == ANY_SIZE and not mounted:
+            found.append("it needs huge pages, and no hugetlbfs is mounted")
+        elif size_kib > ordinary_kib and f"pagesize={size}" not in mounted:
+            found.append(f"it needs a mount of hugetlbfs with pagesize={size}")
     return found
 
 

@@ -89,6 +89,8 @@ def rehearse(
     limit = operation.deadline.part(RELEASES_S)
     if lacks := tuning.problems(target.connect(), limit, parsed):
         raise target.untouched("; ".join(lacks))
+    if excess := tuning.excess_vcpus(target.connect(), limit, parsed):
+        raise target.untouched(excess)
     _check_releases(seen.connection, target, parsed, limit)
     shared = [f"it uses the folder {path} of its host" for path in folders(parsed)]
     return Features(parsed).memory_kib // 1024, [*preflight.unconfirmed, *shared]

@@ -97,7 +97,8 @@ def guest_network(evidence: Evidence) -> Iterator[Answer]:
     "start nor arrive there.",
     "Give the guest a machine type and a processor model that all nodes support, or "
     "install the same versions on all nodes. Pin it only to processors that all "
-    "nodes have, and reserve its huge pages on each of them (vm.nr_hugepages).",
+    "nodes have, and reserve its huge pages on each of them (vm.nr_hugepages). After "
+    "mounting hugetlbfs, restart libvirt.",
     (CIB, FACTS + "guests"),
 )
 def guest_machine(evidence: Evidence) -> Iterator[Answer]:

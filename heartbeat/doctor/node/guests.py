@@ -17,7 +17,7 @@ from vmha.agents.domainxml.firmware import with_kept_tpm
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import domains, hosting, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection, connect
-from vmha.agents.protocol import parameters, process
+from vmha.agents.protocol import files, parameters, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
     AgentError,
@@ -36,6 +36,7 @@ from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.node.hypervisor import USUAL
 
 STAT = "/usr/bin/stat"
+MOUNTS = "/proc/mounts"
 TELLING_S = 1.0
 KINDS = ("definition", "disks", "pools", "networks", "machine", "cpu", "firmware")
 
@@ -249,6 +250,9 @@ def _of_libvirt(
     lacks = tuning.problems(connection, deadline, parsed)
     if lacks and _is_here(connection, parsed, deadline):
         lacks = tuning.problems(connection, deadline, parsed, is_here=True)
+    if not lacks and parsed.has("memoryBacking/hugepages"):
+        mounted = os.fsdecode(files.read_bytes(MOUNTS, deadline))
+        lacks = tuning.unmounted(parsed, mounted)
     for lack in lacks:
         yield "cpu", lack
 

@@ -115,3 +115,41 @@ def test_amounts_have_the_units_of_libvirt(number, unit, kib):
 def test_a_processor_model_without_a_mode_is_compared_too():
     parsed = document.parse(definition("<cpu><model>EPYC</model></cpu>"), "db")
     assert "EPYC" in features.Features(parsed).cpu
+
+
+MOUNT = "hugetlbfs /dev/hugepages hugetlbfs rw,relatime,pagesize={} 0 0\n"
+GIANT = HUGE.format("<page size='1' unit='G'/>")
+
+
+@pytest.mark.parametrize(
+    ("more", "mounts", "fits"),
+    [
+        (HUGE.format(""), "tmpfs /run tmpfs rw 0 0\n", False),
+        (HUGE.format(""), MOUNT.format("2M"), True),
+        (GIANT, MOUNT.format("2M"), False),
+        (GIANT, MOUNT.format("1024M"), True),
+        (GIANT.replace("<hugepages>", "<source type='memfd'/><hugepages>"), "", True),
+        (HUGE.format("<page size='4'/>"), "", True),
+    ],
+)
+def test_huge_pages_need_their_mount(tmp_path, monkeypatch, more, mounts, fits):
+    (tmp_path / "mounts").write_text(mounts)
+    monkeypatch.setattr(guests, "MOUNTS", str(tmp_path / "mounts"))
+    monkeypatch.setattr(tuning, "problems", lambda *_: [])  # the pages are free
+    (tmp_path / "db.xml").write_text(definition(more, "kvm"))
+    given = {"config": str(tmp_path / "db.xml"), "hypervisor": MOCK}
+    guest, limit = Resource("db", "", given, {}, {}, ()), Deadline(300)
+    found = guests.look(guest, guests.Libvirts(limit), limit)["missing"]["cpu"]
+    assert ["hugetlbfs" in text for text in found] == ([] if fits else [True])
+
+
+@pytest.mark.parametrize(
+    ("limit", "fits"),
+    [("<vcpu max='288'/>", True), ("<vcpu max='255'/>", False), ("", True)],
+)
+def test_the_maximum_of_vcpus_counts(monkeypatch, limit, fits):
+    text = f"<domainCapabilities>{limit}</domainCapabilities>"
+    monkeypatch.setattr(libvirt.virConnect, "getDomainCapabilities", lambda *_: text)
+    parsed = document.parse(definition("<vcpu current='2'>288</vcpu>"), "db")
+    connection = connect(MOCK, Deadline(300))
+    assert (not tuning.excess_vcpus(connection, Deadline(300), parsed)) is fits
