@@ -72,6 +72,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Plan, write the answer and return the exit code."""
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.command import report
+    from vmha.heartbeat.forecast import recovery
 
     origin = source.read(arguments, streams)
     streams.progress("asking Pacemaker's scheduler")
@@ -79,6 +80,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     progress = shown(streams)
     examined = arguments.failures or max(1, origin.tolerate)
     plan = origin.limited(forecast.promise(examined, progress))
+    plan = recovery.timed(plan, forecast.cib)
     holds = _holds(plan, examined, origin.tolerate, forecast, progress)
     plan = plan._replace(warnings=(*plan.warnings, *origin.warnings))
     more = None
@@ -98,6 +100,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if more is not None:
         size = f"{arguments.fit.cpu} CPUs and {arguments.fit.memory_mib} MiB"
         streams.line(f"{more} more guests of {size} fit while policy.tolerate holds.")
+    if time := report.recovery_time(plan):
+        streams.line(time)
     streams.line()
     title = "What each failure does to the guests"
     report.details(streams, plan, title, is_whole=arguments.all)

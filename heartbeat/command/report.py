@@ -5,11 +5,13 @@ Called by plan and whatif. The answer comes first, then the details, then warnin
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.command.tables import Table, show
 from vmha.heartbeat.forecast.notes import counted, listed
+from vmha.heartbeat.forecast.recovery import START_S
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -18,7 +20,8 @@ if TYPE_CHECKING:
 
 COUNTS = ("runs again", "stays down", "stopped", "moved")
 SIZES = ("free CPU", "free MiB", "keep CPU", "keep MiB")
-NUMBERS = frozenset((*COUNTS, *SIZES))
+LAST = "last guest"
+NUMBERS = frozenset((*COUNTS, *SIZES, LAST))
 
 
 def details(streams: Streams, plan: Plan, title: str, *, is_whole: bool) -> None:
@@ -26,7 +29,7 @@ def details(streams: Streams, plan: Plan, title: str, *, is_whole: bool) -> None
 
     ``is_whole`` shows every name where a long list is otherwise cut short.
     """
-    show(streams, _summary(plan.failures, title))
+    show(streams, _summary(plan, title))
     show(streams, _down(plan.failures, is_whole))
     show(streams, _stopped(plan.failures))
     show(streams, _moved(plan.failures))
@@ -91,9 +94,28 @@ def _lost(outcome: Outcome) -> str:
     return ", ".join(outcome.lost) or "-"
 
 
-def _summary(failures: Sequence[Outcome], title: str) -> Table:
-    rows = [[_lost(one), *(str(len(part)) for part in one[1:])] for one in failures]
-    return Table(title, ["lost", *COUNTS], rows, NUMBERS)
+def recovery_time(plan: Plan) -> str:
+    """Say when the last guest runs in the slowest failure; "" if none is restarted."""
+    last_s = max(filter(None, plan.last_guest_s.values()), default=None)
+    if last_s is None:
+        return ""
+    return (
+        f"The last restarted guest runs up to {_seconds(last_s)} after the fencing, "
+        f"if a start takes {_seconds(START_S)}."
+    )
+
+
+def _seconds(time_s: float | None) -> str:
+    return "-" if time_s is None else f"{math.ceil(time_s)} s"
+
+
+def _summary(plan: Plan, title: str) -> Table:
+    rows = [[_lost(one), *(str(len(n)) for n in one[1:])] for one in plan.failures]
+    if not plan.last_guest_s:
+        return Table(title, ["lost", *COUNTS], rows, NUMBERS)
+    for row, outcome in zip(rows, plan.failures):
+        row.append(_seconds(plan.last_guest_s[outcome.lost]))
+    return Table(title, ["lost", *COUNTS, LAST], rows, NUMBERS)
 
 
 def _placed(failures: Sequence[Outcome], is_whole: bool) -> Table:

@@ -98,6 +98,7 @@ class Plan(NamedTuple):
     ``tolerates`` is the number of nodes, or racks, whose loss leaves no guest down.
     ``reservation`` is the most that the guests of any one failure take on each node.
     ``unknown`` says why the number is not known and 0 stands for it, "" if it is.
+    ``last_guest_s`` is by the lost nodes, and is added by ``recovery.timed``.
     """
 
     tolerates: int
@@ -106,12 +107,17 @@ class Plan(NamedTuple):
     headroom: Mapping[str, Free]
     reservation: Mapping[str, Free]
     unknown: str = ""
+    last_guest_s: Mapping[tuple[str, ...], float | None] = {}
 
     def as_json(self) -> dict[str, Any]:
         """Return it as ``vmha plan --json`` prints it."""
+        failures = [outcome.as_json() for outcome in self.failures]
+        for outcome, entry in zip(self.failures, failures):
+            if outcome.lost in self.last_guest_s:
+                entry["last_guest_s"] = self.last_guest_s[outcome.lost]
         return {
             "tolerates": self.tolerates,
             "warnings": list(self.warnings),
-            "failures": [outcome.as_json() for outcome in self.failures],
+            "failures": failures,
             "headroom": {name: free._asdict() for name, free in self.headroom.items()},
         }

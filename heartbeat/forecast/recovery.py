@@ -18,6 +18,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from vmha.heartbeat.forecast.outcome import Plan
+
 START_S = 2.0  # of a guest of which no start is recorded
 PROCESSORS = 4  # of a node that does not say what it has
 
@@ -51,9 +53,13 @@ def running_s(
     return found
 
 
-def last_guest_s(cib: Configuration, placed: Mapping[str, str]) -> float | None:
-    """Return the seconds from the fencing until the last guest runs, None for none."""
-    return max(running_s(cib, placed, {}).values(), default=None)
+def timed(plan: Plan, cib: Configuration) -> Plan:
+    """Add the seconds from each fencing until the last guest runs, None for none."""
+    last_s = {
+        outcome.lost: max(running_s(cib, outcome.placed, {}).values(), default=None)
+        for outcome in plan.failures
+    }
+    return plan._replace(last_guest_s=last_s)
 
 
 def _limit(cib: Configuration, name: str) -> int:
