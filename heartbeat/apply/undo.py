@@ -3,7 +3,8 @@
 One file for each apply, in a folder of root's own: a configuration names addresses and
 accounts. Kept is each element that changed, as it was and as it became. Taking back
 changes exactly those, and only where each still is as apply left it: what others have
-changed since is never undone with it.
+changed since is never undone with it. The proof of a node's fencing is no part of an
+apply: it stays as it is now.
 """
 
 from __future__ import annotations
@@ -16,10 +17,12 @@ from lxml import etree
 
 from vmha.heartbeat.apply.target import canonical
 from vmha.heartbeat.render.cib import container_id
+from vmha.heartbeat.render.marks import PROVEN
 
 FOLDER = "/var/lib/vmha/undo"
 KEPT = 20
 PRIVATE_FILE, PRIVATE_FOLDER = 0o600, 0o700
+_PROOF = f"instance_attributes/nvpair[@name='{PROVEN}']"
 
 
 class Step(NamedTuple):
@@ -99,7 +102,22 @@ def undone(
 def _is(one: etree._Element | None, other: etree._Element | None) -> bool:
     if one is None or other is None:
         return one is other
-    return canonical(one) == canonical(other)
+    return canonical(_with_proof(one, None)) == canonical(_with_proof(other, None))
+
+
+def _with_proof(element: etree._Element, of: etree._Element | None) -> etree._Element:
+    """Return a copy that has the proof of the node ``of`` instead of its own."""
+    made = copy.deepcopy(element)
+    for one in made.findall(f"{_PROOF}/.."):
+        one[:] = [pair for pair in one if pair.get("name") != PROVEN]
+        if not len(one):
+            made.remove(one)
+    for one in of.findall(f"{_PROOF}/..") if of is not None else ():
+        same = next((s for s in made if s.get("id") == one.get("id")), None)
+        if same is None:
+            same = etree.SubElement(made, "instance_attributes", id=str(one.get("id")))
+        same.extend([copy.deepcopy(p) for p in one if p.get("name") == PROVEN])
+    return made
 
 
 def _restore(cib: etree._Element, step: Step, present: etree._Element | None) -> None:
@@ -110,7 +128,7 @@ def _restore(cib: etree._Element, step: Step, present: etree._Element | None) ->
             if parent.tag in ("fencing-topology", "alerts") and not len(parent):
                 _configuration(cib).remove(parent)
         return
-    former = copy.deepcopy(step.before)
+    former = _with_proof(step.before, present)
     if present is not None:
         parent.replace(present, former)
         return

@@ -36,8 +36,8 @@ OF_ONE_SERVER = frozenset(
     }
 )
 """Agents of controllers that sit in a server; others know their nodes by a plug."""
-_ADDRESSES = ("ip", "ipaddr", "fallback_ip")
-_SELECTORS = ("ipport", "target", "systems_uri", "systems-uri")
+ADDRESSES = ("ip", "ipaddr", "fallback_ip")
+SELECTORS = ("ipport", "target", "systems_uri", "systems-uri")
 _DYNAMIC = "dynamic"  # Pacemaker puts the node's own name in its place
 
 Switch = tuple[str, ...]
@@ -55,8 +55,8 @@ def switches(
         return frozenset()
     own = plug or next((parameters[n] for n in PLUGS if parameters.get(n)), "")
     own = "" if own.lower() == _DYNAMIC else own
-    addresses = [parameters[name] for name in _ADDRESSES if parameters.get(name)]
-    selectors = [parameters.get(name, "") for name in _SELECTORS]
+    addresses = [parameters[name] for name in ADDRESSES if parameters.get(name)]
+    selectors = [parameters.get(name, "") for name in SELECTORS]
     if agent not in OF_ONE_SERVER:
         selectors.append(own)
         return _each(addresses, selectors) if own else frozenset()

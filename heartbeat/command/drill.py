@@ -68,8 +68,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--force",
         action="store_true",
-        help="accept the risk that either of two nodes is fenced, or that guests on "
-        "NFS 3 stay down until their node has booted",
+        help="accept the risk that either of two nodes is fenced, that guests on "
+        "NFS 3 stay down until their node has booted, or that an unproven fence "
+        "address is that of another server",
     )
     parser.add_argument(
         "--wait",

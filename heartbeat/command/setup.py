@@ -297,7 +297,8 @@ def _prove(
     for name in sorted(left, key=lambda name: name == nodes.own):
         if not _is_agreed(name, steps, nodes.own, arguments, streams):
             continue
-        proven = Proof(nodes, site.names).of(name, streams.progress)
+        proof = Proof(nodes, site.names, site.machines[0].cib)
+        proven = proof.of(name, streams.progress)
         left.remove(name)
         steps.warn(steps.look(), left)
         if not arguments.json:

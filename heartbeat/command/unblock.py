@@ -16,9 +16,9 @@ Start the guests although other nodes do not come back: after a power cut of all
 or when more than half of them are lost. Run it on a node that is up.
 
 The fence devices of the absent nodes are asked first. While one of these nodes is on,
-the command refuses. If the devices of a node do not answer, somebody must go there and
-pull its power cables; confirm that with --off. A wrong answer lets guests run twice,
-which destroys their data.
+the command refuses. If the devices of a node do not answer, or their address is not
+proven, somebody must make sure that it has no power; confirm that with --off. A wrong
+answer lets guests run twice, which destroys their data.
 
 Exit codes: 0 the cluster goes on; 1 refused, or a node is not yet proven off; 2 the
 cluster does not answer."""

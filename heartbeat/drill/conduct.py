@@ -24,7 +24,7 @@ from vmha.heartbeat.drill.comparison import Result, compare
 from vmha.heartbeat.drill.course import BACK, FENCED, LOST, Course
 from vmha.heartbeat.drill.fault import POWER
 from vmha.heartbeat.drill.record import Record
-from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.records import event
 
@@ -103,10 +103,25 @@ class Drill:
                 self._armed.repair(Deadline(REPAIR_S))
             course.follow(self._is_back, Deadline(self._wait_s))
             self._finish(course)
+            self._keep_proof(course)
         finally:
             with uninterrupted():
                 self._armed.repair(Deadline(REPAIR_S))
                 self._keep_end()
+
+    def _keep_proof(self, course: Course) -> None:
+        """Record whether the node, and no other, went down through its own devices."""
+        known, node = self._known, self._known.now.node
+        if known.fault != POWER:
+            return
+        fenced = {stage.subject for stage in course.stages if stage.kind == FENCED}
+        if not course.has(LOST, node) or fenced - {node}:
+            words = proof.revoking(node)
+        elif fenced and not known.now.is_proven:  # a node on standby is "lost" too
+            words = proof.marking(known.cib, node, fencing.own_ways(known.cib, node)[0])
+        else:
+            return
+        self._nodes.run(self._nodes.own, shlex.join(words), Deadline(ARMING_S))
 
     def _keep_end(self) -> None:
         ended_s = time.time()

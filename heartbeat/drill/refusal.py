@@ -38,6 +38,8 @@ class Situation(NamedTuple):
     that do not answer, with the reason. ``ways`` is in how many ways the node can be
     fenced, ``controllers`` are the addresses of its management controller.
     ``was_off`` is False while ``vmha setup`` has not proven the node's fencing.
+    ``is_proven``: the node went down when its first own way was used, at today's
+    addresses. ``is_readdressed``: its proof failed, or is for former addresses.
     ``has_odd_vote``: a node that is cut off can never be the one that stays.
     ``fences_first``: no guest starts elsewhere before the node is proven off.
     ``needs_quorum``: without quorum a node neither fences others nor starts guests.
@@ -59,6 +61,8 @@ class Situation(NamedTuple):
     stays_down: str = ""
     unproven: Mapping[str, str] = {}
     was_off: bool = True
+    is_proven: bool = True
+    is_readdressed: bool = False
     ways: int = 1
     controllers: tuple[str, ...] = ()
     has_odd_vote: bool = True
@@ -154,6 +158,18 @@ def _of_fencing(now: Situation) -> Iterator[Refusal]:
         yield Refusal("two-nodes", text, can_force=True)
 
 
+def _of_address(now: Situation) -> Iterator[Refusal]:
+    """A device with a wrong address switches another server off, with its guests."""
+    is_doubted = not now.is_proven if now.fault == POWER else now.is_readdressed
+    if now.fault.loses_node and now.ways and now.was_off and is_doubted:
+        text = (
+            f"vmha has no proof that the fence address of {now.node} is right, and a "
+            "wrong one switches another server off: check the address, then prove it "
+            f"once with vmha drill power {now.node} --force"
+        )
+        yield Refusal("unproven-address", text, can_force=True)
+
+
 def _of_fault(now: Situation) -> Iterator[Refusal]:
     """Find what the fault itself needs."""
     fault, site = now.fault, now.site
@@ -198,5 +214,6 @@ _LOOKS: tuple[Reason, ...] = (
     _of_place,
     _of_guests,
     _of_fencing,
+    _of_address,
     _of_fault,
 )

@@ -27,7 +27,7 @@ from vmha.heartbeat.drill import prediction
 from vmha.heartbeat.drill.fault import GUEST, STORAGE, Fault
 from vmha.heartbeat.drill.prediction import Prediction
 from vmha.heartbeat.drill.refusal import Situation
-from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.records import unproven
@@ -98,6 +98,8 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
         stays_down=found.stays_down,
         unproven=fence_agent.unproven(cib, devices, deadline.part(DEVICES_S)),
         was_off=node not in unproven.nodes(),
+        is_proven=bool(ways) and proof.is_proven(cib, node, ways[0]),
+        is_readdressed=proof.is_outdated(cib, node),
         ways=len(ways),
         controllers=_controllers(cib, node, ways[0]) if ways else (),
         has_odd_vote=len(seen.nodes) > 2 or votes.qdevice,

@@ -4,7 +4,7 @@ Called by ``vmha unblock``, for two cases. After a power cut of all nodes Corosy
 until it has seen each of them (``wait_for_all``, which two nodes always have). Or more
 than half of the nodes are lost. Corosync then needs a person's word, and this is what
 that person must know: whether the others are off. Their fence devices are asked first;
-only for a node whose devices do not answer a person has to look.
+a person has to look only if they do not answer, or their address is not proven.
 
 Nothing here makes Pacemaker take a node for off that may run. It still fences each one
 that is absent before it starts a guest, except those that a person has seen off.
@@ -22,7 +22,7 @@ from vmha.heartbeat.cluster import fence_agent, observed
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
-from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.forecast import fencing, proof
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -42,11 +42,15 @@ QUORUMTOOL, ADMIN = "/usr/sbin/corosync-quorumtool", "/usr/sbin/stonith_admin"
 
 
 class Absent(NamedTuple):
-    """A node that is not in the cluster: its power, and what its devices answered."""
+    """A node that is not in the cluster: its power, and what its devices answered.
+
+    ``lacks_proof``: they say "off", but perhaps of another server.
+    """
 
     name: str
     power: str
     said: str = ""
+    lacks_proof: bool = False
 
 
 class Blocked(NamedTuple):
@@ -107,7 +111,15 @@ def _power(cib: Configuration, node: str, deadline: Deadline) -> Absent:
             powers[name] = power(answer.exit_code)
             if powers[name] == UNKNOWN:
                 said.append(f"{name}: {answer.said}")
-    return Absent(node, judged(ways, powers), "; ".join(said) or "no own fence device")
+    proven = [way for way in ways if proof.is_proven(cib, node, way)]
+    said += [
+        f"{name} says {state}, but vmha has no proof that its address is {node}'s"
+        for name, state in powers.items()
+        if state != UNKNOWN and not any(name in way for way in proven)
+    ]
+    text = "; ".join(said) if ways else "no own fence device"
+    found = judged(proven, powers)
+    return Absent(node, found, text, found != judged(ways, powers))
 
 
 def power(exit_code: int) -> str:
@@ -140,18 +152,28 @@ def refusal(now: Blocked, seen_off: Collection[str]) -> str:
             return (
                 f"{one.name} is on. Wait until it has booted and joins the cluster. If "
                 "it does not, switch it off at its power button or its controller, and "
-                "run vmha unblock again"
+                "run vmha unblock again. If it has no power for certain, correct the "
+                "address of its fence device first (pcs stonith update)"
             )
     unknown = [
         one for one in now.absent if one.power == UNKNOWN and one.name not in seen_off
     ]
-    for one in unknown:
-        return (
-            f"nobody knows whether {one.name} is off ({one.said}). Go there and pull "
-            "all its power cables; a dark screen proves nothing. Then run vmha unblock "
-            f"--off {one.name}"
+    return _how_to_confirm(unknown[0]) if unknown else ""
+
+
+def _how_to_confirm(one: Absent) -> str:
+    look = "Go there and pull all its power cables; a dark screen proves nothing"
+    later = ""
+    if one.lacks_proof:
+        look = (
+            f"Make sure that this device switches {one.name} and no other server, or "
+            "go there and pull all its power cables"
         )
-    return ""
+        later = f". When it is back, vmha drill power {one.name} proves the address"
+    return (
+        f"nobody knows whether {one.name} is off ({one.said}). {look}. Then run vmha "
+        f"unblock --off {one.name}{later}"
+    )
 
 
 def conduct(now: Blocked) -> bool:

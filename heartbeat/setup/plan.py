@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from vmha.agents import cib as cibs
 from vmha.heartbeat.corosync import reading, timing
-from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.setup import hosts, links
 from vmha.heartbeat.setup.machine import (
@@ -377,8 +377,13 @@ def unproven(site: Site) -> list[str]:
     """Return the nodes, or the one that joins, that no other node has seen off.
 
     One that has just joined may have the name of a former node, and is another machine.
+    A record from before the change of an address says nothing about the new one.
     """
     again = {one.name for one in site.machines if one.is_held}
+    if site.machines[0].cib.strip():
+        cib = cibs.parse(site.machines[0].cib)
+        single = (name for name in site.names if len(fencing.ways(cib, name)) == 1)
+        again.update(name for name in single if proof.is_outdated(cib, name))
     again.update(*(one.failed_proofs for one in site.machines))
     seen = {(one.name, node) for one in site.machines for node in one.proven}
     return [

@@ -16,7 +16,7 @@ from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup.machine import fenced
 from vmha.heartbeat.setup.plan import Site, unproven
@@ -52,9 +52,13 @@ if [ "$(life 5 2>/dev/null)" = "$before" ]; then
         "Correct its address in the cluster file, and run vmha apply" >&2
     exit 1
 fi
+{keep}
 : >{folder}/{node}
 sync {folder}/{node}
 """
+# In the same script, because the command may run on the node that goes off. Without
+# the mark, the address only counts as not proven.
+KEEP = "timeout 30 {} >&2 || :"
 WITNESS = f"! {qdevice.IS_CONFIGURED} || {qdevice.QUORUMTOOL} -s 2>&1 || :"
 RECORDS = "grep -h '\"fenced\"' /var/log/vmha/events 2>/dev/null || :"
 
@@ -70,9 +74,10 @@ class Proven(NamedTuple):
 
 
 class Proof:
-    """The nodes ``names`` of a cluster; raises Refused and Unreachable."""
+    """The nodes ``names`` of a cluster, and its CIB; raises Refused, Unreachable."""
 
-    def __init__(self, nodes: Nodes, names: Sequence[str]) -> None:
+    def __init__(self, nodes: Nodes, names: Sequence[str], cib: str) -> None:
+        self._cib = cib
         self._nodes = nodes
         self._names = names
 
@@ -85,8 +90,13 @@ class Proof:
             raise Refused(f"{node} is not switched off: {against}")
         waiting = Deadline(BOOT_S)
         tell(f"{partner} switches {node} off")
-        script = FENCE.format(node=shlex.quote(node), folder=FOLDER, timeout_s=FENCES_S)
-        ordered = self._nodes.run(partner, script, Deadline(FENCES_S + 2 * SEES_S))
+        script = FENCE.format(
+            node=shlex.quote(node),
+            folder=FOLDER,
+            timeout_s=FENCES_S,
+            keep=self._keeping(node),
+        )
+        ordered = self._nodes.run(partner, script, Deadline(FENCES_S + 4 * SEES_S))
         others = [name for name in self._names if name != node]
         records = [self._nodes.run(o, RECORDS, Deadline(SEES_S)) for o in others]
         off_s = seen_off_s(float(ordered), "\n".join(records), node)
@@ -98,6 +108,14 @@ class Proof:
                 f"{BOOT_S} s: look at its console"
             )
         return Proven(node, off_s, waiting.elapsed_s())
+
+    def _keeping(self, node: str) -> str:
+        """Return what records the proven address; Pacemaker may use any of two ways."""
+        cib = cibs.parse(self._cib)
+        ways = fencing.ways(cib, node)
+        if len(ways) != 1:
+            return ""
+        return KEEP.format(shlex.join(proof.marking(cib, node, ways[0])))
 
     def _missing_vote(self, partner: str) -> str:
         """Say if the cluster has a witness that does not vote."""

@@ -93,10 +93,15 @@ def other(lab: Lab, *names: str) -> Node:
     return next(node for node in lab.nodes if node.name not in names)
 
 
+def typed(words: Sequence[str]) -> list[str]:
+    """Return a drill's command; no setup has proven the addresses of a lab."""
+    force = ["--force"] if words[0] == "power" else []
+    return ["vmha", "drill", *words, *force, "--yes", "--json", "--wait", "120"]
+
+
 def drill(node: Node, *words: str) -> Result:
     """Run a drill to its end."""
-    command = ["vmha", "drill", *words, "--yes", "--json", "--wait", "120"]
-    return node.run(command, DRILL_S, check=False)
+    return node.run(typed(words), DRILL_S, check=False)
 
 
 def done(node: Node, *words: str) -> dict[str, Any]:
@@ -272,8 +277,7 @@ def test_of_two_drills_the_second_is_refused(drilled: Lab, watch: Watch) -> None
 
 def begun(lab: Lab, node: Node, *words: str) -> Process:
     """Start a drill and leave it alone."""
-    command = ["vmha", "drill", *words, "--yes", "--json", "--wait", "120"]
-    return spawn(node.command(command), lab.directory / "drill.log")
+    return spawn(node.command(typed(words)), lab.directory / "drill.log")
 
 
 @pytest.mark.timeout(3600)

@@ -12,10 +12,12 @@ import time
 from typing import TYPE_CHECKING
 
 import pytest
+from cluster.test_drill import done, drill, logged_in
 from lab import Lab, Progress
 from lab.checkout import guide
 from lab.embedded import sweep
 from lab.images.cache import RUN
+from lab.waiting import until
 
 from vmha.heartbeat.render import scores, tiebreak
 
@@ -158,7 +160,7 @@ def test_of_twenty_times_always_one_survives_and_nearly_always_the_right_one(
 
 
 @pytest.mark.long
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(900)
 def test_after_a_power_cut_one_node_goes_on_alone_only_if_the_other_is_off(
     whole: Lab,
 ) -> None:
@@ -170,6 +172,13 @@ def test_after_a_power_cut_one_node_goes_on_alone_only_if_the_other_is_off(
     )
     first, second = whole.nodes
     guests = [name for name in (GUEST, LESSER) if name in whole.cluster.resources()]
+    boot_alone(whole, first, second)
+    assert "no proof that its address is node2's" in unblock(first, plain, 1)
+    whole.recover()
+    with logged_in(whole):
+        trial = ("power", second.name, "--dry-run")
+        until(ROUND_S, lambda: drill(first, *trial).code == 0, "no drill is allowed")
+        done(first, "power", second.name)
     for answers in (True, False):
         boot_alone(whole, first, second)
         second.cut()

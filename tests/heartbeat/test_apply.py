@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import stat
+import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,6 +19,7 @@ from lxml import etree
 from vmha.heartbeat.apply.difference import changes
 from vmha.heartbeat.cluster.live import Cluster, Moved, raised
 from vmha.heartbeat.clusterfile.reading import parse
+from vmha.heartbeat.render.marks import PROVEN
 
 if TYPE_CHECKING:
     pass
@@ -353,3 +355,22 @@ def test_nothing_is_changed_where_nothing_can_be_kept(vmha: Vmha) -> None:
     assert vmha.cib.read_bytes() == before
     assert vmha("undo", "--yes") == 2
     assert "the data that apply has saved cannot be read" in vmha.said
+
+
+@pytest.mark.parametrize("earlier", [(), ("former",)])
+def test_a_proof_of_fencing_is_no_change_and_outlasts_an_undo(vmha, earlier):
+    def attribute(*words):
+        command = ["crm_attribute", "-t", "nodes", "-N", "n1", "-n", PROVEN, *words]
+        environ = {**os.environ, "CIB_file": str(vmha.cib)}
+        return subprocess.check_output(command, env=environ, text=True).strip()
+
+    for value in earlier:
+        attribute("--update", value)
+    assert vmha.on_file("apply", "--yes") == 0
+    attribute("--update", "present")
+    assert vmha.on_file("diff") == 0
+    assert vmha("import") == 0
+    assert PROVEN not in vmha.said
+    assert vmha("undo", "--yes") == 0, vmha.said
+    assert attribute("--query", "--quiet") == "present"
+    assert len(etree.parse(vmha.cib).findall("configuration/nodes//nvpair")) == 1

@@ -12,7 +12,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import fence_agent, sleepers
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.corosync import qdevice, quorum, reading
-from vmha.heartbeat.forecast import fencing, fit
+from vmha.heartbeat.forecast import fencing, fit, proof
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.operations.balance import load, rounds
 from vmha.heartbeat.operations.maintenance import (
@@ -128,6 +128,9 @@ def objections(
         return
     if node in unproven.nodes():  # its device may switch another server
         yield f"the fencing of {node} is not proven: run vmha setup again"
+        return
+    if proof.is_outdated(seen.cib, node):
+        yield f"the fence address of {node} is not proven: run vmha drill power {node}"
         return
     conf, _ = reading.read_own(deadline, None)
     if conf.first("quorum").words.get(WAITS) == quorum.ON:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import signal
 from collections.abc import Iterator
@@ -22,7 +23,7 @@ from vmha.heartbeat.cluster.observed import Fencing, NodeState, Observed, Start
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.drill import conduct, record
 from vmha.heartbeat.drill.conduct import Drill
-from vmha.heartbeat.drill.fault import CUT
+from vmha.heartbeat.drill.fault import CUT, POWER
 from vmha.heartbeat.drill.situation import Known
 
 EMPTY = parse("<cib><configuration><resources/></configuration></cib>")
@@ -41,6 +42,7 @@ class Stage:
     def __init__(self, looks: Iterator[Observed]) -> None:
         self.looks = looks
         self.did: list[str] = []
+        self.proofs: list[str] = []
         self.is_broken = False
         self.cib: etree._Element = EMPTY.root
         self.idle = True
@@ -67,6 +69,7 @@ class Scripts(Nodes):
 
     def run(self, node: str, script: str, deadline: Deadline, stdin: str = "") -> str:
         kinds = {
+            "crm_attribute --type nodes": "proof",
             "trap": FAULT,
             "kill -0": GUARD,
             "rm -f": DISMISSED,
@@ -74,6 +77,8 @@ class Scripts(Nodes):
         }
         kind = next(name for sign, name in kinds.items() if sign in script)
         self._stage.did.append(f"{kind} {node}")
+        if kind == "proof":
+            self._stage.proofs.append(script.rsplit(maxsplit=1)[-1])
         if kind == FAULT and self._stage.is_broken:
             raise Refused("no nft")
         return ""
@@ -191,3 +196,30 @@ def test_a_signal_waits_until_a_repair_is_complete() -> None:
             done.append("repaired")
         signal.pause()
     assert done == ["repaired"]
+
+
+BOTH = RECOVERED._replace(fencings=(FENCED, FENCED._replace(target="n3")))
+
+
+@pytest.mark.parametrize(
+    ("looks", "is_proven", "wanted"),
+    [
+        ([LOST, RECOVERED, BACK], False, ["proven"]),
+        ([LOST, RECOVERED, BACK], True, []),
+        ([BEFORE], True, ["failed"]),  # the device has switched another server
+        ([LOST, BOTH, BACK], False, ["failed"]),  # two addresses are exchanged
+        ([LOST, BEFORE], False, []),  # somebody has put it on standby for a moment
+    ],
+)
+def test_a_power_drill_proves_the_address_only_if_its_node_alone_went_down(
+    stage, monkeypatch, looks, is_proven, wanted
+):
+    stage.looks = itertools.chain([BEFORE], looks, itertools.repeat(looks[-1]))
+    monkeypatch.setattr(conduct, "NOTHING_S", -1e6)
+    monkeypatch.setattr(conduct, "switch_off", lambda *_: None)
+    monkeypatch.setattr(conduct.fencing, "own_ways", lambda *_: [("bmc",)])
+    monkeypatch.setattr(conduct.proof, "digest", lambda *_: "proven")
+    now = healthy(POWER, is_proven=is_proven)
+    known = Known(POWER, "n2", now, BEFORE, EMPTY, WANTED)
+    Drill(known, Scripts(stage), 60.0, lambda _: None).conduct()
+    assert stage.proofs == wanted

@@ -7,7 +7,7 @@ import subprocess
 from typing import TYPE_CHECKING
 
 import pytest
-from unit.heartbeat.setup.test_plan import member, site
+from unit.heartbeat.setup.test_plan import FENCED, member, site
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.records.unproven import FOLDER
@@ -62,7 +62,7 @@ def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def prove(cluster: Cluster) -> proof.Proven:
-    found = proof.Proof(cluster, ["node1", "node2"])  # type: ignore[arg-type]
+    found = proof.Proof(cluster, ["node1", "node2"], FENCED)  # type: ignore[arg-type]
     return found.of("node2", lambda _: None)
 
 
@@ -105,12 +105,14 @@ def test_the_node_itself_must_have_been_off(
 ) -> None:
     cluster = Cluster(map(shown, (ON, OFF, ON)))
     prove(cluster)
-    tools = f"timeout() {{ cat life; }}; stonith_admin() {{ {effect}; }}\n"
+    timeout = 'timeout() { [ "$2" = ssh ] || touch marked; cat life; }'
+    tools = f"{timeout}; stonith_admin() {{ {effect}; }}\n"
     script = tools + cluster.orders[0].replace(FOLDER, str(tmp_path))
     (tmp_path / "life").write_text("1")
     done = subprocess.run(["/bin/sh", "-c", script], cwd=tmp_path, check=False)
     assert (done.returncode == 0) == is_proven
     assert bool((tmp_path / "node2").read_text()) != is_proven
+    assert (tmp_path / "marked").exists() == is_proven
 
 
 def test_the_record_of_a_failed_proof_does_not_count_in_the_next_run() -> None:
