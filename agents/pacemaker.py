@@ -32,6 +32,8 @@ PAUSE_ATTRIBUTE = "vmha-paused-"
 """Begins the node attribute of a guest that does not execute (``vm.pause``)."""
 FROZEN_ATTRIBUTE = "vmha-frozen-"
 """Begins that of a guest that was not thawed (``vm.frozen``)."""
+UNCHECKED_ATTRIBUTE = "vmha-unchecked-"
+"""Begins that of a guest that was started without an answer (``vm.unchecked``)."""
 DISCONNECTED = 102
 """With it all of Pacemaker's tools end if its daemons cannot be reached."""
 

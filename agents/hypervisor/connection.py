@@ -81,12 +81,13 @@ def opened(pending: Pending, uri: str, deadline: Deadline) -> Connection:
 class Pending:
     """A call that runs in a thread while the caller does something else."""
 
-    __slots__ = ("_ended", "_outcome")
+    __slots__ = ("_ended", "_outcome", "thread")
 
     def __init__(self, function: Callable[..., Any], args: tuple[Any, ...]) -> None:
         self._ended = _thread.allocate_lock()
         self._ended.acquire()
         self._outcome: list[Any] = []
+        self.thread = 0  # the kernel's id, as soon as it runs
         _thread.start_new_thread(self._work, (function, args))
 
     def wait(self, seconds: float) -> bool:
@@ -110,6 +111,7 @@ class Pending:
         return bool(self._outcome)
 
     def _work(self, function: Callable[..., Any], args: tuple[Any, ...]) -> None:
+        self.thread = _thread.get_native_id()
         try:
             self._outcome.append(function(*args))
         except libvirt.libvirtError as error:

@@ -13,14 +13,16 @@ _TASKS = "/proc/self/task"
 
 def pids() -> set[int]:
     """Return the process ids of this process's children (proc(5), children)."""
-    found: set[int] = set()
-    for task in os.listdir(_TASKS):
-        try:
-            with open(f"{_TASKS}/{task}/children", encoding="ascii") as file:
-                found.update(int(word) for word in file.read().split())
-        except OSError:  # the thread has just ended; another one has its children
-            continue
-    return found
+    return {pid for task in os.listdir(_TASKS) for pid in of_thread(int(task))}
+
+
+def of_thread(thread: int) -> set[int]:
+    """Return the children that one thread has started, by the kernel's thread id."""
+    try:
+        with open(f"{_TASKS}/{thread}/children", encoding="ascii") as file:
+            return {int(word) for word in file.read().split()}
+    except OSError:  # the thread has just ended; another one has its children
+        return set()
 
 
 def end(wanted: set[int]) -> None:

@@ -2,7 +2,8 @@
 
 Pacemaker starts ``main`` once for each operation. One module for each action:
 
-- ``start``, ``monitor``, ``validate``
+- ``start``          (``peers``: does it run elsewhere? ``confirmation``: does it stay?)
+- ``monitor``, ``validate``
 - ``stop``           (``shutdown``: how it asks; ``escalation``: when it uses force)
 - ``migration``      migrate_to and migrate_from
 
@@ -18,6 +19,9 @@ What they stand on:
 - ``firmware``       UEFI variables and TPM state that do not move with the guest
 - ``frozen``         file systems that a backup may have left frozen
 - ``pause``          tells the cluster of a guest that does not execute
+- ``unchecked``      and of a start for which a node did not answer
+- ``attributes``     removes these after a stop
+- ``listener``       asks GuestWatch first; ``delegation`` has it run an action
 - ``utilization``    what the guest needs of a node, for Pacemaker's placement
 
 It never decides where a guest runs: Pacemaker does.

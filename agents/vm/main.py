@@ -12,6 +12,7 @@ from vmha.agents.vm.parameters import LONGDESC, NAME, PARAMETERS, SHORTDESC
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.agents.cib import Configuration
     from vmha.agents.vm.presence.observation import Observer
     from vmha.agents.vm.presence.record import RecordStore
 
@@ -25,12 +26,14 @@ def main() -> int:
 
 
 def _start(operation: Operation) -> Outcome:
+    from vmha.agents.vm.presence import claims
     from vmha.agents.vm.presence.observation import Observer
     from vmha.agents.vm.presence.record import RecordStore
     from vmha.agents.vm.start import start
 
-    observer, store = Observer(), RecordStore()
-    return _accounted(operation, observer, store, start(operation, observer, store))
+    observer, ours = Observer(), claims.of(operation, RecordStore())
+    outcome = start(operation, observer, ours)
+    return _accounted(operation, observer, ours.store, outcome, ours.recent())
 
 
 def _stop(operation: Operation) -> Outcome:
@@ -99,13 +102,17 @@ def _reload_agent(operation: Operation) -> Outcome:
 
 
 def _accounted(
-    operation: Operation, observer: Observer, store: RecordStore, outcome: Outcome
+    operation: Operation,
+    observer: Observer,
+    store: RecordStore,
+    outcome: Outcome,
+    recent: Configuration | None = None,
 ) -> Outcome:
     """Update the utilization if the action has found or made the guest running."""
     if outcome.exit_code == exitcodes.OK:
         from vmha.agents.vm.utilization import account
 
-        account(operation, observer, store)
+        account(operation, observer, store, recent)
     return outcome
 
 

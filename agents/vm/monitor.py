@@ -1,7 +1,7 @@
 """Probe and recurring monitor: they observe the guest and change nothing.
 
 It writes only the identity record of a guest that ran before vmha managed it, the
-history of check level 10, and a mark if a disk error has paused the guest. It
+history of check level 10, and marks if the guest has failed or is paused. It
 reports a guest that does not execute (``pause``). A recurring monitor of a running
 guest reads the record, makes two libvirt calls and ends.
 
@@ -21,11 +21,13 @@ from vmha.agents.vm.presence.identity import Identity, Known
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
 from vmha.agents.vm.presence.record import (
     BROKEN,
+    FAILED,
     HALTED,
     HEALTH,
     MOVES,
     PAUSED,
     STARTS,
+    UNCHECKED,
     Record,
     RecordStore,
 )
@@ -64,7 +66,22 @@ def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Out
             exitcodes.GENERIC,
             f"a start or migration of it is under way here; {outcome.sentence}",
         )
+    is_probed = operation.is_probe and outcome.exit_code != exitcodes.GENERIC
+    if is_probed and store.is_marked(operation.instance, UNCHECKED):
+        from vmha.agents.vm import unchecked
+
+        unchecked.end(operation, store)
+    if not operation.is_probe and outcome.exit_code not in LIVES:
+        _mark_failed(operation, store)
     return outcome
+
+
+def _mark_failed(operation: Operation, store: RecordStore) -> None:
+    """Let the next start here wait for the guest itself (``confirmation``)."""
+    try:
+        store.mark(operation.instance, FAILED)
+    except OSError as error:
+        operation.log.warning(f"the failure cannot be marked: {error}")
 
 
 def _is_held(operation: Operation, store: RecordStore) -> bool:

@@ -11,10 +11,8 @@ import time
 
 from vmha.agents.hypervisor import definitions, domains, journal, resources
 from vmha.agents.hypervisor.connection import Connection
-from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
     AgentError,
     BadConfiguration,
@@ -24,18 +22,19 @@ from vmha.agents.protocol.errors import (
     Unreachable,
 )
 from vmha.agents.vm import (
-    configuration,
+    confirmation,
     leftovers,
     scripts,
     storage,
     validate,
 )
+from vmha.agents.vm.peers import Peers
 from vmha.agents.vm.policies import policies
-from vmha.agents.vm.presence import claims, partner, peers
 from vmha.agents.vm.presence import identity as identities
+from vmha.agents.vm.presence import partner
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
-from vmha.agents.vm.presence.record import STARTS, RecordStore, hold, write_record
+from vmha.agents.vm.presence.record import STARTS, UNCHECKED, hold, write_record
 from vmha.agents.vm.presence.states import Presence, StartStep, start_step
 
 TYPE_CHECKING = False
@@ -57,17 +56,16 @@ LOCKED = (
 )
 LOCKED_AGAIN_S, LAST_TRY_S = 2.0, 10.0
 EXCHANGE = "vmha-exchange"  # Pacemaker does not pass meta attributes to an agent
-STAYS_S = 0.5  # a guest must keep running for this time after its start
 
 
-def start(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
+def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     """Start the guest, unless it is already running."""
+    store = ours.store
     validate.require_usable(operation)
     hold(operation, store, operation.instance, STARTS)
     guest = identities.from_parameters(operation.values, operation.deadline)
     # If two resources have the same guest, one starts it and the other one sees that.
     hold(operation, store, f"guest {guest.uuid or guest.name}", STARTS)
-    ours = claims.of(operation, store)
     is_shared = _refuse_anothers(operation, ours, guest)
     if store.read(operation.instance) is not None:
         _refuse_beside_another(operation, observer, ours)
@@ -78,7 +76,8 @@ def start(operation: Operation, observer: Observer, store: RecordStore) -> Outco
             leftovers.notice(operation, seen.connection, guest, host_name())
         return Outcome(exitcodes.OK, f"{guest} runs on {host_name()} already: {seen}")
     leftovers.before_start(operation, _connection_of(seen), guest, host_name())
-    peers.refuse_second_copy(operation, guest, seen.sight.uuid, is_shared)
+    peers = Peers(operation, store, guest, seen.sight.uuid)
+    unknown = peers.refuse_second_copy(is_shared, ours.online())
     validate.refuse_clone(operation)
     scripts.refuse_missing(operation)
     partner.require_fenced(operation, ours)
@@ -89,8 +88,20 @@ def start(operation: Operation, observer: Observer, store: RecordStore) -> Outco
     while not _is_created(operation, seen):
         operation.deadline.sleep(LOCKED_AGAIN_S)
         # The lock may be that of a copy that runs elsewhere by now.
-        peers.refuse_second_copy(operation, guest, seen.sight.uuid, is_shared)
-    return _confirmed(operation, observer, store, guest)
+        unknown = peers.refuse_second_copy(is_shared)
+    if unknown or store.is_marked(operation.instance, UNCHECKED):
+        _report_unchecked(operation, ours, ", ".join(one.node for one in unknown))
+    return confirmation.confirmed(operation, observer, ours, guest)
+
+
+def _report_unchecked(operation: Operation, ours: Claims, nodes: str) -> None:
+    """Publish the nodes that did not answer; with none, withdraw an earlier report."""
+    from vmha.agents.vm import unchecked
+
+    if nodes:
+        unchecked.report(operation, ours.store, nodes)
+    else:
+        unchecked.end(operation, ours.store)
 
 
 def _is_created(operation: Operation, seen: Observation) -> bool:
@@ -276,50 +287,6 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
 
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
-
-
-def _confirmed(
-    operation: Operation, observer: Observer, store: RecordStore, guest: Identity
-) -> Outcome:
-    """Observe until the guest runs, and a moment longer, because QEMU may die at once.
-
-    A paused guest is a failed start, even if a policy accepts that state later.
-    """
-    staying: Deadline | None = None
-    while True:
-        seen = observer.look(guest, operation.deadline)
-        runs = seen.state is State.RUNNING
-        if (
-            staying and seen.state is State.SILENT
-        ):  # the guest has not ended because of that
-            runs = seen.presence is Presence.RUNNING
-        if runs and staying is None:
-            staying = operation.deadline.part(STAYS_S)
-            write_record(operation, store, seen)
-            configuration.note(operation, seen, store)
-        elif runs and staying and staying.expired():
-            return Outcome(exitcodes.OK, f"{guest} runs on {host_name()}: {seen}")
-        elif not runs and (
-            _has_failed(operation, seen) or operation.deadline.expired()
-        ):
-            return Outcome(exitcodes.GENERIC, _failure(guest, seen))
-        operation.deadline.sleep(POLL_S)
-
-
-def _has_failed(operation: Operation, seen: Observation) -> bool:
-    """Return whether it is useless to wait for a guest that was just created."""
-    if seen.presence is Presence.NOT_RUNNING:
-        return True
-    return seen.state.is_active and _step(operation, seen) is not StartStep.WAIT
-
-
-def _failure(guest: Identity, seen: Observation) -> str:
-    """Return the message for a guest that did not keep running after its start."""
-    said = journal.last_lines(guest.driver, guest.name)
-    if seen.presence is Presence.NOT_RUNNING:
-        return f"{guest} died at once on {host_name()}: {said or 'its log is empty'}"
-    log = f"; its log ends with: {said}" if said else ""
-    return f"{guest} does not execute on {host_name()}: {seen}{log}"
 
 
 def _step(operation: Operation, seen: Observation) -> StartStep:

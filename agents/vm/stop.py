@@ -21,12 +21,9 @@ from vmha.agents.protocol.errors import (
     Refused,
     Unreachable,
 )
-from vmha.agents.vm import configuration, leftovers, storage
+from vmha.agents.vm import attributes, configuration, leftovers, storage
 from vmha.agents.vm.escalation import DESTROYS_S, Plan
-from vmha.agents.vm.frozen import Frozen
-from vmha.agents.vm.migration import announcement
 from vmha.agents.vm.monitor import unclaimed
-from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.policies import number
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence import identity as identities
@@ -34,8 +31,6 @@ from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.vm.presence.identity import Identity, Known
 from vmha.agents.vm.presence.observation import Observation, Observer, host_name
 from vmha.agents.vm.presence.record import (
-    FROZEN,
-    HALTED,
     HEALTH,
     LEFT,
     STARTS,
@@ -88,12 +83,7 @@ def stop(
         _refuse_unnamed(operation, observer, ours)
     for guest in known.identities:
         leftovers.after_stop(operation, observer, guest)
-    if store.is_marked(instance, LEFT):
-        announcement.withdraw(operation)
-    if store.is_marked(instance, FROZEN):
-        Frozen(instance, store, operation.environ).forget(operation.deadline)
-    if store.is_marked(instance, HALTED):
-        Pause(instance, store, operation.environ).end(operation.deadline)
+    attributes.withdraw(operation, store)
     forget(operation, store)
     return Outcome(exitcodes.OK, "; ".join(sentences))
 

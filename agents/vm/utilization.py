@@ -19,6 +19,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from vmha.agents.cib import Configuration
     from vmha.agents.pacemaker import Cluster
     from vmha.agents.protocol.agent import Operation
     from vmha.agents.protocol.deadline import Deadline
@@ -60,9 +61,17 @@ class Change:
         return f"Change({self.name!r}, {self.value!r}, {self.withheld!r})"
 
 
-def account(operation: Operation, observer: Observer, store: RecordStore) -> None:
-    """Update the resource's utilization from its guest; warn, never fail."""
-    _account(operation, observer, store, None)
+def account(
+    operation: Operation,
+    observer: Observer,
+    store: RecordStore,
+    recent: Configuration | None = None,
+) -> None:
+    """Update the resource's utilization from its guest; warn, never fail.
+
+    ``recent`` is the configuration, if the operation has just read it.
+    """
+    _account(operation, observer, store, None, recent)
 
 
 def account_if_changed(
@@ -142,6 +151,7 @@ def _account(
     observer: Observer,
     store: RecordStore,
     noted: Mapping[str, str] | None,
+    recent: Configuration | None = None,
 ) -> None:
     remaining_s = operation.deadline.remaining_s()
     guest = identities.recorded(operation.values, store, operation.instance)
@@ -157,7 +167,7 @@ def _account(
         needed = needs(operation, size.vcpus, size.memory_mib)
         if not needed or not size.vcpus or _is_settled(needed, noted):
             return
-        still_open = _settle(operation, needed, deadline)
+        still_open = _settle(operation, needed, deadline, recent)
     except AgentError as error:
         still_open = f"it is unchanged: {error}"
     _conclude(operation, needed, still_open, noted or {})
@@ -175,14 +185,17 @@ def _is_settled(
 
 
 def _settle(
-    operation: Operation, needed: Mapping[str, str | None], deadline: Deadline
+    operation: Operation,
+    needed: Mapping[str, str | None],
+    deadline: Deadline,
+    recent: Configuration | None,
 ) -> str:
     """Write the differences; return what was not written and why, "" if all was."""
     from vmha.agents import cib
     from vmha.agents.pacemaker import Cluster
 
     cluster = Cluster(operation.environ)
-    configuration = cluster.read(deadline)
+    configuration = recent or cluster.read(deadline)
     current = configuration.utilization(instance_of(operation))
     if current is None:
         return "the cluster does not have the resource"

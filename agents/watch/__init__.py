@@ -1,7 +1,7 @@
 """``ocf:vmha:GuestWatch``: a listener on each node that reports a dead guest at once.
 
-Pacemaker starts it as a clone. It never starts, stops or resumes a guest. After an
-event of libvirt it repeats the guest's own monitor, and reports only a failure that
+Pacemaker starts it as a clone. It never decides to start, stop or resume a guest. After
+an event of libvirt it repeats the guest's own monitor, and reports only a failure that
 this monitor finds.
 
 - ``main``       the agent: its operations and their timeouts
@@ -11,5 +11,7 @@ this monitor finds.
 - ``running``    the guests that are known to run
 - ``lives``     records when guests begin to execute, end or answer
 - ``recheck``    repeats a guest's monitor and reports a failure to Pacemaker
+- ``relay``      asks other nodes for a start, over shared logins
+- ``forks``      runs the guests' actions in forks of a process that has loaded them
 - ``verdict``    decides whether to report; pure
 """

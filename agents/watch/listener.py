@@ -3,7 +3,8 @@
 Started by ``GuestWatch listen``. It has three threads: libvirt's only queues events;
 another one answers monitors from the table of running guests; the main thread handles
 the events. If anything is unclear, the answer is "unknown", and the monitor checks the
-guest itself.
+guest itself. For a start it asks other nodes, in further threads, and checks that the
+guest keeps running.
 """
 
 from __future__ import annotations
@@ -13,22 +14,34 @@ import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 from vmha.agents.hypervisor import domains, migration
 from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.hypervisor.events import Events, GuestEvent
+from vmha.agents.hypervisor.logins import Logins
 from vmha.agents.hypervisor.state import State
+from vmha.agents.hypervisor.uri import QEMU
 from vmha.agents.protocol import daemon, parameters
 from vmha.agents.protocol.agent import PREFIX
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.log import Log
-from vmha.agents.vm.listener import FOLDER, RUNS, SOCKET
+from vmha.agents.vm.listener import (
+    FOLDER,
+    PEER,
+    RUNS,
+    SOCKET,
+    STARTED,
+    STAYS_S,
+    WATCHED,
+)
 from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
 from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.vm.presence.record import HALTED, RecordStore
+from vmha.agents.watch import relay
 from vmha.agents.watch.lives import Lives
 from vmha.agents.watch.parameters import NAME, PARAMETERS
 from vmha.agents.watch.queue import EventQueue
@@ -51,7 +64,7 @@ AGAIN_S = 0.5
 GIVE_UP_S = 60.0  # by then the guest's monitor has checked it
 
 
-def listen(environ: Mapping[str, str]) -> None:
+def listen(environ: Mapping[str, str], fork_server: list[str]) -> None:
     """Run as the listener of this node, until the process is ended."""
     daemon.detach()
     os.chdir("/")
@@ -59,9 +72,21 @@ def listen(environ: Mapping[str, str]) -> None:
     log = Log(f"{NAME}({environ.get('OCF_RESOURCE_INSTANCE', 'default')})", environ)
     daemon.log_errors(log)  # Pacemaker then starts a new listener
     daemon.take_lock(FOLDER)
+    try:
+        _begin(fork_server)
+    except OSError as error:
+        log.warning(f"each action loads the agent itself: {error}")
     values = parameters.read(PARAMETERS, environ, PREFIX)
     node = environ.get(f"{PREFIX}CRM_meta_on_node", "") or os.uname().nodename
     Listener(values.text("hypervisor"), node, log).run()
+
+
+def _begin(argv: list[str]) -> None:
+    """Start a process whose standard input ends with this process."""
+    its, _kept_open = os.pipe()
+    as_input = [(os.POSIX_SPAWN_DUP2, its, 0)]
+    os.posix_spawn(argv[0], argv, os.environ, file_actions=as_input)
+    os.close(its)
 
 
 class Listener:
@@ -76,6 +101,8 @@ class Listener:
         self._lives = Lives(self._store)
         self._events = Events(self._notice, self._lives.note)
         self._recheck = Recheck(self._store, node, log)
+        self._logins = Logins()
+        self._started: dict[str, GuestEvent] = {}  # by UUID, until they are checked
         self._connection: Connection | None = None
         self._is_complete = False  # all guests were checked since the last connect
         self._problem = ""
@@ -96,8 +123,22 @@ class Listener:
                     self._running.remove(uuid)
                     seen = "its emulator ended, and libvirt does not report it"
                     self._notice(GuestEvent(uuid, "", seen))
+                self._confirm_starts()
                 self._lives.write()
+                self._logins.tidy()
                 self._turned_s = time.monotonic()
+
+    def _confirm_starts(self) -> None:
+        """Notice the guests that did not keep running, whatever libvirt's event was."""
+        for uuid, guest in self._started.copy().items():
+            if time.monotonic() - guest.at_s < STAYS_S:
+                continue
+            if self._started.get(uuid) is guest:  # else it was started again
+                del self._started[uuid]
+            if not self._running.has(guest.uuid, guest.name):
+                self._check({guest.uuid})
+            if not self._running.has(guest.uuid, guest.name):
+                self._notice(guest)
 
     def _notice(self, event: GuestEvent) -> None:
         """Queue an event; also called in libvirt's thread."""
@@ -157,7 +198,10 @@ class Listener:
             self._end_pause(event)
             return
         is_busy = self._has_job(event.uuid)
-        if not is_busy and self._recheck.run(event, pool) is not Verdict.LATER:
+        verdict = Verdict.LATER if is_busy else self._recheck.run(event, pool)
+        if verdict is Verdict.REPORT:  # once: Pacemaker counts each report
+            self._started.pop(event.uuid, None)
+        if verdict is not Verdict.LATER:
             return
         if time.monotonic() - event.at_s < GIVE_UP_S:
             self._queue.add(event, AGAIN_S)
@@ -196,10 +240,11 @@ class Listener:
         """Answer monitors; one that has ended meanwhile gets no answer."""
         while True:
             text, address = end.recvfrom(MOST_QUESTION)
-            try:
-                end.sendto(self._answer(text), address)
-            except OSError:
-                continue
+            with suppress(OSError):
+                if text.startswith(PEER):
+                    relay.begin(self._logins, end, text, address)
+                else:
+                    end.sendto(self._answer(text), address)
 
     def _answer(self, text: bytes) -> bytes:
         """Return the answer to a monitor's environment, or to an empty question.
@@ -214,7 +259,7 @@ class Listener:
         if not text:
             state = "connected to" if self._events.is_connected() else "waiting for"
             return b"" if is_frozen else f"{state} {self._uri}".encode()
-        environ = environment(text)
+        environ = environment(text.removeprefix(STARTED))
         resource = environ.get("OCF_RESOURCE_INSTANCE", "")
         self._recheck.remember(resource, environ)
         if is_frozen or not (self._is_complete and self._events.is_connected()):
@@ -223,6 +268,10 @@ class Listener:
         guest = identities.recorded(values, self._store, resource)
         if guest is None or guest.uri != self._uri:
             return UNKNOWN
+        if text.startswith(STARTED) and guest.driver == QEMU:
+            problem = "it did not keep running after its start"
+            self._started[guest.uuid] = GuestEvent(guest.uuid, guest.name, problem)
+            return WATCHED
         if self._running.has(guest.uuid, guest.name):
             # If the end of a pause is not reported yet, the monitor does it.
             return UNKNOWN if self._store.is_marked(resource, HALTED) else RUNS

@@ -1,7 +1,7 @@
 """``ocf:vmha:GuestWatch``: connects Pacemaker's operations with the actions.
 
 Called by the executable in ``resource.d``. With the argument ``listen``, which only
-``start`` uses, the same executable is the listener.
+``start`` uses, the same executable is the listener; with ``fork`` its fork server.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import sys
 from vmha.agents.protocol.agent import Action, Agent, Operation, Outcome, execute
 from vmha.agents.watch.parameters import LONGDESC, NAME, PARAMETERS, SHORTDESC
 
-LISTEN = "listen"
+LISTEN, FORK = "listen", "fork"
 
 
 def main() -> int:
@@ -20,7 +20,12 @@ def main() -> int:
     if sys.argv[1:] == [LISTEN]:
         from vmha.agents.watch.listener import listen
 
-        listen(os.environ)
+        listen(os.environ, [os.path.abspath(sys.argv[0]), FORK])
+    if sys.argv[1:] == [FORK]:
+        from vmha.agents.watch.forks import serve
+
+        serve()
+        return 0
     return execute(AGENT)
 
 

@@ -183,6 +183,7 @@ def _show(
 ) -> None:
     """Show the verdict, what asks for somebody, the nodes; with --all the rest."""
     from vmha.heartbeat.command.tables import Table, headline, paragraph, show
+    from vmha.heartbeat.command.troubles import of_unchecked
 
     faults = problems(found)
     name = f"Cluster {found.cluster}" if found.cluster else "This cluster"
@@ -193,6 +194,8 @@ def _show(
             paragraph(streams, fault, "  ")
     else:
         headline(streams, f"{name}: healthy.", "bold green", _margin(found))
+    for warning in of_unchecked(found):
+        paragraph(streams, warning, "  ")
     streams.line()
     columns = ("node", "state", "guests", "cpu", "memory", "fencing", "health")
     rows = [_node(node, found) for node in found.nodes]

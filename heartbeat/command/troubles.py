@@ -34,6 +34,17 @@ def of_guests(found: Overview) -> list[str]:
     return said + alike(large, wrong + "guest {}", wrong + "guests {}")
 
 
+def of_unchecked(found: Overview) -> list[str]:
+    """Return a warning about guests that were started without a node's answer."""
+    why = (
+        "{} did not answer. Test root's access to libvirt there with vmha check; then "
+        "crm_resource --refresh --resource GUEST looks for a guest on every node"
+    )
+    pairs = [(why.format(one.silent), one.guest) for one in found.unchecked]
+    how = " started without the check for a second copy"
+    return alike(pairs, "Guest {} was" + how, "Guests {} were" + how)
+
+
 def alike(pairs: Iterable[tuple[str, str]], one: str, many: str) -> list[str]:
     """Return a sentence for each reason, with the names that share it."""
     names: dict[str, list[str]] = {}

@@ -14,7 +14,7 @@ from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.cluster.observed import Fencing, Observed
 from vmha.heartbeat.cluster.refusal import ONLINE
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
-from vmha.heartbeat.doctor import devices, frozen, verdict
+from vmha.heartbeat.doctor import devices, frozen, unchecked, verdict
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.down import is_stopped, why_down, why_held
 from vmha.heartbeat.doctor.frozen import FrozenGuest
@@ -22,6 +22,7 @@ from vmha.heartbeat.doctor.margin import Margin
 from vmha.heartbeat.doctor.parting import Parting
 from vmha.heartbeat.doctor.placement import Situation, why_here
 from vmha.heartbeat.doctor.restarts import why_restarted
+from vmha.heartbeat.doctor.unchecked import UncheckedStart
 from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
 from vmha.heartbeat.forecast.guests import CPU, memory_name
@@ -107,6 +108,7 @@ class Overview(NamedTuple):
     now_s: float = 0.0
     parting: Parting | None = None
     frozen: tuple[FrozenGuest, ...] = ()
+    unchecked: tuple[UncheckedStart, ...] = ()
     banned: tuple[tuple[str, str], ...] = ()
     restarted: tuple[tuple[str, str], ...] = ()  # why, and which guest
     outgrown: tuple[tuple[str, str], ...] = ()  # larger than the forecast assumes
@@ -168,6 +170,7 @@ class Overview(NamedTuple):
             "restarted": [{"guest": g, "why": why} for why, g in self.restarted],
             "outgrown": [{"guest": g, "why": why} for why, g in self.outgrown],
             "parting": self.parting and self.parting._asdict(),
+            "unchecked": [one._asdict() for one in self.unchecked],
             "frozen": [one._asdict() for one in self.frozen],
         }
 
@@ -203,6 +206,7 @@ def of(
         observed.fencings,
         tuple(unproven),
         frozen=frozen.of(cib),
+        unchecked=unchecked.of(cib),
         restarted=tuple(
             (why, g.id) for g in cib.guests if (why := why_restarted(g.id, now))
         ),

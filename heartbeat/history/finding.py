@@ -64,6 +64,8 @@ def incidents(
     named = {down.why for down in downs}
     commands = [e for e in of_guests if e.kind == kinds.COMMAND and e not in named]
     found += map(_of_command, commands)
+    blind = [one for one in of_guests if one.kind == kinds.UNCHECKED]
+    found += [_of_unchecked(few) for few in _together(blind, _of_start, TOGETHER_S)]
     return sorted(_with_drills(found, known, now_s), key=lambda one: one.at_s)
 
 
@@ -162,6 +164,19 @@ def _of_starts(starts: Sequence[Event]) -> Incident:
         guests=tuple(guests),
         nodes=tuple(nodes),
     )
+
+
+def _of_unchecked(starts: Sequence[Event]) -> Incident:
+    """Return starts for which another node did not answer."""
+    guests = tuple(dict.fromkeys(one.subject for one in starts))
+    nodes = tuple(dict.fromkeys(one.node for one in starts))
+    silent = wording.named(one.text for one in starts)
+    sentence = (
+        f"{wording.named(guests)} started on {wording.named(nodes, 'node')} without "
+        f"the check for a second copy: {silent} did not answer"
+    )
+    at_s = starts[0].at_s
+    return Incident(at_s, GUEST, guests[0], sentence, guests=guests, nodes=nodes)
 
 
 def _of_command(command: Event) -> Incident:

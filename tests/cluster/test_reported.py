@@ -122,7 +122,8 @@ def test_a_refused_migration_is_foreseen_and_reported(connected):
     assert f"migration from {home.name} failed" in one["why"]
     incidents = vmha(lab, "history", GUEST)["incidents"]
     assert [o["cause"] for i in incidents for o in i["outages"]][-1] == "migration"
-    assert "shared storage" in incidents[-1]["cause"], incidents
+    last = [one for one in incidents if one["outages"]][-1]
+    assert "shared storage" in last["cause"], incidents
     lab.cluster.pcs("resource", "refresh", GUEST)
     lab.wait_idle()
     assert vmha(lab, "status")["restarted"] == []

@@ -129,3 +129,13 @@ def test_no_failover_is_promised_beside_a_definition_that_has_grown(
     assert answer("status")["margin"]["tolerates"] == tolerates
     assert answer("whatif", "--remove", "db1")["tolerates"] == tolerates
     assert answer("whatif", "--resize", "web1=,8192")["tolerates"] == 1
+
+
+def test_an_unchecked_start_is_a_warning_with_the_silent_node(ill, vmha):
+    assert "second copy" not in vmha("status")[1]
+    ill.attribute("n2", "vmha-unchecked-web1", "n3")
+    code, text = vmha("status")
+    assert code == 0
+    assert "web1 was started without the check for a second copy: n3 did not" in text
+    found = json.loads(vmha("status", "--json")[1])["unchecked"]
+    assert found == [{"guest": "web1", "node": "n2", "silent": "n3"}]

@@ -141,25 +141,13 @@ def test_a_guest_that_dies_right_after_its_creation_fails_the_start_at_once(
     assert alpha.emulators(guest.uuid) == []
 
 
-# Firmware whose first instructions are mov al, 0; out 0xf4, al: QEMU's device
-# isa-debug-exit, at that port, ends the emulator.
-LEAVES = bytes(65536 - 16) + bytes.fromhex("b000e6f4f4").ljust(16, b"\0")
-DEBUG_EXIT = """\
-  <qemu:commandline xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
-    <qemu:arg value='-device'/><qemu:arg value='isa-debug-exit,iobase=0xf4,iosize=1'/>
-  </qemu:commandline>
-</domain>"""
-
-
 def test_a_guest_whose_emulator_dies_when_it_begins_to_execute_is_not_started(
     alpha: Host, agent: Path, fresh: Fresh
 ) -> None:
     """libvirt reports it started: it was, for some milliseconds."""
     guest = fresh()
-    alpha.path("/run/guests/leaves.bin").write_bytes(LEAVES)
-    loader = "<loader readonly='yes' type='rom'>/run/guests/leaves.bin</loader></os>"
-    dying = guest.xml().replace("</os>", loader).replace("</domain>", DEBUG_EXIT)
-    guests.put_config(alpha, guest, dying)
+    alpha.path("/run/guests/leaves.bin").write_bytes(guests.LEAVES)
+    guests.put_config(alpha, guest, guests.leaving(guest))
 
     started = guests.resource(agent, guest).call(alpha, "start")
 

@@ -13,12 +13,8 @@ from lab.hosts import cluster, guests
 from lab.hosts.host import Host
 from lab.hosts.operation import Answer, Resource
 from lab.images.guest import Guest
-from lab.pace import in_time
-from lab.waiting import ENDLESS_S
 
 Fresh = Callable[..., Guest]
-SILENT_S = 1.0  # a start waits for a node that does not answer
-STAYS_S = 0.5  # and then sees its guest running
 
 
 @pytest.fixture
@@ -29,6 +25,7 @@ def together(alpha: Host, beta: Host) -> Iterator[tuple[Host, Host]]:
     yield alpha, beta
     for host in (alpha, beta):
         cluster.gone(host)
+        host.run("sh", "-c", "rm -f /run/vmha/guests/*.silent")
 
 
 def of(agent: Path, guest: Guest, **parameters: str) -> Resource:
@@ -94,12 +91,11 @@ def test_another_guest_of_that_name_elsewhere_is_no_second_copy(
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])
-def test_a_silent_peer_keeps_the_guest_down_for_a_second_only_unless_it_may_not_start(
+def test_a_silent_peer_keeps_the_guest_down_only_if_it_may_not_start(
     together: tuple[Host, Host],
     agent: Path,
     fresh: Fresh,
     number: signal.Signals,
-    is_bench: bool,
 ) -> None:
     alpha, beta = together
     guest = fresh()
@@ -107,14 +103,12 @@ def test_a_silent_peer_keeps_the_guest_down_for_a_second_only_unless_it_may_not_
 
     strict = of(agent, guest, peer_unknown="fail").call(alpha, "start")
     begun = alpha.emulators(guest.uuid)
-    answer = of(agent, guest).call(alpha, "start", ENDLESS_S)
+    answer = of(agent, guest).call(alpha, "start")
 
     assert (strict.code, begun) == (1, [])
     assert "peer_unknown=fail" in strict.reason
     assert "beta" in strict.reason
     assert answer.code == 0
-    if is_bench:
-        assert in_time(answer.seconds, SILENT_S + STAYS_S)
     assert len(alpha.emulators(guest.uuid)) == 1
 
 
@@ -134,7 +128,7 @@ def test_without_pacemaker_a_guest_starts_unless_an_unknown_peer_forbids_it(
 
 
 def test_an_ssh_that_never_answers_does_not_outlive_the_start(
-    together: tuple[Host, Host], agent: Path, fresh: Fresh, is_bench: bool
+    together: tuple[Host, Host], agent: Path, fresh: Fresh
 ) -> None:
     """Its port drops everything, so ssh alone would wait for minutes."""
     alpha, _ = together
@@ -143,13 +137,11 @@ def test_an_ssh_that_never_answers_does_not_outlive_the_start(
     alpha.run("ip", "route", "add", "blackhole", "10.97.0.78")
     resource = of(agent, guest, migration_transport="ssh")
 
-    answer = resource.call(alpha, "start", ENDLESS_S)
+    answer = resource.call(alpha, "start")
     time.sleep(0.1)
 
     alpha.run("ip", "route", "del", "blackhole", "10.97.0.78")
     assert answer.code == 0
-    if is_bench:
-        assert in_time(answer.seconds, SILENT_S + STAYS_S)
     assert [a for _, a in alpha.processes() if a[0].endswith("ssh")] == []
 
 

@@ -88,9 +88,10 @@ PARAMETERS: tuple[Parameter, ...] = (
         "What to do if another node does not answer before a start",
         "Before a start, the libvirt of every other online node is asked whether this "
         "guest (by UUID) runs there. If it does, the start fails and names the node. "
-        "A node that does not answer within about a second is unknown. start: the "
+        "A node that refuses, or does not answer within 15 s, is unknown. start: the "
         "guest is started anyway, so that one dead libvirt does not keep it down. "
-        "fail: the start fails.",
+        "fail: the node is asked until shortly before the timeout, then the start "
+        "fails.",
         choices=("start", "fail"),
         default="start",
         reloadable=True,

@@ -12,6 +12,7 @@ from vmha.agents.hypervisor import capabilities
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import BadParameter, Refused
+from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observer, host_name
@@ -61,4 +62,4 @@ def leave(operation: Operation, observer: Observer, guest: Identity) -> Outcome:
 
 def arrive(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
     """Start the guest here, with all the checks of a start."""
-    return start(operation, observer, store)
+    return start(operation, observer, claims.of(operation, store))

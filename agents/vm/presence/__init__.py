@@ -9,7 +9,6 @@ Called by every action, and by ``ocf:vmha:NodeCapacity``:
 - ``states``       the decision tables: from the observed state to the next step
 - ``emulator``     the guest's process, found without libvirt; ``container`` finds those
                    of lxc; ``ownership`` and ``qemu_user``: is it libvirt's at all?
-- ``peers``        does the guest run on another node?
 - ``partner``      was the other one of two nodes really fenced?
 
 It observes and decides. Only two modules act: ``emulator`` ends a process for a stop,

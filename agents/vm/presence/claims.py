@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 CIB_ANSWERS_S = 2.0
 PATIENCE_S = 5.0  # for a restarting CIB manager, because a failed stop fences the node
 POLL_S = 0.5
+RECENT_S = 2.0
 
 
 class Claims:
@@ -41,7 +42,14 @@ class Claims:
     AgentError.
     """
 
-    __slots__ = ("_configuration", "_deadline", "_query", "instance", "store")
+    __slots__ = (
+        "_configuration",
+        "_deadline",
+        "_query",
+        "_recent",
+        "instance",
+        "store",
+    )
 
     def __init__(
         self,
@@ -55,6 +63,7 @@ class Claims:
         self._query = query
         self._deadline = deadline
         self._configuration: Configuration | None = None
+        self._recent = deadline.part(0)
 
     @property
     def resource(self) -> str:
@@ -202,7 +211,19 @@ class Claims:
         if self._configuration is None:
             bound = self._deadline.part(CIB_ANSWERS_S)
             self._configuration = self._query(bound)
+            self._recent = self._deadline.part(RECENT_S)
         return self._configuration
+
+    def recent(self) -> Configuration | None:
+        """Return the configuration if it has just been read; this never reads it."""
+        return None if self._recent.expired() else self._configuration
+
+    def online(self) -> list[str]:
+        """Return the online nodes if a recent configuration shows them for certain."""
+        from vmha.agents.cib.membership import online
+
+        configuration = self.recent()
+        return online(configuration) if configuration else []
 
 
 def preferred_owner(operation: Operation, ours: Claims) -> str:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from vmha.agents.vm.presence.claims import Claims
 
 EXECUTOR = "pacemaker-execd"
+PARENT = "VMHA_PARENT_PID"  # of the caller, in a delegated action (``vm.delegation``)
 RECENT_S = 900.0
 """Only so long after Pacemaker's start: later somebody may have cleared its history."""
 HISTORY_S = 5.0
@@ -38,7 +39,8 @@ def require_fenced(operation: Operation, ours: Claims) -> None:
 
     The first answer is kept for as long as this Pacemaker runs, which joins only once.
     """
-    age_s, life = pacemaker_age_s(os.getppid()), f"{EXECUTOR} {os.getppid()}"
+    parent = int(operation.environ.get(PARENT) or os.getppid())
+    age_s, life = pacemaker_age_s(parent), f"{EXECUTOR} {parent}"
     if age_s is None or ours.store.is_marked(life, SETTLED):
         return
     was_open = ours.store.is_marked(life, OPEN)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import time
 
 from vmha.agents.protocol import files
 from vmha.agents.protocol.errors import Refused
@@ -28,6 +29,9 @@ PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume i
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
 FROZEN = "frozen"  # a backup or a snapshot may have left its file systems frozen
 HALTED = "halted"  # the node may have an attribute that says it does not execute
+UNCHECKED = "unchecked"  # the node may have an attribute that says it was started so
+FAILED = "failed"  # a monitor has failed, and no start has waited for the guest since
+SILENT = "silent"  # of another node: it has let a start wait in vain
 FREEZES = "freezes"  # the lock of a backup or a snapshot, from the freeze to the thaw
 STARTS, MOVES, STOPS = "starts", "moves", "stops"  # the actions that lock an instance
 _FIELDS = ("name", "uuid", "driver", "uri", "source", "pending")
@@ -134,6 +138,11 @@ class RecordStore:
     def is_marked(self, instance: str, kind: str) -> bool:
         """Return whether the mark is set."""
         return os.path.exists(self.beside(instance, kind))
+
+    def is_marked_since(self, instance: str, kind: str, seconds: float) -> bool:
+        """Return whether the mark was set within the last seconds."""
+        written_ns = _written_ns(self.beside(instance, kind))
+        return written_ns is not None and abs(time.time() - written_ns / 1e9) < seconds
 
     def has_marked(self, kind: str) -> bool:
         """Return whether any instance on this node has this mark."""

@@ -92,7 +92,7 @@ Only with leftover_definition=undefine: the state of the guest's emulated TPM is
 </parameter>
 <parameter name="peer_unknown" required="0" reloadable="1">
 <longdesc lang="en">
-Before a start, the libvirt of every other online node is asked whether this guest (by UUID) runs there. If it does, the start fails and names the node. A node that does not answer within about a second is unknown. start: the guest is started anyway, so that one dead libvirt does not keep it down. fail: the start fails.
+Before a start, the libvirt of every other online node is asked whether this guest (by UUID) runs there. If it does, the start fails and names the node. A node that refuses, or does not answer within 15 s, is unknown. start: the guest is started anyway, so that one dead libvirt does not keep it down. fail: the node is asked until shortly before the timeout, then the start fails.
 </longdesc>
 <shortdesc lang="en">What to do if another node does not answer before a start</shortdesc>
 <content type="select" default="start"><option value="start"/><option value="fail"/></content>

@@ -108,3 +108,19 @@ def other_uuid(guest: Guest) -> str:
 def stranger_uuid(guest: Guest) -> str:
     """Return the UUID that ``other_uuid`` gives."""
     return replace(guest, name=guest.name + "-stranger").uuid
+
+
+# Firmware whose first instructions are mov al, 0; out 0xf4, al: QEMU's device
+# isa-debug-exit, at that port, ends the emulator.
+LEAVES = bytes(65536 - 16) + bytes.fromhex("b000e6f4f4").ljust(16, b"\0")
+DEBUG_EXIT = """\
+  <qemu:commandline xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
+    <qemu:arg value='-device'/><qemu:arg value='isa-debug-exit,iobase=0xf4,iosize=1'/>
+  </qemu:commandline>
+</domain>"""
+
+
+def leaving(guest: Guest) -> str:
+    """Return a definition with the firmware LEAVES, at /run/guests/leaves.bin."""
+    loader = "<loader readonly='yes' type='rom'>/run/guests/leaves.bin</loader></os>"
+    return guest.xml().replace("</os>", loader).replace("</domain>", DEBUG_EXIT)

@@ -69,4 +69,5 @@ def reported(host: Host) -> list[str]:
     """Return the resources whose failure was reported, in that order."""
     path = host.path(REPORTS)
     lines = path.read_text().splitlines() if path.exists() else []
-    return [line.split()[line.split().index("--resource") + 1] for line in lines]
+    calls = [words for words in map(str.split, lines) if "--fail" in words]
+    return [words[words.index("--resource") + 1] for words in calls]

@@ -19,9 +19,7 @@ from lab.images.guest import ticks
 if TYPE_CHECKING:
     from lab.embedded.node import Node
 
-UNCHECKED = re.compile(
-    r"(?:unknown whether|not checked for a second copy of) (?:\w+ )?(guest\d+)"
-)
+UNCHECKED = re.compile(r"unknown whether (?:\w+ )?(guest\d+)")
 """The agent's warnings about a start without an answer; ``no-answer`` tests them."""
 
 AGENTS, FENCING, ALL = "pacemaker-execd", "pacemaker-fence", "all"

@@ -10,8 +10,8 @@ from vmha.agents.protocol.errors import NotInstalled
 
 
 @pytest.fixture(autouse=True)
-def no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let Pacemaker be absent."""
+def no_cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
+    """Let Pacemaker and GuestWatch be absent."""
 
     def absent(_cluster: object, *_: object) -> Configuration:
         raise NotInstalled("there is no cibadmin")
@@ -19,4 +19,5 @@ def no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Cluster, "read", absent)
     monkeypatch.setattr(Cluster, "set_attribute", absent)
     monkeypatch.setattr(Cluster, "remove_attribute", absent)
+    monkeypatch.setattr("vmha.agents.vm.listener.SOCKET", f"{tmp_path}/socket")
     monkeypatch.setattr("vmha.agents.vm.pause.ALERT_AGENT", "/nonexistent")

@@ -20,6 +20,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.vm.migration.migrate_from import migrate_from
 from vmha.agents.vm.monitor import monitor
+from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence.claims import Claims
 from vmha.agents.vm.presence.emulator import Emulator, ProcessTable
 from vmha.agents.vm.presence.identity import Identity
@@ -94,10 +95,12 @@ class Node:
         wanted = {"config": str(self.config), **given}
         call = world.operation(action, wanted, 20, self.clock, interval_s)
         eyes: Any = self.eyes
-        handler = {"monitor": monitor, "start": start, "migrate_from": migrate_from}
+        handler = {"monitor": monitor, "migrate_from": migrate_from}
         try:
             if action == "stop":
                 return stop(call, eyes, self.store, ProcessTable())
+            if action == "start":
+                return start(call, eyes, claims.of(call, self.store))
             return handler[action](call, eyes, self.store)
         except AgentError as error:
             return Outcome(error.exit_code, str(error))

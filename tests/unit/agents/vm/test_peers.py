@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import threading
 from typing import Any
 
 import pytest
-from unit.agents.world import URI, UUID, Notebook, operation
+from unit.agents.world import URI, UUID, Clock, Notebook, operation
 from unit.held import EndsAfter, EndsWhen
 
 from vmha.agents import pacemaker
@@ -18,9 +19,10 @@ from vmha.agents.hypervisor.uri import unattended
 from vmha.agents.protocol import children
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import PermissionRefused, Refused, Unreachable
-from vmha.agents.vm.presence import peers
+from vmha.agents.vm import listener, peers
+from vmha.agents.vm.peers import Answer
 from vmha.agents.vm.presence.identity import Identity
-from vmha.agents.vm.presence.peers import Answer
+from vmha.agents.vm.presence.record import RecordStore
 from vmha.agents.vm.presence.states import Presence
 
 THERE, NOT, UNKNOWN = Presence.RUNNING, Presence.NOT_RUNNING, Presence.UNKNOWN
@@ -61,7 +63,7 @@ def test_nodes_are_asked_at_once_and_the_late_are_unknown() -> None:
 
     comes, asked = threading.Event(), threading.Barrier(8)
     nodes = [*(f"node{n}" for n in range(8)), "lame", "late"]
-    answers = peers.at_once(nodes, question, EndsAfter(9))
+    answers = peers.at_once(dict.fromkeys(nodes, EndsAfter(9)), question)
     comes.set()
     assert [a.node for a in answers] == nodes
     unknown = {a.node: a.detail for a in answers if a.presence is UNKNOWN}
@@ -78,7 +80,7 @@ def test_a_program_left_behind_by_a_late_answer_is_ended_and_no_other() -> None:
         begun[0].wait()
         return Answer(node, NOT, "")
 
-    peers.at_once(["node2"], question, EndsWhen(lambda: begun))
+    peers.at_once({"node2": EndsWhen(lambda: begun)}, question)
 
     assert begun[0].wait(60) == -9
     assert own.poll() is None
@@ -95,24 +97,30 @@ class World:
         self.asked: list[str] = []
         self.logged: list[str] = []
         self.online: Any = ["alpha", *nodes]
+        self.clock = Clock()
         patch.setattr(pacemaker, "online_nodes", self._online)
         patch.setattr(connection, "connect", self._connect)
         patch.setattr(domains, "look", self._look)
 
-    def start(self, guest: Identity = GUEST, uuid: str = "", **given: str) -> None:
-        asking = operation("start", given)
+    def start(self, guest: Identity = GUEST, uuid: str = "", **given: str) -> list[str]:
+        asking = operation("start", given, 180, self.clock)
         asking.node = "alpha"
         asking.log = Notebook(self.logged)
-        peers.refuse_second_copy(asking, guest, uuid)
+        others = peers.Peers(
+            asking, RecordStore(os.path.dirname(listener.SOCKET)), guest, uuid
+        )
+        return [one.node for one in others.refuse_second_copy()]
 
     def _online(self, _deadline: Deadline) -> list[str]:
         if isinstance(self.online, Exception):
             raise self.online
         return list(self.online)
 
-    def _connect(self, uri: str, _deadline: Deadline) -> Any:
+    def _connect(self, uri: str, deadline: Deadline) -> Any:
         self.asked.append(uri)
         node = uri.partition("://")[2].partition("/")[0]
+        if callable(self.nodes[node]):
+            return _Connection(self.nodes[node](deadline))
         if isinstance(self.nodes[node], Exception):
             raise self.nodes[node]
         return _Connection(self.nodes[node])
@@ -160,7 +168,7 @@ def test_a_name_is_the_guest_where_the_file_gives_no_uuid(
 
 def test_who_cannot_say_is_logged_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World(monkeypatch, beta=PermissionRefused("no login"), gamma={})
-    world.start()
+    assert world.start() == ["beta"]
     assert len(world.logged) == 1
     assert "beta" in world.logged[0]
     assert "no login" in world.logged[0]
@@ -168,7 +176,61 @@ def test_who_cannot_say_is_logged_by_name(monkeypatch: pytest.MonkeyPatch) -> No
         world.start(peer_unknown="fail")
 
 
-@pytest.mark.parametrize("word", [[], Unreachable("hung")], ids=["nobody", "silent"])
+def after(seconds, has):
+    """Return a node whose login takes so long."""
+
+    def login(deadline):
+        is_late = seconds >= deadline.remaining_s()
+        deadline.sleep(seconds)
+        if is_late:
+            raise Unreachable("no answer")
+        return has
+
+    return login
+
+
+def test_a_slow_answer_is_waited_for(monkeypatch):
+    assert World(monkeypatch, beta=after(10, {})).start() == []
+    with pytest.raises(Refused, match="runs on beta"):
+        World(monkeypatch, beta=after(10, {UUID: State.RUNNING})).start()
+
+
+def test_a_very_slow_answer_fails_no_strict_start(monkeypatch):
+    assert World(monkeypatch, beta=after(50, {})).start(peer_unknown="fail") == []
+
+
+def test_a_silent_node_holds_up_only_the_first_guest_of_a_burst(monkeypatch):
+    world = World(monkeypatch, beta=after(1000, {}))
+    since = Deadline(0, world.clock)
+    assert [world.start() for _ in range(5)] == [["beta"]] * 5
+    assert since.elapsed_s() == peers.PATIENCE_S + 4 * peers.BRIEF_S
+
+    world.nodes["beta"] = {}
+    assert world.start() == []
+    world.nodes["beta"] = after(10, {})
+    assert world.start() == []
+
+
+def test_a_strict_start_goes_on_when_the_silent_node_was_fenced(monkeypatch):
+    def fenced(_deadline):
+        world.online = ["alpha"]
+        raise Unreachable("no answer")
+
+    world = World(monkeypatch, beta=fenced)
+    assert world.start(peer_unknown="fail") == []
+
+
+def test_a_strict_start_gives_up_before_its_timeout(monkeypatch):
+    world = World(monkeypatch, beta=after(1000, {}))
+    since = Deadline(0, world.clock)
+    with pytest.raises(Refused, match="may run elsewhere"):
+        world.start(peer_unknown="fail")
+    assert since.elapsed_s() == 180 - peers.START_S
+
+
+@pytest.mark.parametrize(
+    "word", [[], Unreachable("Pacemaker hangs")], ids=["nobody", "silent"]
+)
 def test_without_pacemaker_nobody_is_asked(
     monkeypatch: pytest.MonkeyPatch, word: Any
 ) -> None:
