@@ -16,6 +16,7 @@ import signal
 import socket
 import sys
 import time
+from contextlib import suppress
 from typing import NoReturn
 
 from vmha.agents.vm import delegation, main
@@ -54,7 +55,7 @@ def serve(path: str = delegation.SOCKET) -> None:
     loaded = _versions(files)
     is_mixed = not loaded or max(changed for _, changed in loaded) > began_ns
     gc.freeze()  # else the first collection in each fork copies all pages
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel reaps the supervisors
+    signal.signal(signal.SIGCHLD, _reap)
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as end:
         if os.path.lexists(path):
             os.unlink(path)
@@ -67,6 +68,13 @@ def serve(path: str = delegation.SOCKET) -> None:
                 if not os.fork():
                     end.close()
                     _supervise(caller)
+
+
+def _reap(*_: object) -> None:
+    """Collect ended supervisors; SIG_IGN would hide their processor time."""
+    with suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            continue
 
 
 def _versions(files: list[str]) -> list[tuple[int, int]]:

@@ -77,7 +77,8 @@ def processor_s(nodes: Sequence[Node]) -> Counter[str]:
     """Return the processor time of the nodes since their boot.
 
     ALL is that of every process, also of those that have ended. AGENTS and FENCING are
-    the part of it that the ended children of these two daemons have used.
+    the part of it that the ended children of these two daemons have used. All that
+    GuestWatch uses counts as AGENTS, because it works for them.
     """
     spent: Counter[str] = Counter()
     for node in nodes:
@@ -91,4 +92,6 @@ def processor_s(nodes: Sequence[Node]) -> Counter[str]:
             name = head.partition("(")[2]
             if name in (AGENTS, FENCING):
                 spent[name] += sum(children) * TICK_S
+            elif name == "GuestWatch":
+                spent[AGENTS] += (user + system + sum(children)) * TICK_S
     return spent
