@@ -1,7 +1,8 @@
-"""Files: atomic writes, and reads that a hung mount cannot block.
+"""Files: atomic writes, reads that a hung mount cannot block, text as people save it.
 
-Called for the guest's configuration and for records. The mode of a file is set before
-its content is written, so that a secret is never world-readable.
+Every text file that a person may have saved is decoded by ``TextFile``. The mode of a
+file is set before its content is written, so that a secret is never world-readable.
+No error contains any part of a file's content.
 """
 
 from __future__ import annotations
@@ -19,6 +20,15 @@ CAT = "/bin/cat"
 LIMIT_BYTES = 16 * 1024 * 1024
 # Of the 255 bytes of a file name; the rest is for suffixes.
 LONGEST_BYTES = 230
+STDIN = ("-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0")
+BYTE_ORDER_MARK = "\ufeff"
+# In this order: the mark of UTF-32 begins with that of UTF-16.
+_MARKS = (
+    (b"\xff\xfe\0\0", "UTF-32LE"),
+    (b"\0\0\xfe\xff", "UTF-32BE"),
+    (b"\xff\xfe", "UTF-16LE"),
+    (b"\xfe\xff", "UTF-16BE"),
+)
 
 
 class Unreadable(AgentError):
@@ -28,6 +38,62 @@ class Unreadable(AgentError):
         self.path = path
         self.reason = reason
         super().__init__(f"{path} cannot be read: {reason}")
+
+
+class NotText(Unreadable):
+    """A file has bytes that are no text; the first of them is in ``line``."""
+
+    def __init__(self, path: str, encoding: str, line: int) -> None:
+        self.line = line
+        super().__init__(
+            path, f"line {line} is not {encoding} text; save the file as UTF-8"
+        )
+
+
+class TextFile:
+    """The content of a text file in UTF-8, UTF-16 or UTF-32; raises NotText.
+
+    ``text`` has no byte order mark, and LF for each CRLF.
+    """
+
+    def __init__(self, data: bytes, path: str) -> None:
+        self.encoding = _encoding(data)
+        try:
+            saved = data.decode(self.encoding)
+        except UnicodeDecodeError as error:
+            line = data[: error.start].decode(self.encoding).count("\n") + 1
+            # Not chained: the cause holds the content, which may be a password.
+            raise NotText(path, self.encoding, line) from None
+        self.mark = BYTE_ORDER_MARK if saved.startswith(BYTE_ORDER_MARK) else ""
+        self._saved = saved.lstrip(BYTE_ORDER_MARK)
+        self.text = self._saved.replace("\r\n", "\n")
+
+    def encoded(self, edited: str) -> bytes:
+        """Return an edited ``text`` with this file's encoding, mark and line ends.
+
+        Where line ends are mixed, old lines keep theirs and new ones get the usual one.
+        """
+        crlf, ends = self._saved.count("\r\n"), self._saved.count("\n")
+        usual = "\r\n" if 2 * crlf > ends else "\n"
+        *new, last = edited.split("\n")
+        lines = [line + usual for line in new]
+        if 0 < crlf < ends:
+            from difflib import SequenceMatcher
+
+            saved = [f"{line}\n" for line in self._saved.split("\n")]
+            matcher = SequenceMatcher(None, self.text.split("\n")[:-1], new)
+            for old_at, new_at, count in matcher.get_matching_blocks():
+                lines[new_at : new_at + count] = saved[old_at : old_at + count]
+        return "".join((self.mark, *lines, last)).encode(self.encoding)
+
+
+def _encoding(data: bytes) -> str:
+    """Tell the encoding by its mark, or by the zero bytes of two ASCII characters."""
+    for mark, encoding in _MARKS:
+        if data.startswith(mark):
+            return encoding
+    zeros = tuple(at for at, byte in enumerate(data[:4]) if not byte)
+    return "UTF-16LE" if zeros == (1, 3) else "UTF-16BE" if zeros == (0, 2) else "UTF-8"
 
 
 def name_for(instance: str) -> str:
@@ -47,7 +113,7 @@ def name_for(instance: str) -> str:
 
 def write_atomically(
     path: str,
-    text: str,
+    text: str | bytes,
     mode: int = 0o600,
     like: os.stat_result | None = None,
     withheld: int = 0,
@@ -58,14 +124,15 @@ def write_atomically(
     ``withheld``, before the text is written. Raises OSError; the old file is then
     untouched. A symbolic link that somebody has placed in the folder is not followed.
     """
+    data = text.encode() if isinstance(text, str) else text
     temporary = f"{path}.{os.getpid()}.new"
     descriptor = _created(temporary, mode)
     try:
-        with os.fdopen(descriptor, "w", encoding="utf-8") as file:
+        with os.fdopen(descriptor, "wb") as file:
             if like is not None:
                 os.fchown(descriptor, like.st_uid, like.st_gid)
                 os.fchmod(descriptor, like.st_mode & 0o7777 & ~withheld)
-            file.write(text)
+            file.write(data)
             file.flush()
             os.fsync(file.fileno())
         os.rename(temporary, path)
@@ -88,12 +155,34 @@ def _created(path: str, mode: int) -> int:
     return os.open(path, flags, mode)
 
 
-def read_text(path: str, deadline: Deadline) -> str:
-    """Read a file of UTF-8 text as ``read_bytes`` does; raises what that raises."""
+def read_text(path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES) -> str:
+    """Return a file's ``TextFile.text``; raises NotText, and as ``read_bytes`` does."""
+    return TextFile(read_bytes(path, deadline, limit_bytes), path).text
+
+
+def read_input(
+    path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES
+) -> TextFile:
+    """Read a file that is named on a command line; raises as ``read_text`` does.
+
+    "-" is standard input. It has no deadline: the program that writes it may be slow.
+    """
+    if path not in STDIN:
+        return TextFile(read_bytes(path, deadline, limit_bytes), path)
     try:
-        return read_bytes(path, deadline).decode("utf-8")
-    except UnicodeDecodeError as error:
-        raise Unreadable(path, f"it is not UTF-8 text ({error.reason})") from error
+        with open(0, "rb", closefd=False) as file:
+            data = file.read(limit_bytes + 1)
+    except OSError as error:
+        raise Unreadable("standard input", str(error.strerror)) from error
+    if len(data) > limit_bytes:
+        raise _too_large("standard input", limit_bytes)
+    return TextFile(data, "standard input")
+
+
+def _too_large(path: str, limit_bytes: int) -> Unreadable:
+    mib, rest = divmod(limit_bytes, 1024 * 1024)
+    limit = f"{limit_bytes} bytes" if rest else f"{mib} MiB"
+    return Unreadable(path, f"it is larger than {limit}")
 
 
 def read_bytes(path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES) -> bytes:
@@ -122,7 +211,7 @@ def read_bytes(path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES) ->
     try:
         data = _drain(read_end, deadline, limit_bytes)
         if data is not None and len(data) > limit_bytes:
-            raise Unreadable(path, f"it is larger than {limit_bytes} bytes")
+            raise _too_large(path, limit_bytes)
         complaint = None if data is None else _drain(error_end, deadline, limit_bytes)
     finally:
         os.close(read_end)
