@@ -104,7 +104,7 @@ def test_bytes_rate_and_time_left_go_on_while_the_share_stands_still():
         watch(share, done_gib * GIB, "copying")
     watch(0, 0, "comparing")
     assert said[1:] == [
-        "vda: copying 1 %, 40.0 GiB, 102.4 MiB/s, 11:00:00 left",
-        "vda: copying 1 %, 50.0 GiB, 102.4 MiB/s, 10:58:20 left",
+        "vda: copying 1 %, 40 GiB, 102.4 MiB/s, 11:00:00 left",
+        "vda: copying 1 %, 50 GiB, 102.4 MiB/s, 10:58:20 left",
         "vda: comparing 0 %",
     ]
