@@ -10,6 +10,7 @@ modules as well:
 - ``capacity``    ``ocf:vmha:NodeCapacity``: the capacity of a node
 - ``cib``         reads Pacemaker's configuration
 - ``pacemaker``   runs Pacemaker's command-line tools
+- ``attributes``  removes node attributes without disturbing migrations
 - ``blockdevices``  volume groups and multipath, as the kernel shows them
 - ``hypervisor``  everything that talks to libvirt
 - ``domainxml``   everything that reads a guest's XML

@@ -219,6 +219,12 @@ class Cluster:
         found = {str(one.get("id")): _status(one) for one in root.iter("resource")}
         return Overview(has_quorum, found)
 
+    def moves_guests(self, deadline: Deadline) -> bool:
+        """Return whether a guest migrates, or is about to leave its node."""
+        words = ["crm_mon", "--one-shot", "--output-as=xml"]
+        text = self._run([*words, "--include=none,nodes,resources"], deadline)
+        return _moves_guests(_parsed(text))
+
     def report_failure(self, resource: str, node: str, deadline: Deadline) -> None:
         """Report a failure; Pacemaker recovers the resource as after a monitor."""
         words = ["--fail", "--resource", resource, "--node", node]
@@ -245,6 +251,27 @@ def _status(one: Element) -> ResourceStatus:
         one.get("managed") == "true",
         one.get("failed") == "true",
         one.get("pending") or "",
+    )
+
+
+def _moves_guests(root: Element) -> bool:
+    """crm_mon shows a migration as the role, and between its steps on two nodes."""
+    from vmha.agents.cib import GUEST_AGENTS
+
+    emptied = {
+        node.get("name")
+        for node in root.iterfind("nodes/node[@online='true']")
+        if "true" in (node.get("standby"), node.get("shutdown"))
+    }
+    guests = [
+        _status(resource)
+        for resource in root.iterfind("resources//resource[@managed='true']")
+        if resource.get("resource_agent", "").rpartition(":")[2] in GUEST_AGENTS
+        and resource.get("blocked") != "true"
+    ]
+    return any(
+        guest.role == "Migrating" or len(guest.nodes) > 1 or emptied & {*guest.nodes}
+        for guest in guests
     )
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from vmha.agents import attributes
 from vmha.agents.hypervisor import backups
 from vmha.agents.hypervisor.errors import Unsupported
 from vmha.agents.pacemaker import FROZEN_ATTRIBUTE, Cluster
@@ -57,7 +58,9 @@ class Frozen:
     def report(self, uuid: str, deadline: Deadline) -> None:
         """Say that a thaw has failed; the timer repeats that if Pacemaker is silent."""
         with suppress(AgentError):
-            self._cluster.set_attribute(self.attribute, uuid, deadline.part(ANSWERS_S))
+            attributes.publish(
+                self._cluster, self.attribute, uuid, deadline.part(ANSWERS_S)
+            )
         if not self._store.is_marked(self._instance, FROZEN):  # it has just stopped
             self.forget(deadline)
 
@@ -65,5 +68,5 @@ class Frozen:
         """Remove the mark and the attribute: the guest is thawed, or gone."""
         with suppress(OSError):
             self._store.forget(self._instance, FROZEN)
-        with suppress(AgentError):
-            self._cluster.remove_attribute(self.attribute, deadline.part(ANSWERS_S))
+        with suppress(AgentError, OSError):
+            attributes.withdraw(self._cluster, self.attribute, deadline.part(ANSWERS_S))

@@ -13,6 +13,7 @@ import os
 import time
 from contextlib import suppress
 
+from vmha.agents import attributes
 from vmha.agents.pacemaker import PAUSE_ATTRIBUTE, Cluster
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError
@@ -54,7 +55,9 @@ class Pause:
             return False
         with suppress(AgentError):
             limit = deadline.part(ANSWERS_S)
-            self._cluster.set_attribute(self._attribute, state.name.lower(), limit)
+            attributes.publish(
+                self._cluster, self._attribute, state.name.lower(), limit
+            )
         return is_new
 
     def alert(self, state: State, node: str, deadline: Deadline) -> None:
@@ -76,5 +79,7 @@ class Pause:
     def end(self, deadline: Deadline) -> None:
         """Remove the attribute and the mark: the guest executes, or is gone."""
         with suppress(AgentError, OSError):
-            self._cluster.remove_attribute(self._attribute, deadline.part(ANSWERS_S))
+            attributes.withdraw(
+                self._cluster, self._attribute, deadline.part(ANSWERS_S)
+            )
             self._store.forget(self._instance, HALTED)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from vmha.agents import attributes
 from vmha.agents.pacemaker import UNCHECKED_ATTRIBUTE, Cluster
 from vmha.agents.protocol import events
 from vmha.agents.protocol.errors import AgentError
@@ -31,14 +32,16 @@ def report(operation: Operation, store: RecordStore, nodes: str) -> None:
     with suppress(AgentError, OSError):
         store.mark(operation.instance, UNCHECKED)
         limit = operation.deadline.part(ANSWERS_S)
-        Cluster(operation.environ).set_attribute(_attribute(operation), nodes, limit)
+        attributes.publish(
+            Cluster(operation.environ), _attribute(operation), nodes, limit
+        )
 
 
 def end(operation: Operation, store: RecordStore) -> None:
     """Remove the attribute, then the mark; never fails the operation."""
     with suppress(AgentError, OSError):
         limit = operation.deadline.part(ANSWERS_S)
-        Cluster(operation.environ).remove_attribute(_attribute(operation), limit)
+        attributes.withdraw(Cluster(operation.environ), _attribute(operation), limit)
         store.forget(operation.instance, UNCHECKED)
 
 

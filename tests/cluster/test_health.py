@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from xml.etree import ElementTree
 
 import pytest
+from lab.embedded import events
 from lab.waiting import until
 
 if TYPE_CHECKING:
@@ -125,6 +126,25 @@ def test_guests_leave_a_sick_node_alive(
         assert health.cluster.where(guest) != [source]
         assert watch.breaks(guest) == [], f"{guest} was restarted"
     assert len(health.cluster.where(HEALTH)) == len(health.nodes)
+
+
+def test_a_standby_removes_the_health_only_after_the_guests_have_left(health, watch):
+    """An earlier change would abort the transition, which can restart a guest."""
+    source = health.cluster.wait_running(GUESTS[0])
+    log = health.node(health.cluster.dc()).disk / events.LOG
+    read = log.stat().st_size
+    health.cluster.pcs("node", "standby", source)
+    try:
+        until(MOVES_S, lambda: not verdict(health, source), "the health stays")
+        health.wait_idle(MOVES_S)
+        logged = log.read_bytes()[read:]
+        assert attribute(health, source, "#health-vmha") == ""
+    finally:
+        health.cluster.pcs("node", "unstandby", source)
+        health.wait_idle(MOVES_S)
+    arrival = logged.rindex(b"Initiating migrate_from")
+    assert arrival < logged.index(b"Transient attribute change")
+    assert [guest for guest in GUESTS if watch.breaks(guest)] == []
 
 
 @pytest.mark.long

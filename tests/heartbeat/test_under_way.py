@@ -9,6 +9,7 @@ import pytest
 from lab.clusters.examples import deadline
 from lxml import etree
 
+from vmha.agents.pacemaker import Cluster
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.forecast.failures import Forecast
@@ -80,3 +81,34 @@ def test_the_operation_is_seen_in_what_crm_mon_says(
     seen = observed.look(deadline(), {"CIB_file": str(file)})
     assert seen.resources["web2"].pending == WORDS[operation]
     assert seen.resources["web1"].pending == ""
+
+
+def moves_guests(cib, folder):
+    (folder / "cib.xml").write_bytes(etree.tostring(cib))
+    return Cluster({"CIB_file": str(folder / "cib.xml")}).moves_guests(deadline())
+
+
+@pytest.mark.parametrize(
+    ("operation", "call", "moves"),
+    [
+        ("migrate_to", "-1", True),
+        ("migrate_to", "99", True),  # migrate_from has not begun
+        ("start", "-1", False),
+        ("stop", "-1", False),
+    ],
+)
+def test_an_agent_sees_each_step_of_a_migration(tmp_path, operation, call, moves):
+    assert moves_guests(during(operation, False, call), tmp_path) == moves
+
+
+@pytest.mark.parametrize(
+    ("names", "moves"),
+    [((), False), (("standby",), True), (("standby", "maintenance"), False)],
+)
+def test_an_agent_sees_that_guests_are_about_to_leave(tmp_path, names, moves):
+    cib = etree.parse(str(RECORDED)).getroot()
+    node = cib.find("configuration/nodes/node[@uname='node2']")
+    pairs = etree.SubElement(node, "instance_attributes", id="given")
+    for name in names:
+        etree.SubElement(pairs, "nvpair", id=f"given-{name}", name=name, value="on")
+    assert moves_guests(cib, tmp_path) == moves

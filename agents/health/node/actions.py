@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import time
 
+from vmha.agents import attributes
 from vmha.agents.health.node import published, verdict
-from vmha.agents.health.node.findings import VERDICTS
+from vmha.agents.health.node.findings import LEAVE, VERDICTS
 from vmha.agents.health.node.parameters import limits
 from vmha.agents.protocol import events, exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 STATE = "node"  # the record of this agent
 STARTED = "is_started"
 SOURCES_ANSWER_S = 15.0
+CLUSTER_ANSWERS_S = 5.0
 AGAIN_S = 0.5
 STRATEGY, BASE = "node-health-strategy", "node-health-base"  # Pacemaker's options
 
@@ -49,6 +51,8 @@ def start(
     patience = operation.deadline.part(operation.deadline.remaining_s() / 2)
     while True:
         try:
+            for name in (published.SCORE, published.REASONS):
+                attributes.keep(name, operation.deadline)
             return _round(operation, cluster, sources, records, is_first=True)
         except AgentError:
             if patience.expired():
@@ -66,7 +70,7 @@ def stop(operation: Operation, cluster: Cluster, records: Records) -> Outcome:
     try:
         records.write(STATE, {**kept, STARTED: False})
         for name in (published.SCORE, published.REASONS):
-            cluster.remove_attribute(name, operation.deadline)
+            attributes.withdraw(cluster, name, operation.deadline)
     except (AgentError, OSError) as problem:
         operation.log.warning(f"the node's health is still published: {problem}")
     return Outcome(exitcodes.OK, "the node's health is not checked any more")
@@ -146,7 +150,9 @@ def _round(
         is_first,
     )
     after = verdict.judge(before, now)
-    _publish(operation, cluster, after.health, (everybody or {}).get(node))
+    known = (everybody or {}).get(node)
+    if is_first or not _can_wait(operation, cluster, after.health, known):
+        _publish(operation, cluster, after.health, known)
     _log(operation, before, after, node)
     try:
         records.write(STATE, {**verdict.record(after), STARTED: True})
@@ -167,6 +173,25 @@ def _everybody(cluster: Cluster, operation: Operation) -> dict[str, Health] | No
         return None
     found = {node: published.read(text) for node, text in texts.items()}
     return {node: health for node, health in found.items() if health is not None}
+
+
+def _can_wait(
+    operation: Operation, cluster: Cluster, health: Health, known: Health | None
+) -> bool:
+    """Return whether a change is left to a later round, because guests move now.
+
+    It could restart them (see ``attributes``), and their arrival is a usual cause of
+    pressure. That guests should leave this node is published at once.
+    """
+    if known is None or health.says_the_same(known):
+        return False
+    is_same_verdict = (health.verdict, health.wants) == (known.verdict, known.wants)
+    if health.wants == LEAVE and not is_same_verdict:
+        return False
+    try:
+        return cluster.moves_guests(operation.deadline.part(CLUSTER_ANSWERS_S))
+    except AgentError:
+        return False
 
 
 def _publish(

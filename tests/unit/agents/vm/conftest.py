@@ -17,6 +17,7 @@ def no_cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
         raise NotInstalled("there is no cibadmin")
 
     monkeypatch.setattr(Cluster, "read", absent)
+    monkeypatch.setattr(Cluster, "moves_guests", absent)
     monkeypatch.setattr(Cluster, "set_attribute", absent)
     monkeypatch.setattr(Cluster, "remove_attribute", absent)
     monkeypatch.setattr("vmha.agents.vm.listener.SOCKET", f"{tmp_path}/socket")

@@ -2,9 +2,12 @@
 
 import pytest
 from unit.agents.vm.test_monitor import GONE, RUNS, Node
+from unit.agents.world import Clock
 
+from vmha.agents.attributes import remove_noted
 from vmha.agents.hypervisor.state import State
 from vmha.agents.pacemaker import Cluster
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.states import Process
 
@@ -66,3 +69,18 @@ def test_a_removal_that_fails_is_repeated(tmp_path, attributes, monkeypatch):
         patched.setattr(Cluster, "remove_attribute", refuse)
         assert (monitored(node, RUNS), list(attributes)) == (0, [NAME])
     assert (monitored(node, RUNS), attributes) == (0, {})
+
+
+@pytest.mark.parametrize("pauses_again", [False, True])
+def test_the_report_ends_after_the_migrations_of_other_guests(
+    tmp_path, attributes, monkeypatch, removers, pauses_again
+):
+    node, clock = Node(tmp_path), Clock()
+    monitored(node, (State.PAUSED, Process.PRESENT))
+    with monkeypatch.context() as patched:
+        patched.setattr(Cluster, "moves_guests", lambda *_: True)
+        assert (monitored(node, RUNS), list(attributes)) == (0, [NAME])
+        if pauses_again:
+            monitored(node, (State.PAUSED, Process.PRESENT))
+    remove_noted(Cluster({}), Deadline(60, clock, clock.sleep))
+    assert (NAME in attributes) == pauses_again

@@ -45,7 +45,7 @@ class Attributes(Cluster):
         super().__init__({})
         self.values: dict[str, dict[str, str]] = {}
         self.written: list[str] = []
-        self.is_silent = False
+        self.is_silent = self.is_moving = False
         self.options = {STRATEGY: "progressive", BASE: "600000"}
 
     def _ask(self) -> None:
@@ -61,6 +61,9 @@ class Attributes(Cluster):
         options = f"<cluster_property_set id='x'>{pairs}</cluster_property_set>"
         within = f"<configuration><crm_config>{options}</crm_config></configuration>"
         return cib.parse(f"<cib>{within}</cib>")
+
+    def moves_guests(self, deadline: Deadline) -> bool:
+        return self.is_moving
 
     def attribute_of_all(self, name: str, deadline: Deadline) -> dict[str, str]:
         self._ask()
