@@ -6,6 +6,7 @@ Called by the agents and by the doctor. It never contacts libvirt.
 - ``identity``    name, UUID and hypervisor type
 - ``devices``     networks, storage pools and disks
 - ``needs``       everything that a node must have for the guest
+- ``allocation``  the number of processors and the amount of memory
 - ``features``    processor and memory, for a migration
 - ``tuning``      pinning and huge pages
 - ``firmware``    files of UEFI variables and TPM state

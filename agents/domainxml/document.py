@@ -35,7 +35,7 @@ class Document:
 
     def text_at(self, path: str) -> str:
         """Return the stripped text of the first element at an ElementPath."""
-        return str(self._root.findtext(path) or "").strip()
+        return text_of(self._root.find(path))
 
     def attributes(self, path: str, name: str) -> list[str]:
         """Return the different values of an attribute at an ElementPath."""
@@ -63,6 +63,11 @@ class Document:
     def xml(self) -> str:
         """Return the element as XML."""
         return etree.tostring(self._root, encoding="unicode", with_tail=False)
+
+
+def text_of(element: etree._Element | None) -> str:
+    """Return an element's stripped text as libvirt reads it: across comments."""
+    return "" if element is None else str(element.xpath("string()")).strip()
 
 
 def parse(text: str, source: str) -> Document:

@@ -6,10 +6,10 @@ libvirt's domain XML (``cpu``, ``currentMemory``).
 
 from __future__ import annotations
 
+from vmha.agents.domainxml import allocation
 from vmha.agents.domainxml.document import Document
 
 HOST_CPU = "it uses its host's processor model, which must be the same"
-_PREFIXES = "kmgtpe"
 
 
 class Features:
@@ -32,25 +32,4 @@ class Features:
             for level in ("dies", "cores", "threads")
             for count in document.attributes("cpu/topology", level)
         )
-        self.memory_kib = _memory_kib(document)
-
-
-def _memory_kib(document: Document) -> int:
-    for element in (*document.parts("currentMemory"), *document.parts("memory")):
-        if found := kib(element.text_at("."), element.attribute("unit")):
-            return found
-    return 0
-
-
-def kib(number: str, unit: str) -> int:
-    """Return an amount in KiB, 0 if it cannot be read (libvirt's virScaleInteger)."""
-    name = unit.lower() or "k"
-    base = {"": 1024, "ib": 1024, "b": 1000}.get(name[1:])
-    if not number.isdecimal():
-        return 0
-    if name in ("b", "byte", "bytes"):
-        return int(number) // 1024
-    if base is None or name[0] not in _PREFIXES:
-        return 0
-    factor: int = base ** (_PREFIXES.index(name[0]) + 1)
-    return int(number) * factor // 1024
+        self.memory_kib = allocation.current_kib(document)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import NamedTuple
 
+from vmha.agents.domainxml.allocation import amounts_kib, kib
 from vmha.agents.domainxml.document import Document
-from vmha.agents.domainxml.features import kib
 
 MOST_NUMBER = 16384  # of a processor or a NUMA node; libvirt accepts no larger one
 ANY_SIZE = 0
@@ -91,7 +91,7 @@ def _pages(document: Document) -> dict[int, int]:
         )
         for number, cell in enumerate(document.parts("cpu/numa/cell"))
     }
-    whole = [kib(m.text_at("."), m.attribute("unit")) for m in document.parts("memory")]
+    whole = amounts_kib(document, "memory")
     found: Counter[int] = Counter()
     for number, memory_kib in (cells or {0: sum(whole)}).items():
         size = of_cell.get(number, default)

@@ -132,7 +132,7 @@ def domain_name(definition: str) -> str:
     """Return libvirt's name in a guest's definition; raises Refused for none."""
     parser = etree.XMLParser(resolve_entities=False, no_network=True, load_dtd=False)
     try:
-        name = etree.fromstring(definition.encode(), parser).findtext("name")
+        name = etree.fromstring(definition.encode(), parser).xpath("string(name)")
     except etree.XMLSyntaxError as error:
         raise Refused(f"the definition of the guest is not XML: {error}") from error
     return str(name or "").strip()

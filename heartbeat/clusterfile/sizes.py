@@ -16,23 +16,6 @@ from vmha.agents.protocol.files import Unreadable, read_text
 
 ANSWERS_S = 5.0
 MOST_SILENT = 4
-_BYTES = {
-    "b": 1,
-    "bytes": 1,
-    "kb": 1000,
-    "k": 1024,
-    "kib": 1024,
-    "mb": 1000**2,
-    "m": 1024**2,
-    "mib": 1024**2,
-    "gb": 1000**3,
-    "g": 1024**3,
-    "gib": 1024**3,
-    "tb": 1000**4,
-    "t": 1024**4,
-    "tib": 1024**4,
-}
-_MIB = 1024**2
 
 
 class Size(NamedTuple):
@@ -80,22 +63,13 @@ class Configs:
 
 def of_xml(text: str, source: str) -> Size:
     """Return the size that a definition states; raises NoSize."""
-    from vmha.agents.domainxml import document
+    from vmha.agents.domainxml import allocation, document
 
     try:
         domain = document.parse(text, source)
     except AgentError as error:
         raise NoSize(str(error)) from error
-    cpus = domain.text_at("vcpu") or "1"
-    current = domain.attributes("vcpu", "current")
-    count = current[0] if current else cpus
-    memory = domain.text_at("memory")
-    units = domain.attributes("memory", "unit")
-    factor = _BYTES.get((units[0] if units else "KiB").lower(), 0)
-    if not _is_whole(count) or not _is_whole(memory) or not factor:
+    cpu, memory_kib = allocation.cpu(domain), allocation.memory_kib(domain)
+    if not cpu or not memory_kib:
         raise NoSize(f"{source} has no <vcpu> and <memory> that can be read")
-    return Size(int(count), -(-int(memory) * factor // _MIB))
-
-
-def _is_whole(text: str) -> bool:
-    return text.isascii() and text.isdigit() and len(text) < 20
+    return Size(cpu, -(-memory_kib // 1024))

@@ -12,27 +12,13 @@ from typing import Any, NamedTuple
 
 from lxml import etree
 
+from vmha.agents.domainxml import allocation
+from vmha.agents.domainxml.document import Document, text_of
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.operations.hardware import cards, layout, limits
 from vmha.heartbeat.operations.hardware.cards import Card
 
 KIB, MIB = 1024, 1024 * 1024
-_UNITS = {
-    "b": 1,
-    "bytes": 1,
-    "kb": 1000,
-    "k": KIB,
-    "kib": KIB,
-    "mb": 1000**2,
-    "m": MIB,
-    "mib": MIB,
-    "gb": 1000**3,
-    "g": KIB**3,
-    "gib": KIB**3,
-    "tb": 1000**4,
-    "t": KIB**4,
-    "tib": KIB**4,
-}
 _DIMM = "devices/memory[@model='dimm']"
 
 
@@ -127,24 +113,18 @@ def parse(text: str, source: str) -> etree._Element:
 
 def hardware(root: etree._Element, source: str) -> Hardware:
     """Return the hardware in a definition; raises Refused if it has no memory."""
-    most_cpu = int(root.findtext("vcpu", "1").strip() or 1)
-    vcpu = root.find("vcpu")
-    cpu = int(vcpu.get("current", most_cpu)) if vcpu is not None else most_cpu
-    modules = tuple(_kib(one.find("target/size")) for one in root.iterfind(_DIMM))
-    total_kib = _kib(root.find("memory"))
-    cells = root.findall("cpu/numa/cell")
-    if cells:  # then libvirt ignores <memory> and adds these up
-        others = root.iterfind("devices/memory/target/size")
-        total_kib = sum(_of_cell(cell) for cell in cells) + sum(map(_kib, others))
-    if not total_kib:
-        raise Refused(f"{source} has no <memory> that can be read")
+    domain = Document(root, "", source)
+    cpu, total_kib = allocation.cpu(domain), allocation.memory_kib(domain)
+    if not total_kib or not cpu:
+        tag = "vcpu" if total_kib else "memory"
+        raise Refused(f"{source} has no <{tag}> that can be read")
     most = root.find("maxMemory")
     return Hardware(
         cpu,
-        most_cpu,
-        _kib(root.find("currentMemory")) or total_kib,
+        allocation.most_cpu(domain),
+        allocation.current_kib(domain),
         total_kib,
-        modules,
+        tuple(allocation.amounts_kib(domain, f"{_DIMM}/target/size")),
         int(most.get("slots", 0)) if most is not None else 0,
         _kib(most),
         cards.read(root),
@@ -169,7 +149,11 @@ def changed(text: str, to: Hardware, source: str, removed: Collection[str] = ())
     cards.put(root, to.cards, removed)
     limits.put(root, to.limits)
     # Comments may stand before and after it; lxml leaves the declaration out.
-    parts = [*reversed([*root.itersiblings(preceding=True)]), root]
+    parts = [
+        *reversed([*root.itersiblings(preceding=True)]),
+        root,
+        *root.itersiblings(),
+    ]
     made = [etree.tostring(one, encoding="unicode", with_tail=False) for one in parts]
     declared = [text[: text.index("?>") + 2]] if text.startswith("<?xml") else []
     return "\n".join([*declared, *made]) + text[text.rindex(">") + 1 :]
@@ -213,10 +197,13 @@ def _set_modules(
 
 def _set_current(root: etree._Element, kib: int, total_kib: int) -> None:
     current, memory = root.find("currentMemory"), root.find("memory")
-    if current is None and memory is not None and kib != total_kib:
+    if current is None and kib != total_kib:
         current = etree.Element("currentMemory", unit="KiB")
-        current.tail = memory.tail
-        memory.addnext(current)
+        if memory is None:  # it is all in NUMA cells
+            layout.append(root, current)
+        else:
+            current.tail = memory.tail
+            memory.addnext(current)
     _put(current, kib)
 
 
@@ -224,24 +211,17 @@ def _put(element: etree._Element | None, kib: int) -> None:
     """Write an amount of memory, in the unit that is there if it comes out even."""
     if element is None or _kib(element) == kib:
         return
-    factor = _UNITS[element.get("unit", "KiB").lower()]
-    if kib * KIB % factor:
+    factor = allocation.unit_bytes(element.get("unit", ""))
+    if not factor or kib * KIB % factor:
         element.set("unit", "KiB")
         factor = KIB
     element.text = str(kib * KIB // factor)
+    for comment in element:  # libvirt would join the text behind it to the number
+        comment.tail = None
 
 
 def _kib(element: etree._Element | None) -> int:
     """Return an amount of memory, rounded up as libvirt does; 0 without one."""
     if element is None:
         return 0
-    return _amount(str(element.text or ""), element.get("unit", "KiB"))
-
-
-def _of_cell(cell: etree._Element) -> int:
-    return _amount(str(cell.get("memory", "")), cell.get("unit", "KiB"))
-
-
-def _amount(text: str, unit: str) -> int:
-    factor, number = _UNITS.get(unit.lower(), 0), text.strip()
-    return -(-int(number) * factor // KIB) if number.isdecimal() else 0
+    return allocation.kib(text_of(element), element.get("unit", ""))

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
+from vmha.agents.domainxml.document import text_of
 from vmha.heartbeat.operations.hardware import cards, layout
 from vmha.heartbeat.render.model import Limits as Wanted
 
@@ -106,7 +107,8 @@ def _places(root: etree._Element) -> dict[str, etree._Element]:
 
 def _of_cpu(root: etree._Element) -> dict[str, int]:
     shares, quota, period = (
-        _number(root.findtext(f"cputune/{tag}")) for tag in (SHARES, QUOTA, "period")
+        _number(text_of(root.find(f"cputune/{tag}")))
+        for tag in (SHARES, QUOTA, "period")
     )
     return scheduled(shares, quota, period)
 
@@ -125,7 +127,7 @@ def _normal(quota_us: int, period_us: int) -> int:
 
 def _of_disk(disk: etree._Element) -> dict[str, int]:
     children = disk.iterfind("iotune/*")
-    return set_only({str(one.tag): _number(one.text) for one in children})
+    return set_only({str(one.tag): _number(text_of(one)) for one in children})
 
 
 def _of_card(card: etree._Element) -> dict[str, int]:

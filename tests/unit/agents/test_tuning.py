@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import libvirt
 import pytest
 
-from vmha.agents.domainxml import document, features
+from vmha.agents.domainxml import allocation, document, features
 from vmha.agents.hypervisor import tuning
 from vmha.agents.hypervisor.connection import connect
 from vmha.agents.protocol.deadline import Deadline
@@ -109,7 +109,7 @@ def test_a_container_is_asked_of_its_own_driver(tmp_path, monkeypatch):
     [("2", "", 2), ("1", "T", 1 << 30), ("1024", "MB", 10**6), ("2048", "bytes", 2)],
 )
 def test_amounts_have_the_units_of_libvirt(number, unit, kib):
-    assert features.kib(number, unit) == kib
+    assert allocation.kib(number, unit) == kib
 
 
 def test_a_processor_model_without_a_mode_is_compared_too():
