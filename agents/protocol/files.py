@@ -21,6 +21,7 @@ LIMIT_BYTES = 16 * 1024 * 1024
 # Of the 255 bytes of a file name; the rest is for suffixes.
 LONGEST_BYTES = 230
 STDIN = ("-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0")
+SAVE_PLAIN = "save it as UTF-8 with LF line ends and without a byte order mark"
 BYTE_ORDER_MARK = "\ufeff"
 # In this order: the mark of UTF-32 begins with that of UTF-16.
 _MARKS = (
@@ -68,6 +69,11 @@ class TextFile:
         self._saved = saved.lstrip(BYTE_ORDER_MARK)
         self.text = self._saved.replace("\r\n", "\n")
 
+    @property
+    def is_plain(self) -> bool:
+        """Whether it is UTF-8 with LF and no mark, as a shell and Corosync need it."""
+        return self.encoding == "UTF-8" and not self.mark and self._saved == self.text
+
     def encoded(self, edited: str) -> bytes:
         """Return an edited ``text`` with this file's encoding, mark and line ends.
 
@@ -85,6 +91,11 @@ class TextFile:
             for old_at, new_at, count in matcher.get_matching_blocks():
                 lines[new_at : new_at + count] = saved[old_at : old_at + count]
         return "".join((self.mark, *lines, last)).encode(self.encoding)
+
+
+def output_text(output: str, path: str) -> str:
+    """Return the text of a file that a program has printed; raises NotText."""
+    return TextFile(output.encode("utf-8", "surrogateescape"), path).text
 
 
 def _encoding(data: bytes) -> str:

@@ -194,7 +194,10 @@ class Call:
         deadline.sleep(max(0.0, wait_s - deadline.elapsed_s()))
         self._began_s = time.monotonic()
         works = [self._work(action, values, password, deadline) for values in each]
-        return worker.supervise(works, deadline, self._relay)
+        ends = worker.supervise(works, deadline, self._relay)
+        if password != password.strip() and any(e.exit_code is None for e in ends):
+            self.reporter.warn("the password begins or ends with white space")
+        return ends
 
     def _relay(self, kind: str, text: str) -> None:
         """Log a message of the worker; record the proof of "off" when it comes.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import shlex
+from contextlib import suppress
 
 from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import AgentError
@@ -48,6 +49,8 @@ def from_file(path: str, deadline: Deadline) -> bytes:
     try:
         text = files.read_text(path, deadline)
         status = os.stat(path)  # cannot hang: the file has just been read
+    except files.NotText as error:
+        raise FileFailed(path, f"cannot be read: {error.reason}") from error
     except files.Unreadable as error:
         how = f"cannot be read: {error.reason}"
         raise FileFailed(path, how + "; create it on this node") from error
@@ -104,7 +107,10 @@ def from_script(script: str, deadline: Deadline) -> bytes:
         raise ScriptFailed(argv[0], _how(str(error), argv[0])) from error
     if result.exit_code:
         raise ScriptFailed(argv[0], f"ended with exit code {result.exit_code}")
-    password = result.stdout.rstrip("\r\n")
+    password = result.stdout
+    with suppress(files.NotText):  # IPMI takes any bytes
+        password = files.output_text(password, argv[0])
+    password = password.rstrip("\r\n")
     if not password:
         raise ScriptFailed(argv[0], "printed nothing")
     return password.encode("utf-8", "surrogateescape")

@@ -13,6 +13,7 @@ import select
 import socket
 import ssl
 
+from vmha.agents.protocol import files
 from vmha.agents.protocol.errors import AgentError
 from vmha.fence.protocol import ending, names
 from vmha.fence.redfish import diagnoses
@@ -192,8 +193,8 @@ class Channel:
 def _context(access: Access) -> ssl.SSLContext:
     """Return the TLS context; raises BadTrust."""
     try:
-        context = ssl.create_default_context(cafile=access.ca_file or None)
-    except ssl.SSLError as error:
+        context = _trusting(access.ca_file)
+    except (ssl.SSLError, files.NotText) as error:
         reason = "it holds no certificate in PEM form"
         raise diagnoses.BadTrust(access.ca_file, reason) from error
     except OSError as error:
@@ -207,6 +208,18 @@ def _context(access: Access) -> ssl.SSLContext:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     return context
+
+
+def _trusting(ca_file: str) -> ssl.SSLContext:
+    """Return a context with a file's certificates; OpenSSL cannot read UTF-16."""
+    try:
+        return ssl.create_default_context(cafile=ca_file or None)
+    except ssl.SSLError:
+        with open(ca_file, "rb") as file:
+            text = files.TextFile(file.read(files.LIMIT_BYTES), ca_file).text
+        if "-----BEGIN" not in text:  # without data the system's would be trusted
+            raise
+    return ssl.create_default_context(cadata=text.encode("ascii", "ignore").decode())
 
 
 def _printable(headers: Iterable[tuple[str, str]]) -> dict[str, str]:

@@ -126,5 +126,6 @@ def _plain(device: str, name: str, value: str, deadline: Deadline) -> str:
     """Return a parameter's value, a CIB secret (lrm://) from this node's file."""
     if value != BY_FILE:
         return value
-    text = files.read_text(os.path.join(SECRETS, device, name), deadline)
-    return text.rstrip("\n")
+    path = os.path.join(SECRETS, device, name)
+    file = files.TextFile(files.read_bytes(path, deadline), path)
+    return file.mark + file.text.rstrip("\n")  # Pacemaker passes a mark on

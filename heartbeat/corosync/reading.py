@@ -11,10 +11,12 @@ from dataclasses import dataclass, field
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.agents.protocol.files import read_text
+from vmha.agents.protocol.files import BYTE_ORDER_MARK, SAVE_PLAIN, read_input
 
 PATH = "/etc/corosync/corosync.conf"
 TWO = 2
+# Seen with "corosync -t" of 3.1.7: a byte order mark or CRLF is a parser error.
+NOT_PLAIN = f"Corosync cannot start with this node's {PATH}: {SAVE_PLAIN}."
 
 
 @dataclass
@@ -47,6 +49,8 @@ def parse(text: str) -> Section:
         line = raw.strip()
         if not line or line.startswith("#"):
             continue
+        if line.startswith(BYTE_ORDER_MARK):  # of a node's file, as Corosync gets it
+            raise BadConf(number, "a byte order mark")
         if line.endswith("{"):
             made = Section()
             stack[-1].inner.setdefault(line[:-1].strip(), []).append(made)
@@ -111,7 +115,8 @@ def read_own(
     nothing of them; two nodes are then taken for two_node, as the doctor does.
     """
     try:
-        conf = parse(read_text(PATH, deadline))
+        file = read_input(PATH, deadline)
+        conf = parse(file.text)
     except (AgentError, BadConf) as error:
         if saved is None:
             sentence = f"{error}: vmha assumes neither two_node nor a qdevice."
@@ -119,7 +124,7 @@ def read_own(
     else:
         listed = conf.first("nodelist").inner.get("node", [])
         if saved is None or {one.words.get("name") for one in listed} == saved:
-            return conf, ()
+            return conf, () if file.is_plain else (NOT_PLAIN,)
     if len(saved) != TWO:
         return Section(), ()
     sentence = (

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import read_text
+from vmha.agents.protocol.files import output_text, read_text
 from vmha.heartbeat.clusterfile import editing, writing
 from vmha.heartbeat.corosync import reading, timing
 from vmha.heartbeat.render.model import ClusterFile, Device, Node
@@ -66,10 +66,11 @@ def read(path: str, names: Sequence[str], deadline: Deadline) -> dict[str, Contr
     """
     text = read_text(path, deadline)
     if os.stat(path).st_mode & (stat.S_IRWXG | stat.S_IRWXO):
-        raise Refused(f"others can read the passwords in {path}: run chmod 600 {path}")
+        remedy = f"chmod 600 {shlex.quote(path)}"
+        raise Refused(f"others can read the passwords in {path}: run {remedy}")
     found = {}
     for number, line in enumerate(text.splitlines(), 1):
-        words = line.split(None, 3)
+        words = line.rstrip().split(None, 3)
         if not words or words[0].startswith("#"):
             continue
         if len(words) < len(FIELDS.split()):
@@ -99,7 +100,8 @@ def with_new_account(nodes: Nodes, name: str) -> Controller:
     try:
         answer = json.loads(nodes.run(name, f"vmha node-account {own}", deadline))
         path = shlex.quote(PASSWORD_FILE.format(name))
-        password = nodes.run(name, f"cat {path}", deadline).rstrip("\n")
+        password = nodes.run(name, f"cat {path}", deadline)
+        password = output_text(password, path).partition("\n")[0]
     except AgentError as error:
         raise Refused(f"{name} has no account for fencing yet: {error}") from error
     return Controller(answer["address"], answer["username"], password)

@@ -12,6 +12,7 @@ from functools import partial
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.files import output_text
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile.secrets import OWN_AGENTS
 from vmha.heartbeat.clusterfile.writing import text_of
@@ -91,11 +92,12 @@ class Fencing:
     def log_in(self, passwords: Mapping[str, str]) -> None:
         """Try the passwords of some nodes' controllers, before any node keeps them.
 
-        Another node tries: it is the one that will have to fence.
+        Another node tries: it is the one that will have to fence. The agent removes the
+        quotes, and so gets the password exactly as it will be in the file.
         """
         for name, password in passwords.items():
             partner = next((one for one in self._names if one != name), name)
-            self._ask([partner], {name: {"password": password}})
+            self._ask([partner], {name: {"password": f'"{password}"'}})
 
     def give_passwords(self, passwords: Mapping[str, str]) -> None:
         """Let every node have every password file; another node may have it already."""
@@ -124,7 +126,10 @@ class Fencing:
 
     def _known(self, path: str, deadline: Deadline) -> str:
         script = READ.format(shlex.quote(path))
-        texts = (self._nodes.run(node, script, deadline) for node in self._names)
+        texts = (
+            output_text(self._nodes.run(node, script, deadline), f"{path} on {node}")
+            for node in self._names
+        )
         return next((text.rstrip("\n") for text in texts if text.strip()), "")
 
     def _ask(

@@ -239,7 +239,9 @@ def test_a_chosen_system_that_is_not_there_is_answered_with_those_that_are(
     assert f"{SYSTEMS}/{NODE['uuid']}, {SYSTEMS}/{SPARE['uuid']}" in outcome.stderr
 
 
-def test_the_certificate_is_verified_against_ca_file(rack: Rack, ours: str) -> None:
+def test_the_certificate_is_verified_against_ca_file(
+    rack: Rack, ours: str, tmp_path: Path
+) -> None:
     call = Caller(ours, rack.emulator)
     refused = call("status", ssl_insecure=None)
     assert refused.exit_code == 1
@@ -249,6 +251,11 @@ def test_the_certificate_is_verified_against_ca_file(rack: Rack, ours: str) -> N
         for host in (ADDRESS, "localhost"):
             outcome = call("status", ssl_insecure=None, ca_file=trusted, ip=host)
             assert outcome.exit_code in (0, 2), outcome
+    pem, saved = rack.emulator.authority.read_text(), tmp_path / "ca.pem"
+    for encoding in ("utf-8-sig", "utf-16"):
+        saved.write_text(pem.replace("\n", "\r\n"), encoding)
+        outcome = call("status", ssl_insecure=None, ca_file=saved)
+        assert outcome.exit_code in (0, 2), outcome
 
 
 def test_success_means_that_no_emulator_of_the_node_lives(

@@ -151,6 +151,8 @@ def test_a_password_file_must_be_private(agent: Agent, tmp_path: Path) -> None:
     assert "Qz7" not in refused.stderr
     secret.chmod(0o600)
     assert "cannot be resolved" in agent(text).stderr
+    secret.write_text("Qz7 \n")
+    assert "ends with white space" in agent(text).stderr
     secret.write_text("\nQz7\n")
     assert "empty first line" in agent(text).stderr
 

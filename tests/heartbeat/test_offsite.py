@@ -152,6 +152,25 @@ def test_each_fault_is_one_sentence_without_a_secret(site: Site) -> None:
     assert not known(site)[0].offsite_s
 
 
+def test_a_repository_with_a_comment_in_its_password_opens_after_the_remedy(
+    site: Site,
+) -> None:
+    site.set(RESTIC_PASSWORD='"a$b" # since May')
+    as_documented(site, "restic init")
+    mended = site.file.read_text()
+    site.copy(1)
+    site.file.write_text(mended.replace("'", ""))
+    assert site.vmha("backup", "send") == 1
+    assert "line 3 has a comment" in site.vmha.said
+    assert "May" not in site.vmha.said
+    site.file.write_text(mended.replace("/repository", "/other"), "utf-8-sig")
+    assert site.vmha("backup", "send") == 1
+    assert "byte order mark" in site.vmha.said
+    assert "restic init" not in site.vmha.said
+    site.file.write_text(mended)
+    assert site.vmha("backup", "send") == 0
+
+
 def test_a_password_that_others_can_read_is_refused(site: Site) -> None:
     site.copy(1)
     site.file.chmod(0o644)

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import time
@@ -51,7 +52,6 @@ MOVED_BYTES = 256 * 1024
 UUID = "uuid="  # begins a tag
 INCOMPLETE = 3  # restic's exit code for a snapshot without the unreadable files
 TAIL = 4096  # bytes, in which restic's last line of JSON stands
-_NAME = re.compile(r"(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(.*)")
 _LOGIN = re.compile(r"://[^/@\s]+@")
 
 _PHASE = re.compile(rb"\] ([\d.]+)% +\d+ / \d+ ([a-z ]+)\n")
@@ -82,25 +82,16 @@ class Snapshot(NamedTuple):
         return max(map(os.path.basename, self.places), default="")
 
 
-def settings(path: str) -> dict[str, str]:
+def settings(path: str) -> private.Variables:
     """Return restic's environment variables from a file that only root may read.
 
     Raises AgentError, also where there is neither a repository nor a password.
     """
-    found = {}
-    for number, line in enumerate(private.lines(path, Deadline(ANSWERS_S)), 1):
-        if not line or line.startswith("#"):
-            continue
-        match = _NAME.fullmatch(line)
-        if match is None:
-            raise BadOnThisNode(f"{path}, line {number} is not NAME=VALUE")
-        name, value = match.groups()
-        is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "'\""
-        found[name] = value[1:-1] if is_quoted else value
+    variables = private.variables(path, Deadline(ANSWERS_S))
     for name in ("RESTIC_REPOSITORY", "RESTIC_PASSWORD"):
-        if not any(one.startswith(name) and found[one] for one in found):
+        if not any(n.startswith(name) and v for n, v in variables.values.items()):
             raise BadOnThisNode(f"{path} has no {name}")
-    return found
+    return variables
 
 
 class Repository:
@@ -110,7 +101,7 @@ class Repository:
     """
 
     def __init__(self, file: str, stalls_s: float = STALLS_S) -> None:
-        own = settings(file)
+        own, self._ambiguity = settings(file)
         self._file = file
         self._stalls_s = stalls_s
         self._secrets = [v for n, v in own.items() if re.search("PASS|SECRET|KEY", n)]
@@ -268,7 +259,8 @@ class Repository:
         Up to 0.16 it ends with 1 whatever the reason, so its words have to be read.
         """
         if code == 12 or "wrong password" in said:
-            return Refused(f"{self._place} does not take the password in {self._file}")
+            text = f"{self._place} does not take the password in {self._file}"
+            return Refused(f"{text}; {self._ambiguity}" if self._ambiguity else text)
         if code == 11 or "already locked" in said:
             return Busy(f"{self._place} is locked: another node uses it")
         for secret in filter(None, self._secrets):
@@ -277,9 +269,11 @@ class Repository:
         if _SILENT.search(said):
             return Unreachable(f"{self._place} does not answer: {reason}")
         if code == 10 or ("Is there a repository" in said and _ABSENT.search(said)):
+            if self._ambiguity:  # a shell would create one that vmha cannot open
+                return Refused(f"{self._place} has no repository; {self._ambiguity}")
             return Refused(
                 f"{self._place} has no repository yet; create it: "
-                f"(set -a; . {self._file}; restic init)"
+                f"(set -a; . {shlex.quote(self._file)}; restic init)"
             )
         return Refused(f"{self._place}: {reason}")
 

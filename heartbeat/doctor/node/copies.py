@@ -58,7 +58,7 @@ def _problem(file: str, deadline: Deadline) -> str:
     if not os.path.exists(RESTIC):
         return "restic is not installed"
     try:
-        private.lines(file, deadline)
+        private.variables(file, deadline)
     except AgentError as error:
         return str(error)
     return ""
