@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.text.durations import MINUTE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -50,17 +51,17 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("new", metavar="NEW", type=_address, help="its new address")
     parser.add_argument(
         "--wait",
-        type=_whole,
+        type=amounts.whole(1, 100_000),
         default=WAIT_S,
         metavar="S",
-        help="how long you can confirm, in seconds (default: %(default)s)",
+        help="how long you can confirm, in seconds or as 5m (default: %(default)s)",
     )
     parser.add_argument(
         "--keep",
-        type=_whole,
+        type=amounts.whole(1, 100_000, MINUTE),
         default=REST_MIN,
         metavar="MIN",
-        help="how long the old address stays afterwards, in minutes (default: "
+        help="how long the old address stays afterwards, in minutes or as 2h (default: "
         "%(default)s)",
     )
     text = "after the change: remove the old address now, if it is unused"
@@ -79,12 +80,6 @@ def _address(text: str) -> str:
         raise argparse.ArgumentTypeError(
             f"{text!r} is not an IPv4 address, such as 10.0.0.9"
         ) from None
-
-
-def _whole(text: str) -> int:
-    if text.isascii() and text.isdecimal() and 1 <= int(text) <= 100_000:
-        return int(text)
-    raise argparse.ArgumentTypeError(f"{text!r} is not a whole number from 1 to 100000")
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:

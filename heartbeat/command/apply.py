@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import consent, difference
+from vmha.heartbeat.command import amounts, consent, difference
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
 
@@ -58,9 +58,9 @@ def add_wait(parser: argparse.ArgumentParser) -> None:
     """Declare how long is waited for Pacemaker."""
     parser.add_argument(
         "--wait",
-        type=int,
+        type=amounts.wait,
         metavar="S",
-        help="wait up to S seconds until Pacemaker has finished",
+        help="wait up to S (seconds, or as 5m) until Pacemaker has finished",
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
@@ -51,7 +51,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--measure",
-        type=_seconds,
+        type=amounts.whole(LEAST_S, MOST_S),
         default=MEASURES_S,
         metavar="S",
         help="measure for S seconds before each proposal (default: %(default)s)",
@@ -63,14 +63,6 @@ def add(parser: argparse.ArgumentParser) -> None:
         "move one guest at most, without asking",
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
-
-
-def _seconds(text: str) -> int:
-    if text.isascii() and text.isdecimal() and LEAST_S <= int(text) <= MOST_S:
-        return int(text)
-    raise argparse.ArgumentTypeError(
-        f"{text!r} is not a whole number from {LEAST_S} to {MOST_S}"
-    )
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 
+from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.streams import Streams
 
 TYPE_CHECKING = False
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import ClusterFile
 
 TIMEOUT_S = 120.0
-LONGEST_S = 3600.0
 ADDED = "added"
 SIGNS = {ADDED: "+", "removed": "-", "changed": "~"}
 
@@ -51,24 +51,10 @@ def add_timeout(parser: argparse.ArgumentParser) -> None:
     """Declare how long Pacemaker's tools may take."""
     parser.add_argument(
         "--timeout",
-        type=seconds,
+        type=amounts.timeout,
         default=TIMEOUT_S,
         metavar="S",
-        help="time limit for Pacemaker's tools in seconds (default: 120)",
-    )
-
-
-def seconds(text: str) -> float:
-    """Read a number of seconds that can be waited for: no more than an hour."""
-    try:
-        found = float(text)
-    except ValueError:
-        found = 0.0
-    if 0 < found <= LONGEST_S:  # not true of nan either
-        return found
-    raise argparse.ArgumentTypeError(
-        f"{text!r} is not accepted: give seconds, more than 0 and at most "
-        f"{LONGEST_S:.0f}"
+        help="time limit for Pacemaker's tools, in seconds or as 5m (default: 120)",
     )
 
 

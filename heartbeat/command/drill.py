@@ -8,7 +8,7 @@ import time
 from typing import NoReturn
 
 from vmha.heartbeat.cluster.sleepers import BOOT_S
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 
 TYPE_CHECKING = False
@@ -74,10 +74,13 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--wait",
-        type=int,
+        type=amounts.wait,
         default=BOOT_S,
         metavar="S",
-        help="wait up to S seconds until the node is back (default: %(default)s)",
+        help=(
+            "wait up to S (seconds, or as 5m) until the node is back (default: "
+            "%(default)s)"
+        ),
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import re
 import time
 from typing import TYPE_CHECKING
 
@@ -35,8 +34,7 @@ EXAMPLES = """\
 ANSWERS_S = 30.0
 WEEK, YEAR = "7d", "365d"
 LASTS = ("failover", "guest", "move", "drill")
-UNITS = {"m": 60.0, "h": 3600.0, "d": 86400.0, "w": 604800.0}
-AGES = "30m, 12h, 7d, 4w"
+AGES = "30m, 1h30m, 7d, 4w, yesterday"
 SHOWN_ERROR_S = 0.05
 
 
@@ -59,11 +57,8 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def since(text: str) -> float:
     """Read a moment, or how long ago it was; return seconds since 1970."""
-    ago = re.fullmatch(r"(\d{1,6})([mhdw])", text)
-    if ago:
-        return time.time() - int(ago[1]) * UNITS[ago[2]]
     try:
-        return times.since(text)
+        return times.past(text, time.time())
     except ValueError as error:
         raise argparse.ArgumentTypeError(f"{error}, or an age: {AGES}") from None
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 
-from vmha.heartbeat.command import difference
+from vmha.heartbeat.command import amounts, difference
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
 
@@ -46,8 +46,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--capacity",
-        metavar="CPU,MEMORY_MIB",
-        type=_capacity,
+        metavar="CPU,MEMORY",
+        type=amounts.cpu_and_mib,
         help="the size of nodes that have none in the CIB",
     )
     parser.add_argument("-o", "--output", metavar="PATH", help="write to this file")
@@ -132,15 +132,6 @@ def _corosync(path: str | None, is_saved: bool, deadline: Deadline) -> Section:
     except reading.BadConf as error:
         said = f"{path or reading.PATH} cannot be used: {error}"
         raise CannotDo(said, "--corosync") from error
-
-
-def _capacity(text: str) -> tuple[int, int]:
-    cpu, _, memory = text.partition(",")
-    if not (cpu.isdecimal() and memory.isdecimal()):
-        raise argparse.ArgumentTypeError(
-            f"{text!r} is not CPU,MEMORY_MIB, such as 32,65536"
-        )
-    return int(cpu), int(memory)
 
 
 def _write(text: str, path: str) -> None:

@@ -6,7 +6,7 @@ import argparse
 import shlex
 
 from vmha.heartbeat.cluster.sleepers import BOOT_S
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage
 
 TYPE_CHECKING = False
@@ -64,11 +64,13 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--no-return", action="store_true", help=text)
     parser.add_argument(
         "--wait",
-        type=int,
+        type=amounts.wait,
         default=BOOT_S,
         metavar="S",
-        help="how long the command and the reboot of a node may take, in seconds "
-        "(default: %(default)s)",
+        help=(
+            "how long the command and the reboot of a node may take, in seconds or "
+            "as 20m (default: %(default)s)"
+        ),
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
 

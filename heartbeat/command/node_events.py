@@ -9,8 +9,7 @@ import argparse
 import time
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.command import history
-from vmha.heartbeat.command.difference import seconds
+from vmha.heartbeat.command import amounts, history
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -29,7 +28,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--since", type=_since, metavar="TIME", help=moment)
     limit = f"answer within this time (default: {LIMIT_S:.0f})"
     parser.add_argument(
-        "--limit", type=seconds, default=LIMIT_S, metavar="SECONDS", help=limit
+        "--limit", type=amounts.timeout, default=LIMIT_S, metavar="SECONDS", help=limit
     )
     shape = "print JSON, which is the only format"
     parser.add_argument("--json", action="store_true", help=shape)

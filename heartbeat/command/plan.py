@@ -9,7 +9,7 @@ from __future__ import annotations
 import argparse
 from typing import NamedTuple
 
-from vmha.heartbeat.command import source
+from vmha.heartbeat.command import amounts, source
 from vmha.heartbeat.command.streams import Streams
 
 TYPE_CHECKING = False
@@ -61,7 +61,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--fit",
-        metavar="CPU,MEMORY_MIB",
+        metavar="CPU,MEMORY",
         type=size_of,
         help="show how many more guests of this size fit",
     )
@@ -126,13 +126,8 @@ def _room(size: Size, origin: Source, forecast: Forecast, progress: Progress) ->
 
 
 def size_of(text: str) -> Size:
-    """Read CPU,MEMORY_MIB; what a cluster file refuses is refused here."""
-    cpu, comma, memory_mib = text.partition(",")
-    if not (comma and cpu.strip().isdecimal() and memory_mib.strip().isdecimal()):
-        raise argparse.ArgumentTypeError(
-            f"{text!r} is not CPU,MEMORY_MIB: two whole numbers, such as 2,4096"
-        )
-    size = Size(int(cpu), int(memory_mib))
+    """Read CPU,MEMORY; what a cluster file refuses is refused here."""
+    size = Size(*amounts.cpu_and_mib(text))
     if not 1 <= size.memory_mib <= LARGEST:
         raise argparse.ArgumentTypeError(f"{text!r}: a guest has 1 to {LARGEST} MiB")
     if size.cpu > LARGEST:

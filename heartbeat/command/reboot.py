@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import amounts, consent
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -36,10 +36,10 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--wait",
-        type=int,
+        type=amounts.wait,
         default=WAIT_S,
         metavar="S",
-        help="the limit, in seconds (default: %(default)s)",
+        help="the limit, in seconds or as 5m (default: %(default)s)",
     )
     parser.add_argument("--dry-run", action="store_true", help="check only")
     parser.add_argument("--json", action="store_true", help="print JSON")

@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 import re
 
-from vmha.heartbeat.command import consent, hardware
+from vmha.heartbeat.command import amounts, consent, hardware
 from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.text.sizes import MIB
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -39,7 +40,6 @@ EXAMPLES = """\
 NO = 1
 MOST = 10**8  # MiB, as in a cluster file
 MEANT_AS_GIB = 64  # no guest lives on so few MiB
-UNITS = {"M": 1024**2, "G": 1024**3, "T": 1024**4}
 MAC = r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}"  # an odd first byte is for a group
 
 
@@ -108,32 +108,27 @@ def count(text: str) -> int:
     raise argparse.ArgumentTypeError(f"{text!r} is not a whole number above 0")
 
 
-def mib(text: str) -> int:
+def mib(text: str, bare_unit: int | None = MIB) -> int:
     """Return an argument such as 4096 or 4G in MiB; also for ``clone``."""
-    number, unit = (text, "M") if text[-1:].isdecimal() else (text[:-1], text[-1:])
-    if number.isascii() and number.isdecimal() and unit.upper() in UNITS:
-        found = int(number) * UNITS[unit.upper()] // UNITS["M"]
-        if number == text and 1 <= found <= MEANT_AS_GIB:
-            raise argparse.ArgumentTypeError(
-                f"{text} would be {text} MiB: write {text}G, or {text}M if you mean it"
-            )
-        if found > MOST:
-            raise argparse.ArgumentTypeError(f"{text} is too much: at most {MOST} MiB")
-        if found:
-            return found
-    raise argparse.ArgumentTypeError(
-        f"{text!r} is not a size: give MiB, or a whole number with M, G or T, such as "
-        "8G"
-    )
+    size_mib, typed = amounts.mib(text, bare_unit), text.strip()
+    if not size_mib:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a size: give more than 0")
+    if typed[-1].isdecimal() and size_mib <= MEANT_AS_GIB:
+        raise argparse.ArgumentTypeError(
+            f"{typed} would be {typed} MiB: write {typed}G, or {typed}M if you mean it"
+        )
+    if size_mib > MOST:
+        raise argparse.ArgumentTypeError(f"{typed} is too much: at most {MOST} MiB")
+    return size_mib
 
 
 def _disk(text: str) -> tuple[str, int]:
     name, equals, size = text.partition("=")
-    if not (name and equals) or size[-1:].upper() not in UNITS:
+    if not (name and equals):
         raise argparse.ArgumentTypeError(
             f"{text!r} is not NAME=SIZE with M, G or T, such as vda=200G"
         )
-    return name, mib(size) * UNITS["M"]
+    return name, mib(size, None) * MIB
 
 
 def _mac(text: str) -> str:

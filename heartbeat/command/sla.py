@@ -6,8 +6,10 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
+from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text.durations import DAY
 from vmha.heartbeat.text.times import duration, moment
 
 if TYPE_CHECKING:
@@ -50,24 +52,20 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def days(text: str) -> float:
-    """Read a number of days."""
-    return _number(text, MOST_DAYS, "days")
+    """Read a number of days, or a duration as days."""
+    return amounts.up_to(MOST_DAYS, DAY)(text)
 
 
 def percent(text: str) -> float:
     """Read a percentage."""
-    return _number(text, 100.0, "percent")
-
-
-def _number(text: str, most: float, unit: str) -> float:
     try:
-        found = float(text)
+        share = float(text)
     except ValueError:
-        found = 0.0
-    if 0 < found <= most:  # not true of nan either
-        return found
+        share = 0.0
+    if 0 < share <= 100:  # not true of nan either
+        return share
     raise argparse.ArgumentTypeError(
-        f"{text!r} is not accepted: give {unit}, more than 0 and at most {most:.0f}"
+        f"{text!r} is not accepted: give percent, more than 0 and at most 100"
     )
 
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
-import re
 import shlex
 import time
 from functools import partial
 
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import duration, moment, stamp
 
 TYPE_CHECKING = False
@@ -43,7 +44,6 @@ ACTIONS = {
     DELETE: "delete a snapshot; the guest keeps its current data",
     EXPIRE: "delete the expired snapshots of the guests on this node",
 }
-UNITS = {"h": 3600.0, "d": 86400.0, "w": 7 * 86400.0}
 LONGEST_S = 31 * 86400.0
 COLUMNS = ("guest", "snapshot", "made", "expires", "disks")
 
@@ -112,7 +112,7 @@ def _check_words(arguments: argparse.Namespace) -> None:
 
     if arguments.name is None:
         arguments.name = stamp(time.time())
-    _kept_s(getattr(arguments, "kept", None))
+    _kept_h(getattr(arguments, "kept", None))
     if not NAME.fullmatch(arguments.name):
         raise BadUsage(
             f"{arguments.name!r} is not a valid name: use up to 64 letters, "
@@ -121,16 +121,21 @@ def _check_words(arguments: argparse.Namespace) -> None:
         )
 
 
-def _kept_s(text: str | None) -> float:
-    """Return for how long a snapshot is kept; raises BadUsage."""
-    found = re.fullmatch(r"(\d{1,4})([hdw])", text or "7d")
-    kept_s = int(found[1]) * UNITS[found[2]] if found else 0.0
+def _kept_h(text: str | None) -> int:
+    """Return for how long a snapshot is kept; raises BadUsage.
+
+    It is rounded up to hours, since an older vmha on the guest's node reads no less.
+    """
+    try:
+        kept_s = durations.read(text or "7d")
+    except ValueError:
+        kept_s = 0.0
     if not 0 < kept_s <= LONGEST_S:
         raise BadUsage(
             f"{text!r} is not a valid duration: give 12h, 3d or 2w, at most 31d",
             "--for",
         )
-    return kept_s
+    return math.ceil(kept_s / durations.HOUR)
 
 
 def _elsewhere(guest: str, streams: Streams) -> str:
@@ -156,7 +161,7 @@ def _relayed(where: str, arguments: argparse.Namespace, streams: Streams) -> int
     words += ["--yes"] if getattr(arguments, "yes", False) else []
     words += ["--json"] if arguments.json else []
     if getattr(arguments, "kept", None):
-        words += ["--for", arguments.kept]
+        words += ["--for", f"{_kept_h(arguments.kept)}h"]
     code, answer = remote.relayed(where, shlex.join(words), streams.environ)
     if answer:
         streams.line(answer.rstrip("\n"))
@@ -171,7 +176,8 @@ def _create(
 ) -> int:
     from vmha.heartbeat.backup.snapshot import running
 
-    ends_s = int(time.time()) + _kept_s(arguments.kept)  # stored in whole seconds
+    kept_s = _kept_h(arguments.kept) * durations.HOUR
+    ends_s = float(int(time.time()) + kept_s)  # stored in whole seconds
     with running.opened(guest) as one:
         made = one.create(
             arguments.name, ends_s, parameters, arguments.yes, streams.say

@@ -11,7 +11,7 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from vmha.heartbeat.command.difference import seconds
+from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
@@ -55,7 +55,12 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("file", nargs="?", metavar="FILE", help="a cluster file")
     again = "repeat the output every SECONDS (default: 2) until Ctrl-C"
     parser.add_argument(
-        "--watch", nargs="?", type=seconds, const=2.0, metavar="SECONDS", help=again
+        "--watch",
+        nargs="?",
+        type=amounts.timeout,
+        const=2.0,
+        metavar="SECONDS",
+        help=again,
     )
     parser.add_argument(
         "--all",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 
+from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import BadUsage
 from vmha.heartbeat.command.streams import Streams
 
@@ -70,10 +71,10 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--seconds",
-        type=float,
+        type=amounts.length,
         default=SECONDS,
         metavar="N",
-        help="how long to measure (default: %(default)g)",
+        help="how long to measure, in seconds or as 24h (default: %(default)g)",
     )
     alone = "measure this node only, and print JSON"
     parser.add_argument("--this-node", action="store_true", help=alone)

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.trials import FAILED, POSTPONED, Trial
@@ -48,17 +49,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--timeout",
         metavar="SECONDS",
-        type=_seconds,
+        type=amounts.whole(1, LONGEST_S),
         default=600,
         help="how long to wait for the sign of life (default: %(default)s)",
-    )
-
-
-def _seconds(text: str) -> int:
-    if text.isascii() and text.isdecimal() and 1 <= int(text) <= LONGEST_S:
-        return int(text)
-    raise argparse.ArgumentTypeError(
-        f"{text!r} is not a whole number from 1 to {LONGEST_S}"
     )
 
 

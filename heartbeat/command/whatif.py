@@ -60,14 +60,14 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     one.add_argument(
         "--add",
-        metavar="GUEST=CPU,MEMORY_MIB",
+        metavar="GUEST=CPU,MEMORY",
         type=_sized,
         help="a new guest (its priority: --priority)",
     )
     one.add_argument("--remove", metavar="GUEST", help="a guest is removed")
     one.add_argument(
         "--resize",
-        metavar="GUEST=CPU,MEMORY_MIB",
+        metavar="GUEST=CPU,MEMORY",
         type=_partly_sized,
         help="a guest gets another size; leave out a number to keep it",
     )
@@ -199,11 +199,11 @@ def _names(text: str, option: str) -> tuple[str, ...]:
 
 
 def _sized(text: str) -> Sized:
-    """Read GUEST=CPU,MEMORY_MIB."""
+    """Read GUEST=CPU,MEMORY."""
     name, _, size = text.rpartition("=")
     if not name:
         raise argparse.ArgumentTypeError(
-            f"{text!r} is not GUEST=CPU,MEMORY_MIB, such as web9=2,4096"
+            f"{text!r} is not GUEST=CPU,MEMORY, such as web9=2,4096"
         )
     wanted = planning.size_of(size)
     return Sized(name, wanted.cpu, wanted.memory_mib)
@@ -215,7 +215,7 @@ def _partly_sized(text: str) -> Sized:
     cpu, comma, memory_mib = (part.strip() for part in size.partition(","))
     if not (name and comma and (cpu or memory_mib)):
         raise argparse.ArgumentTypeError(
-            f"{text!r} is not GUEST=CPU,MEMORY_MIB, such as web1=4,8192 or web1=,8192"
+            f"{text!r} is not GUEST=CPU,MEMORY, such as web1=4,8192 or web1=,8192"
         )
     wanted = planning.size_of(f"{cpu or 0},{memory_mib or 1}")
     return Sized(

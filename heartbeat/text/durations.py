@@ -17,7 +17,6 @@ _NAMES = {
     SECOND: "s sec secs second seconds",
     MILLISECOND: "ms msec millisecond milliseconds",
 }
-_UNITS = {name: unit for unit, names in _NAMES.items() for name in names.split()}
 _PART = r"(\d{1,20}(?:\.\d{1,20})?|\.\d{1,20})\s*([A-Za-z]+)\s*"
 _PRINTED = (
     ("days", DAY, 2 * DAY - 0.05 * HOUR),
@@ -61,7 +60,7 @@ def _with_units(text: str) -> float:
         raise _no_duration(text)
     seconds, former_unit = 0.0, math.inf
     for number, name in re.findall(_PART, unsigned):
-        unit = _UNITS.get(name.lower(), math.inf)
+        unit = next((u for u in _NAMES if name.lower() in _NAMES[u].split()), math.inf)
         if unit >= former_unit or name == "M":  # which is a month to systemd
             raise _no_duration(text)
         seconds, former_unit = seconds + float(number) * unit, unit

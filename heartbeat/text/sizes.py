@@ -51,3 +51,8 @@ def size(size_bytes: float, exact: bool = False) -> str:
         if fills and not (exact and amount * 10 % unit):
             return f"{amount / unit:.1f}".removesuffix(".0") + f" {name}"
     return "0 B"
+
+
+def of_mib(size_mib: int) -> str:
+    """Return the memory of a guest or a node, exactly."""
+    return size(size_mib * MIB, exact=True)

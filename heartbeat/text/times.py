@@ -11,6 +11,9 @@ import math
 import re
 import time
 from collections.abc import Sequence
+from contextlib import suppress
+
+from vmha.heartbeat.text import durations
 
 UNITS = (("days", 86400.0, 172800.0), ("h", 3600.0, 7200.0), ("min", 60.0, 90.0))
 """Each with its length, and from how many seconds on it is used."""
@@ -88,6 +91,22 @@ def since(text: str) -> float:
     Raises ValueError with a sentence.
     """
     return _read(text, is_local=True)[0]
+
+
+def past(text: str, now_s: float) -> float:
+    """Return a time as ``since`` does, or that of an age: 1h30m, 2 days ago, yesterday.
+
+    Today and yesterday begin at local midnight. Raises ValueError with a sentence.
+    """
+    days_back = {"today": 0, "yesterday": 1}.get(text.strip().lower())
+    if days_back is not None:
+        year, month, today = time.localtime(now_s)[:3]
+        return time.mktime((year, month, today - days_back, 0, 0, 0, 0, 0, -1))
+    with suppress(ValueError):
+        age = text.strip().removesuffix(" ago")
+        if age[-1:].isalpha() and not age.startswith("-"):
+            return max(1.0, now_s - durations.read(age))  # 0.0 stands for no time
+    return since(text)
 
 
 def recorded(text: str) -> float:

@@ -185,7 +185,7 @@ def test_all_errors_of_a_file_are_told_with_lines_and_nothing_else(vmha: Vmha) -
         (["plam"], "", "did you mean plan?"),
         (["plan", "--live", "x"], "--live", "not both"),
         (["plan", "x", "--failures", "0"], "", "neither a whole number"),
-        (["plan", "x", "--fit", "2"], "", "CPU,MEMORY_MIB"),
+        (["plan", "x", "--fit", "2"], "", "CPU,MEMORY"),
         (["plan", "x", "--frobnicate"], "", "--frobnicate"),
         (["plan", "/nonexistent/vmha.yaml"], "", "No such file"),
         (["whatif", "FILE"], "", "--kill"),
@@ -197,7 +197,7 @@ def test_all_errors_of_a_file_are_told_with_lines_and_nothing_else(vmha: Vmha) -
         (["whatif", "FILE", "--kill", ","], "--kill", "at least one node"),
         (["whatif", "FILE", "--add", "a=1,1"], "--add", "there is already a guest"),
         (["whatif", "FILE", "--add", "bad name=1,1"], "--add", "a resource name"),
-        (["whatif", "FILE", "--resize", "a=x,1"], "", "is not CPU,MEMORY_MIB"),
+        (["whatif", "FILE", "--resize", "a=x,1"], "", "is not CPU,MEMORY"),
         (["whatif", "FILE", "--remove", "zz"], "--remove", "known: a, b, c, d"),
     ],
 )

@@ -98,4 +98,4 @@ def test_a_moment_is_read_in_local_time_or_as_an_age(monkeypatch) -> None:
     assert history.since("2026-12-17 03:00") == time.mktime(
         (2026, 12, 17, 3, 0, 0, 0, 0, -1)
     )
-    assert said("--since", "yesterday")[0] == 2
+    assert said("--since", "lately")[0] == 2

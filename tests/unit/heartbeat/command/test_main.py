@@ -144,7 +144,7 @@ def test_a_watch_at_intervals_that_never_end_is_refused(text: str) -> None:
 def test_a_capacity_that_is_none_is_told_before_the_cluster_is_asked() -> None:
     ran = Ran("import", "--capacity", "x")
     assert ran.code == 2
-    assert "'x' is not CPU,MEMORY_MIB" in ran.err.getvalue()
+    assert "'x' is not CPU,MEMORY" in ran.err.getvalue()
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from lab.zones import BERLIN, ZONES, zone
 
 from vmha.heartbeat.records.copies import name_of
-from vmha.heartbeat.text.times import both, joined, moment, since, stamp, until
+from vmha.heartbeat.text.times import both, joined, moment, past, since, stamp, until
 
 TWO_UTC_S = 1797472800  # date -d '2026-12-17 02:00 UTC' +%s
 SUMMER_ENDS_S = 1792890000  # date -d '2026-10-25 01:00 UTC' +%s
@@ -125,3 +125,20 @@ def test_what_is_no_time_is_refused_with_an_example(read, text):
 )
 def test_only_the_words_of_a_time_are_joined(typed, words):
     assert joined(typed.split()) == words
+
+
+@pytest.mark.parametrize(
+    ("text", "meant"),
+    [
+        ("today", "2026-10-26 00:00:00+01:00"),
+        ("Yesterday", "2026-10-25 00:00:00+02:00"),  # a day of 25 hours
+        ("1h30m", "2026-10-25 23:00:00+01:00"),
+        ("2 days ago", "2026-10-24 01:30:00+02:00"),
+        ("2026-10-01T03:00:00Z", "2026-10-01 05:00:00+02:00"),
+        ("20261001", "2026-10-01 00:00:00+02:00"),
+        ("99999999999999w", "1970-01-01 01:00:01+01:00"),
+    ],
+)
+def test_a_past_time_is_an_age_a_local_day_or_a_date(text, meant):
+    with zone(BERLIN):
+        assert moment(past(text, since("2026-10-26 00:30"))) == meant
