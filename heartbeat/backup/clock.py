@@ -16,6 +16,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import remote
+from vmha.heartbeat.text.durations import duration
 
 ANSWERS_S = 10.0
 BEARABLE_S = 600.0
@@ -33,7 +34,7 @@ def doubt(folder: str = "") -> str:
         if abs(offset_s) > BEARABLE_S:
             side = "behind" if offset_s > 0 else "ahead of"
             return (
-                f"the clock of {os.uname().nodename} is {abs(offset_s) / 60:.0f} min "
+                f"the clock of {os.uname().nodename} is {duration(abs(offset_s))} "
                 f"{side} that of {whose}; run chrony or systemd-timesyncd on both"
             )
     return ""

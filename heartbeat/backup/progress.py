@@ -11,6 +11,7 @@ import time
 from typing import Callable
 
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import size
 
 SPARE_BYTES = 2 * 1024**3
@@ -88,10 +89,5 @@ class Watch:
         if done_bytes and spent_s >= MEASURES_S:
             parts.append(f"{size((done_bytes - first_bytes) / spent_s)}/s")
         if self._end_s > now_s and spent_s >= MEASURES_S:
-            parts.append(f"{_clock_time(self._end_s - now_s)} left")
+            parts.append(f"{duration(round(self._end_s - now_s))} left")
         self._say(f"{self.what}: {', '.join(parts)}")
-
-
-def _clock_time(seconds: float) -> str:
-    minutes, rest = divmod(round(seconds), 60)
-    return f"{minutes // 60}:{minutes % 60:02}:{rest:02}"

@@ -19,6 +19,7 @@ from typing import IO, Callable
 from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
 from vmha.agents.protocol.process import PATH
 from vmha.heartbeat.backup.progress import io_bytes, processor_s
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -82,7 +83,7 @@ class Work:
                 if watch.clock() - moved_s > watch.stalls_s:
                     raise Stalled(
                         f"{watch.what}: no data were read or written for "
-                        f"{watch.stalls_s:.0f} s; check the storage"
+                        f"{duration(watch.stalls_s)}; check the storage"
                     )
                 watch(self._share, self.done_bytes, self._step)
         finally:

@@ -20,6 +20,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.live import ENVIRONMENT, Cluster
 from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held
+from vmha.heartbeat.text.durations import duration
 
 ANSWERS_S = 30.0
 POLL_S = 0.5
@@ -163,7 +164,7 @@ class Downtime:
         while not self._is(STOPPED):
             if deadline.expired():
                 raise Refused(
-                    f"{self._guest}: it has not stopped within {STOPS_S:.0f} s"
+                    f"{self._guest}: it has not stopped within {duration(STOPS_S)}"
                 )
             deadline.sleep(POLL_S)
 

@@ -13,6 +13,7 @@ from typing import Callable, TypeVar
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
+from vmha.heartbeat.text.durations import duration
 
 Answer = TypeVar("Answer")
 LATE_S = 0.2  # a question that ends with the deadline may still tell its own reason
@@ -47,7 +48,7 @@ def together(
         except queue.Empty:
             break
         found[name] = answer
-    late = Unreachable(f"no answer within {deadline.timeout_s:.1f} s")
+    late = Unreachable(f"no answer within {duration(deadline.timeout_s)}")
     return {name: found.get(name, late) for name in questions}
 
 

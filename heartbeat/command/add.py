@@ -7,6 +7,7 @@ import os
 
 from vmha.heartbeat.command import apply, consent, difference
 from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -89,7 +90,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     changed = reading.parse(new, arguments.file)
     if not arguments.json:
         _show_locks(guest, streams, deadline)
-        size = f"processors: {guest.cpu}, memory: {guest.memory_mib} MiB"
+        size = f"processors: {guest.cpu}, memory: {of_mib(guest.memory_mib)}"
         more = "" if file.guests else ", and the agents that watch guests and nodes"
         streams.line(f"This adds {guest.name} ({size}){more}:")
     return apply.configure(

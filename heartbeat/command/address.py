@@ -6,7 +6,7 @@ import argparse
 
 from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage
-from vmha.heartbeat.text.durations import MINUTE
+from vmha.heartbeat.text.durations import MINUTE, duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -207,7 +207,10 @@ def _is_confirmed(
         if arguments.yes:
             streams.say("without --yes you can confirm it")
             return False
-    question = f"Keep {wanted.new}? Otherwise it goes within {wanted.wait_s} s."
+    question = (
+        f"Keep {wanted.new}? Otherwise it goes within "
+        f"{duration(wanted.wait_s, exact=True)}."
+    )
     return consent.is_given(question, arguments, streams)
 
 
@@ -251,7 +254,8 @@ def _ended(
         streams.line("Nothing was changed (--dry-run).")
     elif is_done:
         streams.line(
-            f"Done. {wanted.old} stays for {arguments.keep} min. Change it where else "
+            f"Done. {wanted.old} stays for "
+            f"{duration(arguments.keep * MINUTE, exact=True)}. Change it where else "
             "it is used: in DNS, in /etc/hosts, in the settings of services."
         )
     else:

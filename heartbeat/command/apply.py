@@ -7,6 +7,7 @@ import argparse
 from vmha.heartbeat.command import amounts, consent, difference
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -184,7 +185,9 @@ def wait(
     streams.progress("waiting until Pacemaker has finished ...")
     found = []
     if not cluster.settle(Deadline(arguments.wait)):
-        found.append(f"Pacemaker has not finished within {arguments.wait} s")
+        found.append(
+            f"Pacemaker has not finished within {duration(arguments.wait, exact=True)}"
+        )
     try:
         found += starts.failed(
             proposal.before, cluster.read(Deadline(arguments.timeout))

@@ -7,6 +7,7 @@ import os
 
 from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -76,7 +77,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     nodes = Nodes(own, streams.environ)
     made: list[dict[str, object]] = []
     if not (arguments.timer or arguments.json):
-        streams.say(f"measuring the load takes {arguments.measure} s")
+        streams.say(
+            f"measuring the load takes {duration(arguments.measure, exact=True)}"
+        )
     while True:
         code = _once(nodes, made, arguments, streams)
         if code is not None:
@@ -155,7 +158,7 @@ def _measured(
             lambda: rounds.ask(nodes, names, deadline),
             arguments.measure,
             deadline,
-            lambda left_s: streams.progress(f"measuring: {left_s} s left"),
+            lambda left_s: streams.progress(f"measuring: {duration(left_s)} left"),
         )
     found = load.comparable([rounds.read(one, known.domains) for one in texts])
     least = rounds.LEAST if arguments.timer else rounds.SLICES + 1

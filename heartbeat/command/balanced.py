@@ -9,6 +9,7 @@ from __future__ import annotations
 from vmha.heartbeat.command.tables import Table, headline, paragraph
 from vmha.heartbeat.command.tables import show as table
 from vmha.heartbeat.operations.balance import decision
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ def show(found: Proposal, streams: Streams) -> None:
     """Show a proposal, or why there is none."""
     load, move = found.load, found.answer.move
     if move is not None:
-        seconds = f"It takes about {move.copied_s:.0f} s."
+        seconds = f"It takes about {duration(round(move.copied_s))}."
         text = f"Move {move.guest} from {move.source} to {move.target}."
         headline(streams, text, "yellow", f"{_why(found, move.source)} {seconds}")
     elif found.answer.reason == decision.CALM:

@@ -19,6 +19,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 from vmha.heartbeat.command.resize import count, mib
+from vmha.heartbeat.text.sizes import of_mib
 from vmha.heartbeat.text.times import both
 
 TYPE_CHECKING = False
@@ -303,7 +304,7 @@ def _objections(
 def _describe(copy: Copy, guest: NewGuest, wanted: Wanted, streams: Streams) -> None:
     streams.line(f"{wanted.name}, from the copy {copy.name} of {copy.guest}:")
     streams.line(f"  taken at {both(copy.at_s)}")
-    streams.line(f"  processors: {wanted.cpu}, memory: {wanted.memory_mib} MiB")
+    streams.line(f"  processors: {wanted.cpu}, memory: {of_mib(wanted.memory_mib)}")
     for file in guest.files:
         streams.line(f"  {file.path}")
     for lacking in guest.lacks:

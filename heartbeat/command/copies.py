@@ -15,8 +15,9 @@ from vmha.heartbeat.backup.create.retention import kept
 from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.command.tables import Table, show
 from vmha.heartbeat.records.copies import AHEAD_S, flaw, newest_verified
+from vmha.heartbeat.text.durations import HOUR, duration
 from vmha.heartbeat.text.sizes import size
-from vmha.heartbeat.text.times import duration, moment
+from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -178,8 +179,11 @@ def settings(backup: Backup) -> str:
         (backup.keep_monthly, "monthly"),
     )
     keeps = " + ".join(f"{count} {name}" for count, name in counts if count)
-    rpo_h = backup.allowed_age_s / 3600
-    return f"every {backup.every_h} h, keep {keeps or 'the last'}, RPO {rpo_h:g} h"
+    rpo = duration(backup.allowed_age_s, exact=True)
+    return (
+        f"every {duration(backup.every_h * HOUR, exact=True)}, keep "
+        f"{keeps or 'the last'}, RPO {rpo}"
+    )
 
 
 def content(copy: Copy) -> str:
@@ -195,7 +199,7 @@ def _row(copy: Copy, every: Sequence[Copy], why: str) -> tuple[str, ...]:
         moment(copy.at_s),
         content(copy).replace(f" since {copy.parent}", ""),  # the name is too wide
         size(copy.size_bytes),
-        "not frozen" if copy.frozen_s is None else f"frozen {copy.frozen_s:.1f} s",
+        "not frozen" if copy.frozen_s is None else f"frozen {duration(copy.frozen_s)}",
         state,
         why,
     )
@@ -205,6 +209,6 @@ def summary(copy: Copy) -> str:
     """Return what was copied, as a phrase."""
     frozen = "crash-consistent (not frozen)"
     if copy.frozen_s is not None:
-        frozen = f"frozen for {copy.frozen_s:.1f} s"
+        frozen = f"frozen for {duration(copy.frozen_s)}"
     state = copy.damage or "verified"
     return f"{copy.name}, {content(copy)}, {size(copy.size_bytes)}, {frozen}, {state}"

@@ -10,6 +10,7 @@ from typing import NoReturn
 from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -143,9 +144,9 @@ def _next(fault: Fault, own: str, deadline: Deadline) -> str:
 
 
 def span(times_s: list[float]) -> str:
-    """Return the shortest and the longest time in whole seconds, as in "5 to 11"."""
-    low, high = round(min(times_s)), round(max(times_s))
-    return str(low) if low == high else f"{low} to {high}"
+    """Return the shortest and the longest time, as in "5 s to 11 s"."""
+    low, high = duration(round(min(times_s))), duration(round(max(times_s)))
+    return low if low == high else f"{low} to {high}"
 
 
 def _forecast(known: Known, streams: Streams) -> None:
@@ -159,16 +160,16 @@ def _forecast(known: Known, streams: Streams) -> None:
     rest = "; nobody else is touched" if parts else ""
     paragraph(streams, f"Forecast: {touched}{rest}.")
     if wanted.outage_s:
-        seconds = span([*wanted.outage_s.values()])
+        outage = span([*wanted.outage_s.values()])
         about = "at least" if None in wanted.lock_wait_s.values() else "about"
-        paragraph(streams, f"Expected outage of each: {about} {seconds} s.")
+        paragraph(streams, f"Expected outage of each: {about} {outage}.")
         for sentence in shares.waits(known.now.locked):
             paragraph(streams, sentence)
         _sla_left(set(wanted.outage_s), streams)
     if wanted.lost and known.now.has_watchdog:
         text = f"{wanted.lost} may reset itself first: it has a watchdog (sbd)."
         paragraph(streams, text)
-    ends = f"The fault ends by itself after {wanted.hold_s} s."
+    ends = f"The fault ends by itself after {duration(wanted.hold_s, exact=True)}."
     paragraph(streams, f"This proves: {fault.proves}. {ends}")
 
 
@@ -178,7 +179,6 @@ def _sla_left(guests: set[str], streams: Streams) -> None:
     from vmha.heartbeat.forecast.notes import listed
     from vmha.heartbeat.history import sla
     from vmha.heartbeat.history.ledger import Ledger
-    from vmha.heartbeat.text.times import duration
 
     accounts = sla.accounts(Ledger().read(), time.time())
     left = sorted((one.left_s, one.guest) for one in accounts if one.guest in guests)

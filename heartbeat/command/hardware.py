@@ -6,6 +6,8 @@ import signal
 from typing import NoReturn
 
 from vmha.heartbeat.command.errors import CannotDo, Terminated
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import MIB, of_mib, size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,8 +21,6 @@ if TYPE_CHECKING:
     Failed = Callable[[str, list[str]], None]
 
 ASKS_S = 120.0
-GIB = 1024**3
-MIB = 1024**2
 _WORDS: Mapping[str, tuple[str, float]] = {
     "quota": ("{:g} % of a processor each", 1000),
     "shares": ("weight {:g}", 1),
@@ -54,17 +54,19 @@ def refuse_unfinished() -> None:
 
 def lines(change: Change) -> Iterator[str]:
     """Yield what changes, one line each, and how long it takes."""
-    from vmha.heartbeat.text.times import duration
 
     before, after = change.running
     if after.cpu != before.cpu:
         yield f"processors: {before.cpu} → {after.cpu}"
     if after.memory_kib != before.memory_kib:
-        yield f"memory: {before.memory_kib // 1024} → {after.memory_kib // 1024} MiB"
+        yield (
+            f"memory: {of_mib(before.memory_kib // 1024)} → "
+            f"{of_mib(after.memory_kib // 1024)}"
+        )
         if after.total_kib == before.total_kib:
             yield (
-                f"(Pacemaker still counts {after.total_kib // 1024} MiB: the guest may "
-                "get them back without a restart)"
+                f"(Pacemaker still counts {of_mib(after.total_kib // 1024)}: the "
+                "guest may get it back without a restart)"
             )
     yield from (f"network card {mac}: new" for mac in after.macs)
     yield from (f"network card {mac}: removed" for mac in before.macs)
@@ -72,19 +74,15 @@ def lines(change: Change) -> Iterator[str]:
         if values != before.limits.get(place, {}):
             yield f"limit of {place}: {limits_in_words(values)}"
     for name, (old, new) in change.disks.items():
-        yield f"disk {name}: {_exact(old)} → {_exact(new)}, which cannot be undone"
+        yield (
+            f"disk {name}: {size(old, exact=True)} → {size(new, exact=True)}, which "
+            "cannot be undone"
+        )
     differing = [n for n, one in change.definitions.items() if one.differs]
     if differing:
         yield f"its definition on {', '.join(differing)}"
     if not change.is_empty:
         yield f"takes about {duration(change.takes_s)}"
-
-
-def _exact(size_bytes: int) -> str:
-    """Return a size with enough digits to show a small change."""
-    if size_bytes < GIB:
-        return f"{size_bytes / MIB:g} MiB"
-    return f"{size_bytes / GIB:g} GiB"
 
 
 def limits_in_words(values: Mapping[str, int]) -> str:

@@ -8,6 +8,7 @@ import shlex
 from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import amounts, consent
 from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -228,7 +229,6 @@ def _time(found: Sequence[Situation], arguments: argparse.Namespace) -> str:
     from vmha.agents.protocol import events
     from vmha.heartbeat.operations.maintenance import estimate
     from vmha.heartbeat.records.written import of_agents
-    from vmha.heartbeat.text.times import duration
 
     moving_s = sum(estimate.moving_s(now, not arguments.no_return) for now in found)
     if not arguments.command:
@@ -306,7 +306,6 @@ def _carry_out(
 
 def _tell(stage: Stage, streams: Streams) -> None:
     from vmha.heartbeat.operations.maintenance import conduct
-    from vmha.heartbeat.text.times import duration
 
     if stage.kind == conduct.MOVED:
         text = f"{stage.done} of {stage.total} guests moved"

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from vmha.heartbeat.command import amounts, source
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -98,7 +99,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if not holds:
         streams.line(f"Required: {origin.tolerate} (policy.tolerate).")
     if more is not None:
-        size = f"{arguments.fit.cpu} CPUs and {arguments.fit.memory_mib} MiB"
+        size = f"{arguments.fit.cpu} CPUs and {of_mib(arguments.fit.memory_mib)}"
         streams.line(f"{more} more guests of {size} fit while policy.tolerate holds.")
     if time := report.recovery_time(plan):
         streams.line(time)

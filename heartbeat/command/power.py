@@ -6,6 +6,7 @@ import argparse
 
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -101,7 +102,7 @@ def _show(
         lambda: rounds.ask(nodes, names, deadline),
         MEASURES_S,
         deadline,
-        lambda left_s: streams.progress(f"measuring: {left_s} s left"),
+        lambda left_s: streams.progress(f"measuring: {duration(left_s)} left"),
     )
     known = proposal.known(seen, texts, deadline)
     answer, held = proposal.decide(known, seen, nodes, deadline, streams.progress)
@@ -127,7 +128,6 @@ def _sleep(
     from vmha.heartbeat.cluster.sleepers import check_awake
     from vmha.heartbeat.operations.maintenance import estimate, situation
     from vmha.heartbeat.operations.power import proposal, shutdown
-    from vmha.heartbeat.text.times import duration
 
     node = arguments.node
     situation.check_names([node], seen.seen)
@@ -166,7 +166,7 @@ def _wake(
     if not host.is_emptied:
         return _refused([f"{node} is not asleep"], arguments, streams)
     if not arguments.json:
-        limit = f"vmha waits up to {BOOT_S / 60:.0f} min"
+        limit = f"vmha waits up to {duration(BOOT_S)}"
         streams.line(f"It takes as long as {node}'s boot; {limit}.")
     if arguments.dry_run:
         return _refused([], arguments, streams)

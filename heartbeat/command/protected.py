@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.text.times import duration, moment
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import amounts, consent
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -57,7 +58,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     guest = reboot.find(arguments.guest, nodes)
     reboot.check(guest)
     if not arguments.json:
-        limit = f"vmha waits up to {arguments.wait} s"
+        limit = f"vmha waits up to {duration(arguments.wait, exact=True)}"
         streams.say(f"It takes as long as the guest's shutdown and boot; {limit}.")
     if arguments.dry_run:
         answer = {"guest": guest.name, "node": guest.node, "done": False}
@@ -81,17 +82,17 @@ def said(found: Restart, limit_s: int, has_agent: bool) -> str:
     """Return how a restart went, as the end of a sentence."""
     if found.restarted_s is None:
         return (
-            f"has not restarted within {limit_s} s, and runs on. It may ignore the "
-            "request: --force resets it."
+            f"has not restarted within {duration(limit_s, exact=True)}, and runs on. "
+            "It may ignore the request: --force resets it."
         )
     if found.answered_s is not None:
-        return f"restarted, and answers after {found.answered_s:.0f} s."
+        return f"restarted, and answers after {duration(round(found.answered_s))}."
     if has_agent:
         return (
-            f"restarted after {found.restarted_s:.0f} s, but its agent does not answer "
-            "yet: look at its console."
+            f"restarted after {duration(round(found.restarted_s))}, but its agent "
+            "does not answer yet: look at its console."
         )
     return (
-        f"restarted after {found.restarted_s:.0f} s. It has no guest agent that could "
-        "say when it has booted."
+        f"restarted after {duration(round(found.restarted_s))}. It has no guest agent "
+        "that could say when it has booted."
     )

@@ -12,6 +12,7 @@ from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.command.tables import Table, show
 from vmha.heartbeat.forecast.notes import counted, listed
 from vmha.heartbeat.forecast.recovery import START_S
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -106,7 +107,7 @@ def recovery_time(plan: Plan) -> str:
 
 
 def _seconds(time_s: float | None) -> str:
-    return "-" if time_s is None else f"{math.ceil(time_s)} s"
+    return "-" if time_s is None else duration(math.ceil(time_s))
 
 
 def _summary(plan: Plan, title: str) -> Table:

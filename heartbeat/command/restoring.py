@@ -20,6 +20,7 @@ from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
 from vmha.heartbeat.text import times
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -133,7 +134,7 @@ def _request(
             return Request(question, before.copy)
         raise Refused(obstacle(guest, before))
     copy = chosen(store, at, arguments.foreign)
-    age = times.duration(time.time() - copy.at_s)
+    age = duration(time.time() - copy.at_s)
     foreign = "" if store.owner.owns(copy) else f" It is a copy of {whose(copy)}."
     question = (
         f"The copy {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."

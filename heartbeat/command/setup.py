@@ -16,6 +16,8 @@ from vmha.heartbeat.command import (
     witness,
 )
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -208,7 +210,7 @@ def _show(site: Site, streams: Streams) -> None:
         facts = [
             one.system.capitalize(),
             f"{one.cpus} processors",
-            f"{one.memory_mib} MiB",
+            of_mib(one.memory_mib),
             *([f"runs the guests {', '.join(one.guests)}"] if one.guests else []),
         ]
         paragraph(streams, f"{one.name}: {', '.join(facts)}")
@@ -302,8 +304,8 @@ def _prove(
         left.remove(name)
         steps.warn(steps.look(), left)
         if not arguments.json:
-            back = f"back after {proven.back_s:.0f} s"
-            streams.line(f"{name}: off after {proven.off_s:.1f} s, {back}")
+            back = f"back after {duration(round(proven.back_s))}"
+            streams.line(f"{name}: off after {duration(proven.off_s)}, {back}")
     if left:
         streams.say(
             f"The fencing of {', '.join(left)} is not proven: do not rely on it."
@@ -367,9 +369,10 @@ def _outcome(
         soon_s = tiebreak.failover_s(site.timers, wait_s)
         paragraph(
             streams,
-            f"If a server dies, its guests start on the other after about {soon_s} s, "
-            f"or {soon_s + wait_s} s if it had the more important guests. If the two "
-            "lose each other, the one with these guests survives.",
+            "If a server dies, its guests start on the other after about "
+            f"{duration(soon_s)}, or {duration(soon_s + wait_s)} if it had the more "
+            "important guests. If the two lose each other, the one with these guests "
+            "survives.",
         )
     for sentence in shares.waits({one: ["guests"] for one in site.locking}):
         paragraph(streams, sentence)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from vmha.heartbeat.cluster import shares
 from vmha.heartbeat.command.tables import paragraph
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def advise_before_mount(streams: Streams) -> None:
     paragraph(
         streams,
         "If you put the guests on NFS, a failover also waits for the server's lease, "
-        f"by default {DEFAULT_LEASE_S} s.",
+        f"by default {duration(DEFAULT_LEASE_S, exact=True)}.",
     )
     _shorten(streams, "the NFS server", DEFAULT_LEASE_S)
 
@@ -63,8 +64,8 @@ def _shorten(streams: Streams, server: str, lease_s: int) -> None:
     """
     paragraph(
         streams,
-        f"To shorten the lease to {shares.SHORT_LEASE_S} s for all its clients, run "
-        f"this on {server} (if it is not Linux: docs/storage.md):",
+        f"To shorten the lease to {duration(shares.SHORT_LEASE_S, exact=True)} for "
+        f"all its clients, run this on {server} (if it is not Linux: docs/storage.md):",
     )
     grace_s = max(lease_s, DEFAULT_LEASE_S)
     settings = rf"[nfsd]\nlease-time={shares.SHORT_LEASE_S}\ngrace-time={grace_s}\n"

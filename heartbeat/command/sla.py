@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.text.durations import DAY
-from vmha.heartbeat.text.times import duration, moment
+from vmha.heartbeat.text.durations import DAY, duration
+from vmha.heartbeat.text.times import moment
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

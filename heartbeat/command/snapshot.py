@@ -12,7 +12,8 @@ from functools import partial
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
 from vmha.heartbeat.text import durations
-from vmha.heartbeat.text.times import duration, moment, stamp
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.times import moment, stamp
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -15,6 +15,8 @@ from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import MIB, size
 from vmha.heartbeat.text.times import moment, reprinted
 
 if TYPE_CHECKING:
@@ -208,7 +210,10 @@ def _show(
     if found.parting is not None:
         survivor, wait_s = found.parting
         said = f"If the nodes lose each other, {survivor} survives; if {survivor} fails"
-        paragraph(streams, f"{said}, the other one waits {wait_s:.0f} s.")
+        paragraph(
+            streams,
+            f"{said}, the other one waits {duration(round(wait_s), exact=True)}.",
+        )
     if failover is not None:
         last = f"Last failover: {moment(failover.at_s)}, {failover.sentence}."
         paragraph(streams, last)
@@ -307,9 +312,7 @@ def _age(margin: Margin) -> str:
     """Say how old a margin is that was not worked out now."""
     if margin.age_s < 1:
         return ""
-    age = (
-        f"{margin.age_s:.0f} s" if margin.age_s < 90 else f"{margin.age_s / 60:.0f} min"
-    )
+    age = duration(round(margin.age_s))
     return f" (forecast of {age} ago, still valid)"
 
 
@@ -334,11 +337,13 @@ def _health(node: NodeRow) -> str:
 
 
 def _memory(used_mib: int, has_mib: int | None) -> str:
-    """Return what is used, of how much if that is known; in MiB if both are small."""
-    amounts = [used_mib] if has_mib is None else [used_mib, has_mib]
-    mib, unit = (1, "MiB") if 0 < max(amounts) < 1024 else (1024, "GiB")
-    numbers = (f"{one / mib:.1f}".removesuffix(".0") for one in amounts)
-    return f"{'/'.join(numbers)} {unit}"
+    """Return what is used, of how much if that is known; a shared unit stands once."""
+    used = size(used_mib * MIB)
+    if has_mib is None:
+        return used
+    has = size(has_mib * MIB)
+    number, unit = used.split()
+    return f"{number if has.endswith(unit) else used}/{has}"
 
 
 def _fencing(node: str, found: Overview) -> str:

@@ -7,6 +7,7 @@ import argparse
 from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import BadUsage
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -96,7 +97,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         own = measurement.of_this_node(seconds, arguments.load, (), environ)
         streams.json(measurement.as_json(own))
         return 0
-    streams.progress(f"measuring for {seconds:g} s")
+    streams.progress(f"measuring for {duration(seconds, exact=True)}")
     answers = measurement.of_all_nodes(seconds, arguments.load, environ)
     if not answers.measured:
         raise _unmeasured(answers)
@@ -132,9 +133,9 @@ def _show(
     now_s = (running.token_ms + running.consensus_ms) / 1000
     tables.headline(
         streams,
-        f"Recommended: detect the loss of a node in {best_s:.1f} s.",
+        f"Recommended: detect the loss of a node in {duration(best_s)}.",
         "red" if too_short else "green",
-        f"Now it takes {now_s:.1f} s{', which is too short' if too_short else ''}.",
+        f"Now it takes {duration(now_s)}{', which is too short' if too_short else ''}.",
     )
     if running.token_ms < timers.token_ms and not too_short:
         tables.paragraph(streams, UNCONFIRMED)
@@ -168,7 +169,8 @@ def _rows(advice: Advice, seconds: float) -> tuple[tuple[str, str], ...]:
         ),
         (
             "Measured",
-            f"{seconds:.0f} s. Silences that come more rarely may be longer.",
+            f"{duration(round(seconds))}. Silences that come more rarely may be "
+            "longer.",
         ),
         ("Limit", LIMITS[advice.limit].format(node=advice.node)),
     )

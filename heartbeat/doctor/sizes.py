@@ -12,6 +12,7 @@ from vmha.heartbeat.clusterfile.sizes import Configs, NoSize, Size
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.text.sizes import of_mib
 
 REMEDY = (
     "Correct cpu and memory_mib in the cluster file and run vmha apply; without a "
@@ -32,7 +33,9 @@ def excess(cib: Cib, guest: str, defined: Size) -> str:
     if 0 < cpu < defined.cpu:
         found.append(f"{defined.cpu} processors, but the cluster counts {cpu}")
     if 0 < memory_mib < defined.memory_mib - ROUNDING_MIB:
-        found.append(f"{defined.memory_mib} MiB, but the cluster counts {memory_mib}")
+        found.append(
+            f"{of_mib(defined.memory_mib)}, but the cluster counts {of_mib(memory_mib)}"
+        )
     return f"its definition has {', and '.join(found)}" if found else ""
 
 

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from vmha.heartbeat.drill.fault import FREEZE, POWER, Fault
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -84,7 +85,10 @@ def _of_start(name: str, wanted: Prediction, found: Result) -> Iterator[Differen
         yield Difference("elsewhere", name, text)
     expected_s = wanted.outage_s[name]
     if after_s > SLACK * expected_s + SLACK_S:
-        text = f"was down for {after_s:.0f} s instead of {expected_s:.0f} s"
+        text = (
+            f"was down for {duration(round(after_s))} instead of "
+            f"{duration(round(expected_s))}"
+        )
         yield Difference("slow", name, text)
 
 

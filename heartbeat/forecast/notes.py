@@ -11,6 +11,7 @@ from typing import NamedTuple
 from vmha.agents.cib import number
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.obstacles import DEFAULT
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -126,4 +127,4 @@ def _of_memory(forecast: Forecast, outcomes: Iterable[Outcome]) -> Iterator[Note
         if free_mib is not None and free_mib < (comes_mib or 0):
             when = "now" if free_mib < 0 else "after a failure"
             over_mib = -free_mib if free_mib < 0 else (comes_mib or 0) - free_mib
-            yield Note("over-full", f"{node} by {over_mib} MiB {when}")
+            yield Note("over-full", f"{node} by {of_mib(over_mib)} {when}")

@@ -13,6 +13,7 @@ from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.forecast.guests import CPU, memory_name
 from vmha.heartbeat.forecast.obstacles import CAPACITY as OF_CAPACITY
 from vmha.heartbeat.forecast.outcome import NOT_HA
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -115,13 +116,18 @@ def _capacity(name: str, allowed: list[str], then: Situation) -> str:
     """Say what a guest needs, and the most that is free where it may run."""
     needs = then.rules.utilization[name]
     memory = memory_name(then.rules.cib)
-    for key, unit in ((memory, " MiB"), (CPU, " CPUs"), *((k, f" {k}") for k in needs)):
+    for key in (memory, CPU, *needs):
         free = {node: max(0, then.free(node, key)) for node in allowed}
         if needs.get(key, 0) > max(free.values()):
             node = max(free, key=lambda one: (free[one], one))
+            unit = "CPUs" if key == CPU else key
+            needed, most = (
+                of_mib(amount) if key == memory else f"{amount} {unit}"
+                for amount in (needs[key], free[node])
+            )
             return (
-                f"It needs {needs[key]}{unit}, but no allowed node has more than "
-                f"{free[node]}{unit} free ({node})."
+                f"It needs {needed}, but no allowed node has more than "
+                f"{most} free ({node})."
             )
     sizes = " and ".join(f"{number(str(v))} {k}" for k, v in sorted(needs.items()))
     each = ", ".join(

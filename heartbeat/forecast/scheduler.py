@@ -31,6 +31,7 @@ from vmha.agents.protocol.errors import NotInstalled, Refused, Unreachable
 from vmha.agents.protocol.process import PATH, Result
 from vmha.heartbeat.cluster import answers
 from vmha.heartbeat.cluster.observed import UNDER_WAY
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -186,7 +187,7 @@ class _Run:
             os.close(ended)
         if not is_done:
             raise Unreachable(
-                f"crm_simulate has not finished within {deadline.timeout_s:.0f} s: "
+                f"crm_simulate has not finished within {duration(deadline.timeout_s)}: "
                 "the cluster is large, or this machine is busy"
             )
         code = self._child.wait()

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, times
 from vmha.heartbeat.forecast.fencing import ASSUMED
 from vmha.heartbeat.render.marks import is_marked
 
@@ -190,8 +190,7 @@ def _digest(primitive: etree._Element, more: Mapping[str, str]) -> str:
 
 
 def _milliseconds(text: str) -> int:
-    seconds = text.removesuffix("s")
-    return int(seconds) * 1000 if seconds.isdigit() else 0
+    return round(1000 * (times.seconds(text) or 0))
 
 
 def _done(

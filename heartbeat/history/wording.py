@@ -19,6 +19,7 @@ from vmha.heartbeat.history.incident import (
 )
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import Event
+from vmha.heartbeat.text.durations import duration
 
 MOST_NAMED = 4
 VAGUE_S = 0.25
@@ -44,14 +45,9 @@ def named(names: Iterable[str], noun: str = "guest") -> str:
 
 def lasting(seconds: float, error_s: float = 0.0) -> str:
     """Return a time as exactly as it is known."""
-    about = "about " if error_s >= VAGUE_S else ""
-    if seconds < 120:
-        return f"{about}{seconds:.{0 if about else 1}f} s"
-    if seconds < 7200:
-        return f"{about}{seconds / 60:.0f} min"
-    if seconds < 172800:
-        return f"{about}{seconds / 3600:.1f} h"
-    return f"{about}{seconds / 86400:.0f} days"
+    if error_s >= VAGUE_S:
+        return f"about {duration(round(seconds))}"
+    return duration(round(seconds, 1))
 
 
 def down(outages: Sequence[Outage], whose: str = "") -> str:

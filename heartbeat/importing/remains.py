@@ -17,6 +17,7 @@ from vmha.heartbeat.render import backup, health, listener, tiebreak, timeouts
 from vmha.heartbeat.render.marks import MARK, is_marked
 from vmha.heartbeat.render.placement import SIZE
 from vmha.heartbeat.render.start_order import AFTER, DELAY, FORMER_ORDER, ORDER
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -109,8 +110,8 @@ def _operation(operation: etree._Element, memory: int) -> Iterator[str]:
     }.get(name)
     if ours_s is not None and given_s is not None and given_s > ours_s:
         yield (
-            f"operation {name} has a timeout of {given_s:g} s, and vmha would set "
-            f"{ours_s} s"
+            f"operation {name} has a timeout of {duration(given_s, exact=True)}, and "
+            f"vmha would set {duration(ours_s, exact=True)}"
         )
     if operation.get("on-fail"):
         yield f"operation {name} has on-fail={operation.get('on-fail')}"
@@ -121,7 +122,10 @@ def _of_device(operation: etree._Element) -> Iterator[str]:
     interval_s = seconds(operation.get("interval"))
     ours_s = timeouts.DEVICE_MONITOR_INTERVAL_S
     if interval_s is not None and interval_s > ours_s:
-        yield f"a monitor every {interval_s:g} s, and vmha would set {ours_s} s"
+        yield (
+            f"a monitor every {duration(interval_s, exact=True)}, and vmha would set "
+            f"{duration(ours_s, exact=True)}"
+        )
     if operation.get("timeout"):
         name = operation.get("name")
         yield f"operation {name} has a timeout of {operation.get('timeout')}"

@@ -25,6 +25,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.failures import refresh
 from vmha.heartbeat.forecast import scheduler
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -271,7 +272,7 @@ class Mover:
 
         self._cluster.amend(checked, Deadline(ASKS_S))
         if not self._cluster.settle(Deadline(SETTLES_S)):
-            raise Halted(f"Pacemaker has not finished within {SETTLES_S:.0f} s")
+            raise Halted(f"Pacemaker has not finished within {duration(SETTLES_S)}")
         after = observed.look(Deadline(ASKS_S), {})
         problems = failed(moves, Seen(before, after), self._may_restart)
         if problems:

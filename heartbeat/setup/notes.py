@@ -5,6 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address, ip_interface
 
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,7 +34,10 @@ def of_site(site: Site) -> Iterator[str]:
     offsets = [one.offset_s for one in machines]
     if max(offsets) - min(offsets) > CLOCKS_S + sum(one.error_s for one in machines):
         apart_s = max(offsets) - min(offsets)
-        yield f"The clocks are {apart_s:.0f} s apart: give all nodes a time server."
+        yield (
+            f"The clocks are {duration(round(apart_s))} apart: give all nodes a time "
+            "server."
+        )
     if len(next(iter(site.addresses.values()), ())) == 1:
         yield (
             "The nodes share one network only: if it fails, they lose each other. A "

@@ -20,6 +20,7 @@ from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup.machine import fenced
 from vmha.heartbeat.setup.plan import Site, unproven
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -100,12 +101,12 @@ class Proof:
         others = [name for name in self._names if name != node]
         records = [self._nodes.run(o, RECORDS, Deadline(SEES_S)) for o in others]
         off_s = seen_off_s(float(ordered), "\n".join(records), node)
-        tell(f"{node} was off after {off_s:.1f} s; waiting until it is back")
+        tell(f"{node} was off after {duration(off_s)}; waiting until it is back")
         self._wait(partner, node, False, waiting.part(NOTICED_S))
         if not self._wait(partner, node, True, waiting):
             raise Unreachable(
                 f"{node} was proven off, but is not back in the cluster after "
-                f"{BOOT_S} s: look at its console"
+                f"{duration(BOOT_S, exact=True)}: look at its console"
             )
         return Proven(node, off_s, waiting.elapsed_s())
 

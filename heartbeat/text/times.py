@@ -1,4 +1,4 @@
-"""Times and durations for people: the one printer and the one reader.
+"""Times for people: the one printer and the one reader.
 
 A printed time carries its offset from UTC, so it means the same moment in every option,
 on every node. Only a time without an offset depends on the option: ``until`` takes it
@@ -15,8 +15,6 @@ from contextlib import suppress
 
 from vmha.heartbeat.text import durations
 
-UNITS = (("days", 86400.0, 172800.0), ("h", 3600.0, 7200.0), ("min", 60.0, 90.0))
-"""Each with its length, and from how many seconds on it is used."""
 EXAMPLE = "2026-12-17 03:00:00+01:00"
 PRINTED = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d[+-]\d\d:\d\d"
 """Finds a ``moment`` in a text."""
@@ -30,21 +28,6 @@ _ISO_8601 = r"""(?aix)
     )?"""
 _SECONDS = r"(?a)\d{10}(\.\d+)?"
 """Since 1970, as ``--json`` prints a time."""
-
-
-def duration(seconds: float) -> str:
-    """Return 0, 50 ms, 6.1 s, 21.6 min, 3.5 h or 12 days."""
-    sign, size = "-" if seconds < 0 else "", abs(seconds)
-    for unit, length_s, least_s in UNITS:
-        if size >= least_s:
-            return f"{sign}{_short(size / length_s)} {unit}"
-    if size >= 0.95:
-        return f"{sign}{_short(size)} s"
-    return f"{sign}{size * 1000:.0f} ms" if size >= 0.001 else "0"
-
-
-def _short(number: float) -> str:
-    return f"{number:.1f}".removesuffix(".0")
 
 
 def moment(at_s: float) -> str:

@@ -10,6 +10,7 @@ import zlib
 from typing import NamedTuple
 
 from vmha.heartbeat.records.copies import AHEAD_S, ancestors
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -61,7 +62,7 @@ def base(copies: Sequence[Copy], disks: Collection[Disk], now_s: float) -> Base:
     if age_s < -AHEAD_S:
         return Base(None, "the last full copy is dated in the future")
     if age_s >= OLDEST_S * share:
-        return Base(None, f"the last full copy is {age_s / 86400:.1f} days old")
+        return Base(None, f"the last full copy is {duration(age_s)} old")
     return Base(last)
 
 

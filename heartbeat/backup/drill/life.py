@@ -20,6 +20,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.text import printable
 from vmha.heartbeat.records.trials import FAILED, PASSED, POSTPONED, UNCONFIRMED
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -87,12 +88,14 @@ class Boot:
                 mute = self._mute(sign.program, deadline)
             except Absent:
                 took_s = deadline.elapsed_s()
-                return Result(FAILED, f"it ended after {took_s:.0f} s{self._last()}")
+                return Result(
+                    FAILED, f"it ended after {duration(round(took_s))}{self._last()}"
+                )
             if said or mute:
                 return Result(PASSED if said else UNCONFIRMED, said or mute)
             if deadline.expired():
                 who = "the program" if sign.program else "its guest agent"
-                text = f"{who} gave no sign of life within {sign.timeout_s:.0f} s"
+                text = f"{who} gave no sign of life within {duration(sign.timeout_s)}"
                 return Result(FAILED, f"{text}{self._last()}")
             deadline.sleep(POLL_S)
 
@@ -108,7 +111,8 @@ class Boot:
             who = os.path.basename(program)
         else:
             is_well, who = self._has_agent and self._answers(), "its guest agent"
-        return f"{who} answered after {deadline.elapsed_s():.0f} s" if is_well else ""
+        took = duration(round(deadline.elapsed_s()))
+        return f"{who} answered after {took}" if is_well else ""
 
     def _answers(self) -> bool:
         limit = Deadline(ANSWERS_S)
@@ -125,8 +129,8 @@ class Boot:
             return ""
         counters = health.counters(self._connection, Deadline(ANSWERS_S), self._domain)
         return (
-            f"it ran for {deadline.elapsed_s():.0f} s (requests to its disks: "
-            f"{counters.disk}), and has no guest agent that could say more"
+            f"it ran for {duration(round(deadline.elapsed_s()))} (requests to its "
+            f"disks: {counters.disk}), and has no guest agent that could say more"
         )
 
     def _last(self) -> str:

@@ -26,6 +26,7 @@ from vmha.heartbeat.backup.drill.life import Boot, Result, Sign
 from vmha.heartbeat.backup.progress import SPARE_BYTES
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.trials import FAILED
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -150,7 +151,7 @@ class Trials:
         """Return why a drill must end now, "" if it need not."""
         self._enclosure.check()
         if available_mib() < LEAST_MIB:
-            return f"the node has less than {LEAST_MIB} MiB of memory left"
+            return f"the node has less than {of_mib(LEAST_MIB)} of memory left"
         if shutil.disk_usage(self._root).free < SPARE_BYTES:
             return f"{self._root} has hardly any room left"
         return ""

@@ -32,6 +32,7 @@ from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.backup.progress import io_bytes
 from vmha.heartbeat.cluster import private
 from vmha.heartbeat.records.copies import Owner, named_s
+from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.times import recorded
 
 TYPE_CHECKING = False
@@ -213,7 +214,7 @@ class Repository:
                     if time.monotonic() - moved_s > self._stalls_s:
                         raise Unreachable(
                             f"{self._place} has taken no data for "
-                            f"{self._stalls_s / 60:.0f} min"
+                            f"{duration(self._stalls_s)}"
                         )
             finally:
                 if child.returncode is None:

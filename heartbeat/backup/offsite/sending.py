@@ -19,7 +19,7 @@ from vmha.heartbeat.backup.offsite.repository import Repository, Snapshot
 from vmha.heartbeat.backup.progress import Say, Watch
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.copies import Copy, ancestors, newest_verified, noted
-from vmha.heartbeat.text.times import duration
+from vmha.heartbeat.text.durations import HOUR, duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -104,7 +104,8 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
     if lasts_s > 3600 * every_h:
         warn(
             f"{guest}: sending this copy will take about {duration(lasts_s)}, as fast "
-            f"as the last ones, but one is made every {every_h} h"
+            "as the last ones, but one is made every "
+            f"{duration(every_h * HOUR, exact=True)}"
         )
     repository = Repository(store.settings.offsite_file)
     before = owners.own(repository, repository.snapshots(guest), store.owner)

@@ -27,6 +27,7 @@ from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.safeguard import Safeguard
 from vmha.heartbeat.backup.snapshot import snapshot, stored
 from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -168,7 +169,7 @@ def opened(guest: str) -> Iterator[RunningGuest]:
 
 
 def _too_long(guest: str, expected_s: float) -> str:
-    what = f"{guest} would stand still for about {expected_s:.0f} s"
+    what = f"{guest} would stand still for about {duration(round(expected_s))}"
     if expected_s > LONGEST_S:
         return (
             f"{what}, because its disks are large: make a copy instead, which takes "

@@ -20,6 +20,7 @@ from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.evidence import Evidence, Reading
 from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
 from vmha.heartbeat.render.scores import UNMANAGED_PRIORITY
+from vmha.heartbeat.text.durations import duration
 
 
 @check(
@@ -125,14 +126,14 @@ def clock_difference(evidence: Evidence) -> Iterator[Answer]:
         if least_s > BEARABLE_S:
             side = "ahead of" if offset_s > 0 else "behind"
             text = (
-                f"its clock is {abs(offset_s):.1f} s {side} that of the machine "
+                f"its clock is {duration(abs(offset_s))} {side} that of the machine "
                 "that runs vmha check"
             )
             yield Finding(f"node {node}", text)
         elif facts.within_s > 10 * BEARABLE_S:
             reason = (
-                f"its answer took {2 * facts.within_s:.0f} s, too long to compare "
-                "the clocks"
+                f"its answer took {duration(round(2 * facts.within_s))}, too long to "
+                "compare the clocks"
             )
             yield Unknown(f"node {node}", reason)
     for node, clock in evidence.parts("time"):

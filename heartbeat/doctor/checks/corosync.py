@@ -17,6 +17,7 @@ from vmha.heartbeat.doctor.check import (
 )
 from vmha.heartbeat.doctor.evidence import Evidence, Reading
 from vmha.heartbeat.forecast.notes import counted
+from vmha.heartbeat.text.durations import duration
 
 SLOW_S = 6.0
 """A detection that is worth a hint."""
@@ -46,7 +47,7 @@ def corosync_token(evidence: Evidence) -> Iterator[Answer]:
             yield Unknown(f"node {node}", "Corosync does not show its timers")
             continue
         cost_s = (token_ms + consensus_ms) / 1000
-        cost = f"a dead node is detected after {cost_s:.1f} s"
+        cost = f"a dead node is detected after {duration(cost_s)}"
         if consensus_ms < int(token_ms * 6 / 5):
             text = (
                 f"consensus is {consensus_ms:.0f} ms, less than 1.2 x the "

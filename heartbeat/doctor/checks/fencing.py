@@ -11,6 +11,7 @@ from vmha.heartbeat.doctor.check import CIB, FACTS, Finding, Severity, check
 from vmha.heartbeat.doctor.cib import Resource, seconds
 from vmha.heartbeat.doctor.evidence import Evidence
 from vmha.heartbeat.render import tiebreak
+from vmha.heartbeat.text.durations import duration
 
 # As vmha's agents, ipmitool, fence_ipmilan and Redfish services put it. Pacemaker keeps
 # only the sentence of a failed monitor, and fence agents have no codes for causes.
@@ -132,14 +133,15 @@ def fence_timeout(evidence: Evidence) -> Iterator[Finding]:
             if given_s < needed_s:
                 yield Finding(
                     f"fence device {device.id}",
-                    f"the timeout of {action} is {given_s:g} s; a monitor took "
-                    f"{slowest_s:.1f} s {where}, so it may need {needed_s:.0f} s",
+                    f"the timeout of {action} is {duration(given_s, exact=True)}; a "
+                    f"monitor took {duration(slowest_s)} {where}, so it may need "
+                    f"{duration(round(needed_s), exact=True)}",
                 )
             elif given_s < own_s:
                 yield Finding(
                     f"fence device {device.id}",
-                    f"the timeout of {action} is {given_s:g} s, but the device's own "
-                    f"parameters allow {own_s:g} s",
+                    f"the timeout of {action} is {duration(given_s, exact=True)}, but "
+                    f"the device's own parameters allow {duration(own_s, exact=True)}",
                 )
 
 
@@ -260,9 +262,9 @@ def _too_short(evidence: Evidence, wait_s: float) -> Iterator[Finding]:
         for node, took_s in fencing.numbers("fenced_s").items():
             if tiebreak.is_too_short(wait_s, took_s):
                 text = (
-                    f"its last fencing took {took_s:.1f} s, but it waits only "
-                    f"{wait_s:.0f} s before it fences the other node: set "
-                    f"quorum.tie_break_s to {tiebreak.wait_s(took_s)}"
+                    f"its last fencing took {duration(took_s)}, but it waits only "
+                    f"{duration(round(wait_s), exact=True)} before it fences the "
+                    f"other node: set quorum.tie_break_s to {tiebreak.wait_s(took_s)}"
                 )
                 yield Finding(f"node {node}", text, Severity.WARNING)
 

@@ -20,6 +20,7 @@ from vmha.heartbeat.doctor.checks.operations import timeout_s
 from vmha.heartbeat.doctor.evidence import Evidence, Reading
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.render import timeouts
+from vmha.heartbeat.text.durations import duration
 
 BEARABLE_S = 30
 """A lease up to this is only a hint: some appliances have it as their default."""
@@ -77,8 +78,9 @@ def start_timeout(evidence: Evidence) -> Iterator[Finding]:
         if wait_s and given_s < needed_s:
             yield Finding(
                 f"guest {guest.id}",
-                f"the timeout of start is {given_s:g} s; with a wait of {wait_s} s for "
-                f"locks it must be at least {needed_s} s",
+                f"the timeout of start is {duration(given_s, exact=True)}; with a "
+                f"wait of {duration(wait_s, exact=True)} for locks it must be at "
+                f"least {duration(needed_s, exact=True)}",
             )
 
 

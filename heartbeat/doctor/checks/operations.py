@@ -21,6 +21,8 @@ from vmha.heartbeat.doctor.evidence import Evidence
 from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.render import timeouts
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import of_mib
 
 ON_FAIL = "on-fail"
 IGNORE, BLOCK = "ignore", "block"
@@ -164,8 +166,8 @@ def guest_timeouts(evidence: Evidence) -> Iterator[Finding]:
         if stop_s < STOP_S + memory / timeouts.FREED_MIB_PER_S:
             yield Finding(
                 f"guest {guest.id}",
-                f"the timeout of stop is {stop_s:g} s: a guest that takes longer to "
-                "shut down is powered off, or its node is fenced",
+                f"the timeout of stop is {duration(stop_s, exact=True)}: a guest that "
+                "takes longer to shut down is powered off, or its node is fenced",
             )
         if is_true(guest.meta.get("allow-migrate")) and memory:
             yield from _migration(evidence, guest, memory)
@@ -186,8 +188,9 @@ def _migration(evidence: Evidence, guest: Resource, memory: int) -> Iterator[Fin
     if given_s < needed_s:
         yield Finding(
             f"guest {guest.id}",
-            f"the timeout of migrate_to is {given_s:g} s; {memory} MiB at "
-            f"{speed:.0f} MiB/s ({source}) take about {needed_s:.0f} s",
+            f"the timeout of migrate_to is {duration(given_s, exact=True)}; "
+            f"{of_mib(memory)} at {speed:.0f} MiB/s ({source}) take about "
+            f"{duration(round(needed_s), exact=True)}",
         )
 
 

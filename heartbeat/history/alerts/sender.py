@@ -27,6 +27,7 @@ from vmha.heartbeat.history.alerts.message import compose
 from vmha.heartbeat.history.alerts.news import News
 from vmha.heartbeat.history.alerts.spool import Spool
 from vmha.heartbeat.records.alerts import FOLDERS
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -248,7 +249,7 @@ class Sender:
                 self._own = self._own._replace(failures=failures)
                 self._log.error(
                     f"the message to {target} was not sent: {error}; it is tried "
-                    f"again in {retry.pause_s:.0f} s"
+                    f"again in {duration(round(retry.pause_s))}"
                 )
                 return now_s + retry.pause_s
             failures = {t: why for t, why in self._own.failures.items() if t != target}

@@ -19,7 +19,9 @@ from vmha.heartbeat.history.report import picture
 from vmha.heartbeat.history.report.answer import answer
 from vmha.heartbeat.history.report.contents import Contents
 from vmha.heartbeat.history.sla import Account
-from vmha.heartbeat.text.times import duration, moment
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import MIB, size
+from vmha.heartbeat.text.times import moment
 
 TEMPLATE = "page.html"
 NODES = (FAILOVER, DRILL)  # worth a line even if no guest was down
@@ -43,6 +45,7 @@ def page(now: Contents) -> str:
         lstrip_blocks=True,
     )
     environment.filters.update(duration=duration, moment=moment, lasted=Outage.lasted_s)
+    environment.filters["memory"] = lambda size_mib: size(size_mib * MIB)
     text: str = environment.get_template(TEMPLATE).render(_shown(now))
     return text
 
@@ -106,7 +109,7 @@ def _interrupted(accounts: Iterable[Account]) -> list[Account]:
 
 
 def _capacity(now: Contents) -> dict[str, float] | None:
-    """Return memory in GiB: used, and left without the largest server.
+    """Return memory in MiB: used, and left without the largest server.
 
     None if there is no second server, or one has no known capacity.
     """
@@ -115,4 +118,4 @@ def _capacity(now: Contents) -> dict[str, float] | None:
     if len(known) < max(2, len(sizes)):
         return None
     used = sum(one.used_mib for one in now.servers)
-    return {"used": used / 1024, "left": (sum(known) - max(known)) / 1024}
+    return {"used": used, "left": sum(known) - max(known)}

@@ -17,7 +17,8 @@ from vmha.heartbeat.history.incident import (
     Incident,
     milestones,
 )
-from vmha.heartbeat.text.times import day, duration, moment
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.times import day, moment
 
 LANES = {
     FAILOVER: "Servers that failed",

@@ -14,6 +14,7 @@ from vmha.heartbeat.operations.hardware import cards, limits
 from vmha.heartbeat.operations.hardware.cards import Card
 from vmha.heartbeat.operations.hardware.definition import KIB, Hardware
 from vmha.heartbeat.render.model import Limits
+from vmha.heartbeat.text.sizes import of_mib
 
 MODULE_KIB = 128 * KIB
 """Linux takes memory in blocks of 128 MiB (memory-hotplug.rst in its documentation)."""
@@ -148,20 +149,23 @@ def _of_memory(guest: str, wanted_kib: int, now: Running) -> Iterator[Refusal]:
     if wanted_kib == has.memory_kib:
         return
     more_kib = wanted_kib - has.total_kib
-    text = f"{wanted_kib // KIB} MiB of memory need a restart: {guest} was started with"
+    text = (
+        f"{of_mib(wanted_kib // KIB)} of memory need a restart: {guest} was started "
+        "with"
+    )
     if more_kib > 0 and (len(has.modules) >= has.slots):
         yield Refusal(
             "memory-needs-restart",
-            f"{text} {has.total_kib // KIB} MiB, and no slot for more is free. Raise "
-            "<memory>, or add <maxMemory slots='16'>, in its definition on every node, "
-            "then restart it",
+            f"{text} {of_mib(has.total_kib // KIB)}, and no slot for more is free. "
+            "Raise <memory>, or add <maxMemory slots='16'>, in its definition on "
+            "every node, then restart it",
         )
     elif wanted_kib > max(has.total_kib, has.largest_kib):
         most_mib = has.largest_kib // KIB
         yield Refusal(
             "memory-needs-restart",
-            f"{text} at most {most_mib} MiB. Raise <maxMemory> in its definition on "
-            "every node, then restart it",
+            f"{text} at most {of_mib(most_mib)}. Raise <maxMemory> in its definition "
+            "on every node, then restart it",
         )
     elif more_kib > 0 and (misfit := _of_module(guest, more_kib, has)):
         yield misfit
@@ -174,15 +178,15 @@ def _of_memory(guest: str, wanted_kib: int, now: Running) -> Iterator[Refusal]:
     if 0 <= now.spare_kib < less_kib:
         yield Refusal(
             "memory-in-use",
-            f"{guest} uses its memory: it can give away {now.spare_kib // KIB} MiB, "
-            f"not {less_kib // KIB}",
+            f"{guest} uses its memory: it can give away "
+            f"{of_mib(now.spare_kib // KIB)}, not {of_mib(less_kib // KIB)}",
         )
     elif now.has_balloon and now.spare_kib < 0 and less_kib > wanted_kib:
         half_mib = -(-has.memory_kib // (2 * KIB))
         yield Refusal(
             "memory-unknown",
             f"{guest} does not report how much memory it uses, so at most half is "
-            f"taken at once: ask for {half_mib} MiB or more",
+            f"taken at once: ask for {of_mib(half_mib)} or more",
         )
 
 
@@ -197,16 +201,16 @@ def _of_module(guest: str, more_kib: int, has: Hardware) -> Refusal | None:
     if modules_kib % step_kib:
         return Refusal(
             "memory-needs-restart",
-            f"more memory needs a restart: the memory modules of {guest} do not add up "
-            f"to a multiple of {step_kib // KIB} MiB. Replace them by a larger <cell> "
-            "in its definition on every node, then restart it",
+            f"more memory needs a restart: the memory modules of {guest} do not add "
+            f"up to a multiple of {of_mib(step_kib // KIB)}. Replace them by a larger "
+            "<cell> in its definition on every node, then restart it",
         )
     if more_kib % step_kib:
         low_kib = has.total_kib + more_kib // step_kib * step_kib
         return Refusal(
             "memory-step",
-            f"memory is added to {guest} in steps of {step_kib // KIB} MiB: ask for "
-            f"{low_kib // KIB} or {(low_kib + step_kib) // KIB} MiB",
+            f"memory is added to {guest} in steps of {of_mib(step_kib // KIB)}: ask "
+            f"for {of_mib(low_kib // KIB)} or {of_mib((low_kib + step_kib) // KIB)}",
         )
     return None
 
@@ -250,12 +254,13 @@ def differences(
             had_mib = nodes[node].hardware.total_kib // KIB
             yield Refusal(
                 "definition-differs",
-                f"the definition of {guest} on {node} has {had_mib} MiB of memory, and "
-                "the guest was started with another size: restart it first",
+                f"the definition of {guest} on {node} has {of_mib(had_mib)} of "
+                "memory, and the guest was started with another size: restart it "
+                "first",
             )
     if len({(has.size, has.total_kib) for has in after.values()}) > 1:
         said = "; ".join(
-            f"{node}: {has.cpu} processors, {has.memory_kib // KIB} MiB"
+            f"{node}: {has.cpu} processors, {of_mib(has.memory_kib // KIB)}"
             for node, (has, *_) in sorted(nodes.items())
         )
         yield Refusal(

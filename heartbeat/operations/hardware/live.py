@@ -13,6 +13,7 @@ from vmha.heartbeat.cluster import checkpoints
 from vmha.heartbeat.operations.hardware import cards, definition, limits, slots
 from vmha.heartbeat.operations.hardware.change import Disk, Running
 from vmha.heartbeat.operations.hardware.definition import KIB, Hardware, module
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -125,8 +126,8 @@ class Live:
         while seen_kib < kib * LEAST_SEEN:
             if still.expired():
                 raise Refused(
-                    f"{self._who} uses only {seen_kib // KIB} of the new {kib // KIB} "
-                    f"MiB of memory: see its kernel's log. {ONLINE}"
+                    f"{self._who} uses only {of_mib(seen_kib // KIB)} of the new "
+                    f"{of_mib(kib // KIB)} of memory: see its kernel's log. {ONLINE}"
                 )
             still.sleep(POLL_S)
             more_kib = self._report(root).total_kib - had_kib
@@ -234,7 +235,7 @@ def _without(some: tuple[int, ...], others: tuple[int, ...]) -> list[int]:
 
 def _words(has: Hardware) -> str:
     """Return hardware for a message."""
-    found = [f"{has.cpu} processors", f"{has.memory_kib // KIB} MiB"]
+    found = [f"{has.cpu} processors", of_mib(has.memory_kib // KIB)]
     found += [f"card {mac}" for mac in has.macs]
     set_limits = limits.effective(has.limits)
     found += [f"limits {set_limits}"] if set_limits else []

@@ -35,6 +35,7 @@ from vmha.heartbeat.operations.hardware.cards import Card, Networks, Wanted
 from vmha.heartbeat.operations.hardware.change import Asked, Definition, Running
 from vmha.heartbeat.operations.hardware.definition import KIB
 from vmha.heartbeat.operations.hardware.journal import Change, Resized
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -256,5 +257,5 @@ def _reasons(
     more_kib = after.memory_kib - running.hardware.memory_kib
     if 0 <= running.free_kib < more_kib:
         free_mib = running.free_kib // KIB
-        text = f"{node} has only {free_mib} MiB of memory available"
+        text = f"{node} has only {of_mib(free_mib)} of memory available"
         yield Refusal("host-memory", text, can_force=True)

@@ -15,6 +15,7 @@ from vmha.heartbeat.operations.maintenance import job
 from vmha.heartbeat.operations.maintenance.job import State
 from vmha.heartbeat.operations.maintenance.recovery import absence
 from vmha.heartbeat.operations.moves import Halted
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -64,8 +65,8 @@ class Work:
             steady = 0 if self.why else steady + 1
             if steady < STEADY and deadline.expired():
                 raise Halted(
-                    f"{self._node} is not back after {deadline.timeout_s / 60:.0f} "
-                    f"min: {self.why or 'it was not steady yet'}"
+                    f"{self._node} is not back after {duration(deadline.timeout_s)}: "
+                    f"{self.why or 'it was not steady yet'}"
                 )
             deadline.sleep(PAUSE_S)
 

@@ -98,13 +98,13 @@ def test_a_program_that_fails_gives_its_reason_and_no_checksum(tmp_path):
 
 
 def test_bytes_rate_and_time_left_go_on_while_the_share_stands_still():
-    said, times = [], iter([0, 400, 500, 600])
+    said, times = [], iter([0, 400, 800, 900])
     watch = Watch("vda", said.append, clock=times.__next__)
-    for share, done_gib in ((0, 0), (0.01, 40), (0.01, 50)):
+    for share, done_gib in ((0, 0), (0.01, 40), (0.01, 80)):
         watch(share, done_gib * GIB, "copying")
     watch(0, 0, "comparing")
     assert said[1:] == [
-        "vda: copying 1 %, 40 GiB, 102.4 MiB/s, 11:00:00 left",
-        "vda: copying 1 %, 50 GiB, 102.4 MiB/s, 10:58:20 left",
+        "vda: copying 1 %, 40 GiB, 102.4 MiB/s, 11 h left",
+        "vda: copying 1 %, 80 GiB, 102.4 MiB/s, 10.9 h left",
         "vda: comparing 0 %",
     ]

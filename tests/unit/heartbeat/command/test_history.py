@@ -54,7 +54,7 @@ def test_the_first_line_says_what_happened_and_how_long_each_guest_was_down() ->
     code, text = said("--last", "failover")
     first = text.splitlines()[0]
     assert code == 0
-    assert all(word in first for word in ("node2", "db1", "4.0 s"))
+    assert all(word in first for word in ("node2", "db1", "for 4 s"))
     assert "Cause: " in text
 
 

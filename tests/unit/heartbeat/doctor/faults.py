@@ -213,7 +213,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
         ),
         (
             slow_token,
-            "after 8.0 s; vmha timing measures whether less is possible",
+            "after 8 s; vmha timing measures whether less is possible",
         ),
     ],
     **THROTTLE,
@@ -390,7 +390,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     ],
     "guest-timeouts": [
         (lambda ill: ill.timeout("web1", "stop", "20s"), "timeout of stop is 20 s"),
-        (slow_migration, "timeout of migrate_to is 10 s; 4096 MiB"),
+        (slow_migration, "timeout of migrate_to is 10 s; 4 GiB"),
     ],
     "disk-locks": [(shared_disks, "web1 have shared disks")],
     "virtualdomain-leftovers": [

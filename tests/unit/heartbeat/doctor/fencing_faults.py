@@ -183,7 +183,7 @@ FENCING: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
             lambda ill: ill.tell(
                 "n2", "fencing", "devices", "vmha-fence-n1", "took_s", value=21.0
             ),
-            "a monitor took 21.0 s from n2",
+            "a monitor took 21 s from n2",
         ),
     ],
     "bmc-on-shared-power": [(shared_feed, "vmha-rack r1 supplies power to 2 nodes")],

@@ -23,6 +23,6 @@ def on(mount, start=""):
 
 LOCKS = {
     "lock-wait": [(on(nfs()), "for 90 s"), (on(nfs(version="3")), "has booted")],
-    "start-timeout": [(on(nfs(), "90s"), "at least 120 s")],
+    "start-timeout": [(on(nfs(), "90s"), "at least 2 min")],
     "locks-local": [(on(nfs(version="3", local_lock="all")), "second copy")],
 }

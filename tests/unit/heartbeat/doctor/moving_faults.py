@@ -34,7 +34,7 @@ def grown(ill, cpu, memory_mib):
 
 MOVING = {
     "guest-size": [
-        (lambda ill: grown(ill, 2, 8192), "web1: its definition has 8192 MiB, but"),
+        (lambda ill: grown(ill, 2, 8192), "web1: its definition has 8 GiB, but"),
         (lambda ill: grown(ill, 4, 4096), "4 processors, but the cluster counts 2"),
     ],
     "guest-firmware": [(local_variables, "guest web1: on n1, n2, n3: its UEFI")],

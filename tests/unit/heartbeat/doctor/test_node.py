@@ -213,7 +213,7 @@ def test_questions_that_hang_or_fail_take_nothing_from_the_others() -> None:
     assert str(told["b"]) == "no"
     assert "KeyError" in str(told["c"])
     assert isinstance(told["a"], AgentError)
-    assert "no answer within 1.0 s" in str(told["a"])
+    assert "no answer within 1 s" in str(told["a"])
 
 
 @pytest.mark.parametrize(

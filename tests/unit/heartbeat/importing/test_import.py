@@ -180,7 +180,7 @@ def test_what_a_file_has_no_words_for_is_told_once_for_all_that_share_it() -> No
     assert not any("backup" in text for text in made.left_out), "the file has that"
     assert "guest a, guest b: meta attribute migration-threshold=3" in made.left_out
     assert (
-        "guest a: operation stop has a timeout of 900 s, and vmha would set 190 s"
+        "guest a: operation stop has a timeout of 15 min, and vmha would set 190 s"
         in (made.left_out)
     )
 
@@ -192,7 +192,7 @@ def test_how_a_fence_device_is_watched_otherwise_is_told() -> None:
     operations.append(element("op", **words))
     made, _ = brought(document(strip))
     assert made.left_out == (
-        "device strip: a monitor every 3600 s, and vmha would set 60 s",
+        "device strip: a monitor every 60 min, and vmha would set 60 s",
         "device strip: operation monitor has a timeout of 90s",
     )
 
