@@ -11,16 +11,19 @@ from __future__ import annotations
 
 import copy
 import os
+from contextlib import suppress
 from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.protocol.formats import BadRecord, Format
 from vmha.heartbeat.apply.target import canonical
 from vmha.heartbeat.render.cib import container_id
 from vmha.heartbeat.render.marks import PROVEN
 
 FOLDER = "/var/lib/vmha/undo"
 KEPT = 20
+FORMAT = Format("undo journal", remedy="move it away to undo the apply before it")
 PRIVATE_FILE, PRIVATE_FOLDER = 0o600, 0o700
 _PROOF = f"instance_attributes/nvpair[@name='{PROVEN}']"
 
@@ -172,18 +175,19 @@ class Journal:
         path = self._path(max(numbers, default=0) + 1)
         files.write_atomically(path, _text(made, words), PRIVATE_FILE)
         for name in self._names()[:-KEPT]:
-            os.unlink(os.path.join(self._folder, name))
+            old = os.path.join(self._folder, name)
+            with suppress(BadRecord):  # one that cannot be read stays
+                _read(old)
+                os.unlink(old)
         return path
 
     def latest(self) -> tuple[str, list[Step], dict[str, str]] | None:
-        """Return the newest file's path and content, None where there is none."""
+        """Return the newest file's path and content, if any; raises BadRecord."""
         names = self._names()
         if not names:
             return None
         path = os.path.join(self._folder, names[-1])
-        root = etree.parse(path).getroot()
-        words = {str(name): str(value) for name, value in root.attrib.items()}
-        return path, [_step(one) for one in root], words
+        return (path, *_read(path))
 
     def drop(self, path: str) -> None:
         """Forget an apply that was taken back, or that never came about."""
@@ -211,6 +215,19 @@ def _text(made: list[Step], words: dict[str, str]) -> str:
             if element is not None:
                 etree.SubElement(one, tag).append(copy.deepcopy(element))
     return etree.tostring(root, encoding="unicode", pretty_print=True)
+
+
+def _read(path: str) -> tuple[list[Step], dict[str, str]]:
+    try:
+        root = etree.parse(path).getroot()
+    except etree.XMLSyntaxError as error:
+        raise FORMAT.damaged(path, "it is not well-formed XML") from error
+    FORMAT.check(root.get(FORMAT.key), path)
+    incomplete = "step[not(@container and @id and (before or after))]"
+    if root.tag != "undo" or root.xpath(incomplete):
+        raise FORMAT.damaged(path, "it is not a list of whole steps")
+    words = {str(name): str(value) for name, value in root.attrib.items()}
+    return [_step(step) for step in root.iterfind("step")], words
 
 
 def _step(element: etree._Element) -> Step:

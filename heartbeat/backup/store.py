@@ -16,6 +16,7 @@ from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, read_text
+from vmha.agents.protocol.formats import Newer
 from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.records.copies import Copy, Owner
 from vmha.heartbeat.render.backup import backed_up, invalid
@@ -136,7 +137,7 @@ class Store:
             if place.name not in names:
                 try:
                     copies.at(place)  # a backup may have ended since
-                except copies.Newer as error:
+                except Newer as error:
                     reasons[place.name] = str(error)
                 except Refused:
                     if record.exists():
@@ -176,10 +177,16 @@ class Store:
                     raise
         return read
 
-    def trials(self) -> list[Trial]:
-        """Return the guest's own drills, the newest first; raises AgentError."""
-        found = trials.read(self.settings.folder, Deadline(ANSWERS_S), self.guest)
-        return trials.own(found.get(self.guest, []), self.owner, self.read())
+    def trials(self, say: Callable[[str], None]) -> list[Trial]:
+        """Return the guest's own drills, the newest first; raises AgentError.
+
+        ``say`` gets a sentence for each drill that cannot be read.
+        """
+        folder = self.settings.folder
+        drills, unreadable = trials.read(folder, Deadline(ANSWERS_S), self.guest)
+        for error in unreadable.get(self.folder.name, ()):
+            say(str(error))
+        return trials.own(drills.get(self.guest, []), self.owner, self.read())
 
 
 def whose(copy: Copy) -> str:

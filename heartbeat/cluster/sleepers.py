@@ -10,6 +10,7 @@ import time
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.formats import BadRecord, Format
 from vmha.heartbeat.render.marks import POWER
 
 TYPE_CHECKING = False
@@ -31,17 +32,22 @@ BOOT_S = 1800
 The self-test of a large server alone can take 15 minutes.
 """
 OFF_ON_PURPOSE = (ASLEEP, WAKING)
+FORMAT = Format("power state", remedy="delete it")
 
 
 class Rest(NamedTuple):
     """What ``vmha power`` has last done with a node, and when.
 
     It is not put to sleep again before ``until_s``. Both are seconds since 1970.
+    ``further`` are fields that a newer vmha has added. ``problem`` says why the
+    attribute cannot be read.
     """
 
     state: str = AWAKE
     since_s: float = 0.0
     until_s: float = 0.0
+    further: tuple[str, ...] = ()
+    problem: str = ""
 
     def is_late(self, now_s: float) -> bool:
         """Return whether a node that was switched on should be back by now."""
@@ -53,15 +59,25 @@ def read(cib: Configuration) -> dict[str, Rest]:
     found = {}
     for node, element in cib.members.items():
         value = cib.pairs(element, "instance_attributes").get(POWER, AWAKE)
-        state, *times = value.split(":")
-        is_known = state in STATES and all(one.isdecimal() for one in times)
-        found[node] = Rest(state, *map(float, times[:2])) if is_known else Rest(NEVER)
+        try:
+            found[node] = _parsed(value, f"the attribute {POWER} of {node}")
+        except BadRecord as error:
+            found[node] = Rest(NEVER, problem=str(error))
     return found
 
 
-def text(rest: Rest) -> str:
-    """Return the attribute's value."""
-    return f"{rest.state}:{rest.since_s:.0f}:{rest.until_s:.0f}"
+def _parsed(value: str, where: str) -> Rest:
+    state, *fields = FORMAT.split(value, where)
+    since, until = [*fields, "0", "0"][:2]
+    if state not in STATES or not (since.isdecimal() and until.isdecimal()):
+        raise FORMAT.damaged(where, f"its value is {value!r}")
+    return Rest(state, float(since), float(until), tuple(fields[2:]))
+
+
+def text(rest: Rest, former: Rest | None = None) -> str:
+    """Return the attribute's value, with the further fields of the ``former`` one."""
+    times = f"{rest.since_s:.0f}", f"{rest.until_s:.0f}"
+    return ":".join((rest.state, *times, *(former or rest).further))
 
 
 def check_awake(names: Iterable[str], seen: Observed) -> None:

@@ -201,11 +201,10 @@ def copied(store: Store, arguments: argparse.Namespace, streams: Streams) -> Cop
 
 
 def _copied_there(guest: str, arguments: argparse.Namespace, streams: Streams) -> Copy:
-    import json
 
     from vmha.agents.protocol.errors import Refused
     from vmha.heartbeat.cluster import remote
-    from vmha.heartbeat.records.copies import by_guest
+    from vmha.heartbeat.records.copies import CREATED
 
     where = other_node(guest, streams)
     if not where:
@@ -213,14 +212,12 @@ def _copied_there(guest: str, arguments: argparse.Namespace, streams: Streams) -
     streams.progress(f"{guest}: copying on {where}")
     words = f"backup create --json{' --full' if arguments.full else ''} {guest}"
     _, answer = remote.relayed(where, words, streams.environ)
-    try:
-        said = json.loads(answer)
-        (copy,) = by_guest(map(json.dumps, said["copies"])).get(guest, [None])
-    except (ValueError, KeyError, TypeError):
-        raise Refused(f"the backup on {where} gave no answer") from None
-    if copy is None:
-        raise Refused(said["failures"].get(guest, f"the backup on {where} failed"))
-    return copy
+    if not answer.strip():
+        raise Refused(f"the backup on {where} gave no answer")
+    created = CREATED.read(answer, f"the answer of the backup on {where}")
+    if not created.copies:
+        raise Refused(created.failures.get(guest, f"the backup on {where} failed"))
+    return created.copies[0]
 
 
 def other_node(guest: str, streams: Streams) -> str:

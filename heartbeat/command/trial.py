@@ -75,7 +75,7 @@ def run(
         connection = connect(HYPERVISOR, Deadline(ANSWERS_S))
         engine = trial.Trials(connection, Enclosure())
         engine.clear()
-        for guest in _wanted(chosen, arguments):
+        for guest in _wanted(chosen, arguments, streams):
             done.append(_tried(chosen[guest], engine, sign, streams))
             if not arguments.json:
                 streams.line(f"{guest}: {done[-1].outcome}: {done[-1].text}")
@@ -90,7 +90,7 @@ def history(
     chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Show the earlier drills of each guest, the newest first."""
-    found = [one for store in chosen.values() for one in store.trials()]
+    found = [one for store in chosen.values() for one in store.trials(streams.say)]
     if arguments.json:
         streams.json({"trials": [one._asdict() for one in found]})
         return 0
@@ -102,7 +102,9 @@ def history(
     return 0
 
 
-def _wanted(chosen: Mapping[str, Store], arguments: argparse.Namespace) -> list[str]:
+def _wanted(
+    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
+) -> list[str]:
     """Return the guests that were named, else those of this node, or the due ones."""
     from vmha.heartbeat.backup import schedule
     from vmha.heartbeat.backup.create import node
@@ -112,7 +114,7 @@ def _wanted(chosen: Mapping[str, Store], arguments: argparse.Namespace) -> list[
     here = [name for name in chosen if node.runs_here(name)]
     if not arguments.due:
         return here
-    known = {name: chosen[name].trials() for name in here}
+    known = {name: chosen[name].trials(streams.say) for name in here}
     due = schedule.due_for_trial(here, known, time.time())
     return [name for name in due if chosen[name].up_to()]
 

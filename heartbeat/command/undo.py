@@ -42,7 +42,6 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Take the last apply back."""
-    from lxml import etree
 
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.apply.proposal import proposed
@@ -52,7 +51,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     kept = journal(streams)
     try:
         last = kept.latest()
-    except (OSError, etree.XMLSyntaxError) as error:
+    except OSError as error:
         raise CannotDo(
             f"the data that apply has saved cannot be read: {error}"
         ) from error

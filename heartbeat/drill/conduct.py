@@ -15,6 +15,7 @@ import time
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import arming, claim, fence_agent, observed, unchanged
 from vmha.heartbeat.cluster.failures import refresh
 from vmha.heartbeat.cluster.interruption import uninterrupted
@@ -133,7 +134,7 @@ class Drill:
             text=self._known.fault.name,
             took_s=round(ended_s - self._record.began_s, 1),
         )
-        with contextlib.suppress(OSError):  # the result is in the event log and told
+        with contextlib.suppress(OSError, BadRecord):  # the event log has the result
             record.keep(self._record)
 
     def _break(self) -> float:

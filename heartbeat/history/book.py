@@ -9,10 +9,12 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from vmha.heartbeat.history.incident import Incident, Outage, Stage
+from vmha.agents.protocol.formats import BadRecord
+from vmha.heartbeat.history.incident import Incident, Outage
 from vmha.heartbeat.history.spans import Span, joined
+from vmha.heartbeat.text.record import Record
 
 SAME_S = 10.0
 """Two incidents of one subject that begin within it may be one, seen better later."""
@@ -35,15 +37,20 @@ class Line(NamedTuple):
     watched: Span | None = None
 
 
+FORMAT = Record("ledger", Line)
+
+
 class Book(NamedTuple):
     """Everything that is known: incidents by time, and which time is known at all.
 
     ``guests`` has the spans in which each guest was in the configuration.
+    ``unreadable`` names the lines that are not counted.
     """
 
     incidents: tuple[Incident, ...] = ()
     watched: tuple[Span, ...] = ()
     guests: Mapping[str, tuple[Span, ...]] = {}
+    unreadable: tuple[BadRecord, ...] = ()
 
     @property
     def outages(self) -> dict[str, list[Outage]]:
@@ -61,44 +68,8 @@ class Book(NamedTuple):
 
 def written(line: Line) -> str:
     """Return a line as text."""
-    content = {name: value for name, value in line._asdict().items() if value}
-    if line.incident is not None:
-        incident = line.incident._asdict()
-        incident["stages"] = [stage._asdict() for stage in line.incident.stages]
-        incident["outages"] = [outage._asdict() for outage in line.incident.outages]
-        content["incident"] = incident
-    if line.guests is not None:
-        content["guests"] = list(line.guests)
+    content = {n: v for n, v in FORMAT.as_json(line).items() if v is not None}
     return json.dumps(content, separators=(",", ":"))
-
-
-def parsed(text: str) -> Line | None:
-    """Read a line; None for a torn one, or one of a form that is not known here."""
-    try:
-        raw = json.loads(text)
-        guests, watched = raw.get("guests"), raw.get("watched")
-        return Line(
-            float(raw["written_s"]),
-            str(raw["by"]),
-            _incident(raw["incident"]) if "incident" in raw else None,
-            tuple(map(str, guests)) if guests is not None else None,
-            (float(watched[0]), float(watched[1])) if watched else None,
-        )
-    except (ValueError, KeyError, TypeError, AttributeError, IndexError):
-        return None
-
-
-def _incident(raw: dict[str, Any]) -> Incident:
-    """Read an incident; a newer vmha may have written further fields."""
-    known = {name: raw[name] for name in Incident._fields if name in raw}
-    known.update({n: tuple(one) for n, one in known.items() if isinstance(one, list)})
-    known["stages"] = tuple(_only(Stage, one) for one in raw["stages"])
-    known["outages"] = tuple(_only(Outage, one) for one in raw["outages"])
-    return Incident(**known)
-
-
-def _only(kind: Any, raw: dict[str, Any]) -> Any:
-    return kind(**{name: raw[name] for name in kind._fields if name in raw})
 
 
 def read(lines: Iterable[Line]) -> Book:

@@ -8,18 +8,22 @@ mean.
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterable, Iterator
 
 from vmha.agents.protocol.files import name_for, write_atomically
+from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
 from vmha.heartbeat.history import book
 from vmha.heartbeat.history.book import Book, Line
 from vmha.heartbeat.records.event import AGENT, ALIVE, Event
+from vmha.heartbeat.text.record import Record
 
 FOLDER = "/var/lib/vmha/ledger"
 SUFFIX = ".lines"
 LOOKED, COPIED = "looked.json", "copied"
+NOTES = Record("notes of the ledger", dict[str, object])
+NEWER = "newer"
+"""The file for lines of a newer vmha, until this node is upgraded and reads them."""
 MOST_BYTES = 4 * 1024 * 1024  # of a file; older lines are not read, and later deleted
 GAP_S = 150.0
 """Without a look for so long, a node did not watch."""
@@ -34,24 +38,32 @@ class Ledger:
 
     def read(self) -> Book:
         """Return what all lines together say, and that this node still watches."""
-        lines = self._parsed()
+        lines, unreadable = self._parsed()
         notes = self.remembered()
         began_s, last_s = notes.get("began_s"), notes.get("last_s")
         if isinstance(began_s, float) and isinstance(last_s, float):
             span = began_s, last_s + GAP_S  # the next look is due by then
             lines.append(Line(last_s, str(notes.get("own")), watched=span))
-        return book.read(lines)
+        return book.read(lines)._replace(unreadable=unreadable)
 
     def signs(self, since_s: float) -> list[Event]:
         """Return when nodes were known to run; a power cut leaves no other time."""
-        ends = [(one.by, one.watched[1]) for one in self._parsed() if one.watched]
+        ends = [(one.by, one.watched[1]) for one in self._parsed()[0] if one.watched]
         notes = self.remembered()
         if isinstance(last_s := notes.get("last_s"), float):
             ends.append((str(notes.get("own")), last_s))
         return [Event(s, ALIVE, by, by, AGENT) for by, s in set(ends) if s >= since_s]
 
-    def _parsed(self) -> list[Line]:
-        return [line for text in self.texts() if (line := book.parsed(text))]
+    def _parsed(self) -> tuple[list[Line], tuple[BadRecord, ...]]:
+        lines, unreadable = [], {}
+        for name in self._files():
+            where = f"a line of {os.path.join(self._folder, name)}"
+            for text in self._lines(name, MOST_BYTES):
+                try:
+                    lines.append(book.FORMAT.read(text, where))
+                except BadRecord as error:
+                    unreadable[str(error)] = error
+        return lines, tuple(unreadable.values())
 
     def write(self, lines: Iterable[Line]) -> None:
         """Append lines; raises OSError."""
@@ -65,15 +77,13 @@ class Ledger:
     def take(self, texts: Iterable[str]) -> None:
         """Append those lines that are not there yet; raises OSError.
 
-        A line goes to the file of the node that wrote it first. One that cannot be
-        read is left out.
+        A line goes to the file of the node that wrote it first. A damaged one stays on
+        the node that has it.
         """
         new: dict[str, dict[str, None]] = {}
         for text in texts:
-            line = book.parsed(text)
-            if line is not None:
-                name = name_for(line.by) + SUFFIX
-                new.setdefault(name, {})[text.strip()] = None
+            if writer := _writer(text):
+                new.setdefault(name_for(writer) + SUFFIX, {})[text.strip()] = None
         os.makedirs(self._folder, mode=0o755, exist_ok=True)
         for name, wanted in new.items():
             there = set(self._lines(name))
@@ -116,7 +126,8 @@ class Ledger:
         try:
             with open(os.path.join(self._folder, name), "rb") as file:
                 size = file.seek(0, os.SEEK_END)
-                file.seek(max(0, size - most_bytes) if most_bytes else 0)
+                if file.seek(max(0, size - most_bytes - 1) if most_bytes else 0):
+                    file.readline()  # the rest of a line that began earlier
                 text = file.read().decode("utf-8", "replace")
         except OSError:
             return []
@@ -126,18 +137,13 @@ class Ledger:
 
     def remembered(self) -> dict[str, object]:
         """Return what ``keeping`` has noted at its last look."""
-        try:
-            with open(os.path.join(self._folder, LOOKED), encoding="utf-8") as file:
-                found = json.load(file)
-        except (OSError, ValueError):
-            return {}
-        return found if isinstance(found, dict) else {}
+        return NOTES.cached(os.path.join(self._folder, LOOKED)) or {}
 
     def remember(self, notes: dict[str, object]) -> None:
         """Replace these notes; raises OSError."""
         os.makedirs(self._folder, mode=0o755, exist_ok=True)
         path = os.path.join(self._folder, LOOKED)
-        write_atomically(path, json.dumps(notes), 0o644)
+        write_atomically(path, NOTES.text(notes), 0o644)
 
     def copied_s(self) -> float:
         """Return when the nodes have last exchanged their lines, 0 for never."""
@@ -151,3 +157,13 @@ class Ledger:
         path = os.path.join(self._folder, COPIED)
         with open(path, "a", encoding="ascii"):
             os.utime(path, (now_s, now_s))
+
+
+def _writer(text: str) -> str:
+    """Return the node that wrote a line, or NEWER, or "" if it is damaged."""
+    try:
+        return book.FORMAT.read(text, "").by
+    except Newer:
+        return NEWER
+    except Damaged:
+        return ""

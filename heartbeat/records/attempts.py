@@ -7,13 +7,12 @@ copies may be what has failed.
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from vmha.agents.protocol.files import write_atomically
+from vmha.heartbeat.text.record import Record
 
 PATH = "/var/lib/vmha/failed-backups.json"
 SOON_S, SELDOM_S = 240.0, 3600.0
@@ -35,20 +34,20 @@ class Attempt(NamedTuple):
         return not 0 <= now_s - self.at_s < wait_s
 
 
+FORMAT = Record(
+    "failed backups", dict[str, Attempt], rows=(Attempt,), remedy="delete it"
+)
+
+
 def read(path: str = PATH) -> dict[str, Attempt]:
-    """Return the failed backups by guest."""
-    try:
-        with open(path, encoding="utf-8") as file:
-            pairs = json.load(file)
-        return {guest: Attempt(*one) for guest, one in pairs.items()}
-    except (OSError, ValueError, TypeError, AttributeError):
-        return {}
+    """Return the failed backups by guest; raises BadRecord."""
+    return FORMAT.load(path) or {}
 
 
 def note(guest: str, reason: str = "", path: str = PATH) -> None:
     """Note how a backup has ended; without a reason it was a success.
 
-    Raises OSError.
+    Raises OSError and BadRecord.
     """
     known: Mapping[str, Attempt] = read(path)
     others = {name: one for name, one in known.items() if name != guest}
@@ -59,4 +58,4 @@ def note(guest: str, reason: str = "", path: str = PATH) -> None:
     elif guest not in known:
         return
     os.makedirs(os.path.dirname(path), mode=0o755, exist_ok=True)
-    write_atomically(path, json.dumps(others), 0o644)
+    FORMAT.save(path, others, 0o644)

@@ -23,7 +23,9 @@ from typing import Any, NamedTuple
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.protocol.files import name_for, write_atomically
+from vmha.agents.protocol.files import name_for
+from vmha.agents.protocol.formats import BadRecord
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,23 +37,12 @@ RECORD = "record.json"
 DEFINITION, CHECKPOINT = "domain.xml", "checkpoint.xml"
 NVRAM, TPM = "nvram.fd", "tpm"
 NAMES = "%Y-%m-%dT%H%M%SZ"
-FORMAT = 1
 DEPTH = 3
 FIND = "/usr/bin/find"
 LINES = ("/bin/grep", "--text", "--with-filename", "--null", "")
 """Prints each line of files after the file's path and a NUL."""
 AHEAD_S = 60.0
 """The clocks of two nodes may differ by so much."""
-
-
-class Newer(Refused):
-    """A record has the format of a newer vmha, and must stay as it is."""
-
-
-def check_format(file: Path, pairs: Mapping[str, Any], known: int) -> None:
-    """Raise Newer if a record's format is above the ``known`` one."""
-    if isinstance(pairs.get("format"), int) and pairs["format"] > known:
-        raise Newer(f"{file} is from a newer vmha: upgrade this node")
 
 
 class CopiedDisk(NamedTuple):
@@ -125,16 +116,32 @@ class Copy(NamedTuple):
         return self.verified_s > 0 and not self.damage
 
     def as_json(self) -> dict[str, object]:
-        """Return it for programs, as ``by_guest`` reads it."""
-        return {
-            **self._asdict(),
-            "disks": [disk._asdict() for disk in self.disks],
-            "origins": {file: one._asdict() for file, one in self.origins.items()},
-        }
+        """Return it for programs."""
+        return {n: v for n, v in FORMAT.as_json(self).items() if n != FORMAT.key}
 
     def text(self) -> str:
         """Return the record, one line of JSON."""
-        return f"{json.dumps({'format': FORMAT, **self.as_json()})}\n"
+        return f"{json.dumps(FORMAT.as_json(self))}\n"
+
+
+def _migrated(pairs: Any) -> Any:
+    """Correct ``at_s``: version 1 took it from the name, which may be in the future."""
+    if "cluster" not in pairs and "verified_s" in pairs and pairs["verified_s"]:
+        return {**pairs, "at_s": min(pairs["at_s"], pairs["verified_s"])}
+    return pairs
+
+
+FORMAT = Record("backup", Copy, migrate=_migrated, is_stamped=True)
+
+
+class Created(NamedTuple):
+    """What ``vmha backup create`` answers on another node; failures are by guest."""
+
+    copies: tuple[Copy, ...]
+    failures: Mapping[str, str] = {}
+
+
+CREATED = Record("backup answer", Created)
 
 
 class Owner(NamedTuple):
@@ -186,16 +193,20 @@ def read(
 
 def survey(
     folder: str, deadline: Deadline, guest: str = "", through: Sequence[str] = ()
-) -> tuple[dict[str, list[Copy]], list[str]]:
-    """Return what ``read`` does, and the guest's folder for each unreadable record."""
+) -> tuple[dict[str, list[Copy]], dict[str, list[BadRecord]]]:
+    """Return what ``read`` does, and the unreadable records by guest's folder."""
     found: dict[str, Copy] = {}
-    unreadable = []
+    unreadable: dict[str, list[BadRecord]] = {}
     for path, text in texts(folder, RECORD, DEPTH, deadline, guest, through).items():
-        copy, place = _copy(text), os.path.dirname(path)
-        if copy and place == os.path.join(folder, name_for(copy.guest), copy.name):
+        place = os.path.dirname(path)
+        try:
+            copy = FORMAT.read(text, path)
+        except BadRecord as error:
+            if named_s(os.path.basename(place)):
+                unreadable.setdefault(place.split("/")[-2], []).append(error)
+            continue
+        if place == os.path.join(folder, name_for(copy.guest), copy.name):
             found[os.path.join(place, DEFINITION)] = copy
-        elif not copy and named_s(os.path.basename(place)):
-            unreadable.append(os.path.basename(os.path.dirname(place)))
     old = [path for path, copy in found.items() if not (copy.cluster or copy.uuid)]
     if old:
         answer = ask(folder, [*through, *LINES, "--", *old], deadline)
@@ -261,11 +272,6 @@ def _literal(text: str) -> str:
     return "".join(f"\\{c}" if c in "*?[\\" else c for c in text)
 
 
-def by_guest(lines: Iterable[str]) -> dict[str, list[Copy]]:
-    """Read records; pure."""
-    return _grouped(filter(None, map(_copy, lines)))
-
-
 def _grouped(copies: Iterable[Copy]) -> dict[str, list[Copy]]:
     found: dict[str, list[Copy]] = {}
     for copy in sorted(copies, key=lambda one: one.name, reverse=True):
@@ -273,35 +279,11 @@ def _grouped(copies: Iterable[Copy]) -> dict[str, list[Copy]]:
     return found
 
 
-def _copy(line: str) -> Copy | None:
-    try:
-        pairs: Mapping[str, Any] = json.loads(line)
-        if pairs.get("format", FORMAT) != FORMAT:
-            return None
-        disks = tuple(CopiedDisk(**disk) for disk in pairs["disks"])
-        known = {n: v for n, v in pairs.items() if n in Copy._fields}
-        origins = {n: Origin(**one) for n, one in pairs.get("origins", {}).items()}
-        copy = Copy(**{**known, "disks": disks, "origins": origins})
-        if "cluster" not in pairs and copy.verified_s:
-            # Version 1 took at_s from the name, which follows one from the future.
-            return copy._replace(at_s=min(copy.at_s, copy.verified_s))
-        return copy
-    except (ValueError, TypeError, KeyError, AttributeError):
-        return None
-
-
 def at(place: Path) -> Copy:
     """Return the copy in a folder; raises Refused, also if it was deleted."""
-    record, copy = place / RECORD, None
-    try:
-        with suppress(ValueError, AttributeError):
-            text = record.read_text("utf-8")
-            check_format(record, json.loads(text), FORMAT)
-            copy = _copy(text)
-    except OSError as error:
-        raise Refused(f"{record} cannot be read: {error.strerror}") from error
+    copy = FORMAT.load(place / RECORD)
     if copy is None:
-        raise Refused(f"{record} cannot be read: it is no record of a copy")
+        raise Refused(f"{place / RECORD} cannot be read: No such file or directory")
     if not (copy.cluster or copy.uuid):
         with suppress(OSError):
             text = (place / DEFINITION).read_text("utf-8", "replace")
@@ -318,7 +300,7 @@ def noted(place: Path, **changes: object) -> Copy:
     copy = at(place)._replace(**changes)  # type: ignore[arg-type]
     record = place / RECORD
     try:
-        write_atomically(str(record), copy.text())
+        FORMAT.save(record, copy)
     except OSError as error:
         raise Refused(f"{record} cannot be changed: {error.strerror}") from error
     return copy

@@ -8,18 +8,18 @@ copies have a clock of their own.
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.render.backup import backed_up, invalid
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -50,6 +50,7 @@ class Newest(NamedTuple):
 
     Only the copies of ``owner`` count, which is "" in notes of version 1; ``foreign``
     counts the others. ``is_unknown``: the node could not read the guest's definition.
+    ``bad_records`` has a sentence for each copy or drill that cannot be read.
     """
 
     at_s: float = 0.0
@@ -63,10 +64,13 @@ class Newest(NamedTuple):
     foreign: int = 0
     is_unknown: bool = False
     unreadable: int = 0
+    bad_records: tuple[str, ...] = ()
 
-    def with_unreadable(self, count: int) -> Newest:
-        """Return it with so many copies whose record cannot be read."""
-        return self._replace(damaged=self.damaged + count, unreadable=count)
+    def with_unreadable(self, count: int, sentences: Iterable[str]) -> Newest:
+        """Return it with so many unreadable copies, and ``bad_records``."""
+        return self._replace(
+            damaged=self.damaged + count, unreadable=count, bad_records=tuple(sentences)
+        )
 
 
 class Place(NamedTuple):
@@ -83,44 +87,12 @@ class Place(NamedTuple):
 
 Notes = Mapping[str, Place]
 """What this node has seen, by folder."""
+FORMAT = Record("notes on backups", dict[str, Place])
 
 
 def read(path: str = NOTES) -> Notes:
     """Return the notes of this node, empty ones if there are none."""
-    try:
-        with open(path, encoding="utf-8") as file:
-            return parsed(json.load(file))
-    except (OSError, ValueError):
-        return {}
-
-
-def parsed(pairs: object) -> Notes:
-    """Read notes from JSON's objects; raises ValueError for a wrong shape."""
-    try:
-        return {
-            folder: _of(Place, one)._replace(
-                guests={guest: _of(Newest, own) for guest, own in one["guests"].items()}
-            )
-            for folder, one in pairs.items()  # type: ignore[attr-defined]
-        }
-    except (TypeError, KeyError, AttributeError) as error:
-        raise ValueError(f"these are no notes about copies: {error}") from error
-
-
-def _of(kind: Any, pairs: Mapping[str, Any]) -> Any:
-    """Make a record of what a node of another version may have written."""
-    return kind(**{name: pairs[name] for name in kind._fields if name in pairs})
-
-
-def as_json(notes: Notes) -> dict[str, object]:
-    """Return notes as objects for JSON."""
-    return {
-        folder: {
-            **place._asdict(),
-            "guests": {guest: one._asdict() for guest, one in place.guests.items()},
-        }
-        for folder, place in notes.items()
-    }
+    return FORMAT.cached(path) or {}
 
 
 def is_due(folders: Iterable[str], notes: Notes, now_s: float) -> bool:
@@ -146,19 +118,21 @@ def look(
         try:
             _check_mount(folder, deadline)
             found, unreadable = copies.survey(folder, deadline, through=_once(folder))
-            drills = trials.read(folder, deadline, through=_once(folder))
+            drills, bad_drills = trials.read(folder, deadline, through=_once(folder))
         except AgentError as error:
             notes[folder] = known._replace(tried_s=now_s, problem=str(error))
             continue
         guests = {}
         for guest, owner in owners.items():
-            every, count = found.get(guest, []), unreadable.count(name_for(guest))
-            if not (every or count):
+            every, bad = found.get(guest, []), unreadable.get(name_for(guest), [])
+            count = len(bad)
+            bad = [*bad, *bad_drills.get(name_for(guest), ())]
+            if not (every or bad):
                 continue
             one = newest(every, owner, known.guests.get(guest, Newest()), now_s)
             if last := trials.last(trials.own(drills.get(guest, ()), owner, every)):
                 one = one._replace(drill_s=last.at_s, drill=last.outcome)
-            guests[guest] = one.with_unreadable(count)
+            guests[guest] = one.with_unreadable(count, sorted(map(str, bad)))
         notes[folder] = Place(now_s, now_s, "", guests)
     _write(notes, path)
     return notes
@@ -172,14 +146,15 @@ def note(
     place = notes.get(folder)
     if place is not None:  # else the next look is due
         before = place.guests.get(guest, Newest())
-        one = newest(found, owner, before, now_s).with_unreadable(before.unreadable)
+        one = newest(found, owner, before, now_s)
+        one = one.with_unreadable(before.unreadable, before.bad_records)
         place = place._replace(guests={**place.guests, guest: one}, problem="")
         _write({**notes, folder: place}, path)
 
 
 def _write(notes: Notes, path: str) -> None:
     os.makedirs(os.path.dirname(path), mode=0o755, exist_ok=True)
-    write_atomically(path, json.dumps(as_json(notes)), 0o644)
+    write_atomically(path, FORMAT.text(dict(notes)), 0o644)
 
 
 def _once(folder: str) -> list[str]:

@@ -11,18 +11,17 @@ from __future__ import annotations
 
 import enum
 import errno
-import json
 import os
 import shutil
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.protocol.files import name_for, write_atomically
-from vmha.heartbeat.records.copies import check_format
+from vmha.agents.protocol.files import name_for
+from vmha.heartbeat.text.record import Record
 
 FILE = "restore.json"
-FORMAT = 2
+FORCE = "to begin a new restore, add --force"
 
 
 class Phase(str, enum.Enum):
@@ -99,6 +98,9 @@ class Restore(NamedTuple):
         return self.phase in (Phase.EXCHANGING, Phase.REVERTING)
 
 
+FORMAT = Record("restore journal", Restore, 2, remedy=FORCE)
+
+
 class RestoreRecord:
     """The record of one cluster in a guest's folder; each method raises Refused."""
 
@@ -108,36 +110,13 @@ class RestoreRecord:
 
     def read(self) -> Restore | None:
         """Return the open restore, None if there is none."""
-        try:
-            pairs = json.loads(self._file.read_text("utf-8"))
-            check_format(self._file, pairs, FORMAT)
-            if pairs["format"] != FORMAT:
-                raise ValueError(pairs["format"])
-            parts = [Part(**_known(Part._fields, one)) for one in pairs["parts"]]
-            return Restore(**_known(Restore._fields, pairs))._replace(
-                phase=Phase(pairs["phase"]),
-                parts=tuple(
-                    one._replace(kind=Kind(one.kind), step=Step(one.step))
-                    for one in parts
-                ),
-                notes=tuple(pairs["notes"]),
-            )
-        except FileNotFoundError:
-            return None
-        except OSError as error:
-            raise Refused(f"{self._file} cannot be read: {error.strerror}") from error
-        except (ValueError, TypeError, KeyError, AttributeError) as error:
-            raise Refused(
-                f"{self._file} is damaged; to begin a new restore, add --force"
-            ) from error
+        return FORMAT.load(self._file)
 
     def write(self, restore: Restore) -> Restore:
         """Store a restore so that it survives a loss of power, and return it."""
-        parts = [one._asdict() for one in restore.parts]
-        text = json.dumps({"format": FORMAT, **restore._asdict(), "parts": parts})
         try:
             self.folder.mkdir(mode=0o700, exist_ok=True)
-            write_atomically(str(self._file), f"{text}\n")
+            FORMAT.save(self._file, restore)
             sync_folder(self.folder)
             sync_folder(self.folder.parent)
         except OSError as error:
@@ -158,11 +137,6 @@ class RestoreRecord:
             reason = f"{error.filename} cannot be deleted: {error.strerror}"
             raise Refused(reason) from error
         shutil.rmtree(self.folder, ignore_errors=True)
-
-
-def _known(fields: tuple[str, ...], pairs: dict[str, Any]) -> dict[str, Any]:
-    """Leave out what a newer vmha has added within the same format."""
-    return {name: pairs[name] for name in fields if name in pairs}
 
 
 def sync_folder(folder: Path | str) -> None:

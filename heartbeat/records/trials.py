@@ -17,7 +17,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from vmha.agents.protocol.files import write_atomically
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.records import copies
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -52,46 +54,72 @@ class Trial(NamedTuple):
     uuid: str = ""
 
 
+class Owners(NamedTuple):
+    """The line with the cluster and the UUID of each drill."""
+
+    owners: Mapping[str, tuple[str, str]]
+
+
+FORMAT = Record("restore drill", Trial, remedy="delete that line")
+OWNERS_FORMAT = Record("owners of restore drills", Owners, remedy=FORMAT.remedy)
+
+
+class History:
+    """One file: each line with its drill, None if it is ``unreadable``.
+
+    ``owners`` is the JSON of the line of owners, which is not among the ``entries``.
+    """
+
+    def __init__(self, text: str, path: Path | str) -> None:
+        self.unreadable: list[BadRecord] = []
+        self.owners: dict[str, Any] = {}
+        self.entries: list[tuple[str, Trial | None]] = []
+        owners: dict[str, tuple[str, str]] = {}
+        for number, line in enumerate(text.strip("\n").split("\n"), 1):
+            if not line.strip():
+                continue
+            where = f"line {number} of {path}"
+            try:
+                raw = FORMAT.parse(line, where)
+                if isinstance(raw, dict) and OWNERS in raw and "guest" not in raw:
+                    owners.update(OWNERS_FORMAT.of(raw, where).owners)
+                    self.owners.update(raw)
+                else:
+                    drill = FORMAT.of(raw, where)
+                    self.entries.append((_line(raw), drill))
+            except BadRecord as error:
+                self.unreadable.append(error)
+                self.entries.append((line, None))
+        for index, (line, trial) in enumerate(self.entries):
+            if trial and _key(trial) in owners:
+                cluster, uuid = owners[_key(trial)]
+                self.entries[index] = line, trial._replace(cluster=cluster, uuid=uuid)
+
+    @property
+    def trials(self) -> list[Trial]:
+        """The drills, the newest first."""
+        drills = [trial for _, trial in self.entries if trial]
+        return sorted(drills, key=lambda trial: trial.at_s, reverse=True)
+
+
 def read(
     folder: str, deadline: Deadline, guest: str = "", through: Sequence[str] = ()
-) -> dict[str, list[Trial]]:
+) -> tuple[dict[str, list[Trial]], dict[str, list[BadRecord]]]:
     """Return the drills of each guest, or of one, the newest first.
 
-    Arguments and errors are those of ``copies.read``.
+    Arguments, errors and the second result are those of ``copies.survey``.
     """
+    drills: dict[str, list[Trial]] = {}
+    unreadable = {}
     texts = copies.texts(folder, FILE, DEPTH, deadline, guest, through)
-    return by_guest("\n".join(texts.values()).splitlines())
-
-
-def by_guest(lines: Iterable[str]) -> dict[str, list[Trial]]:
-    """Read lines of the history; pure. What is no drill is left out."""
-    found: dict[str, list[Trial]] = {}
-    for _, trial in _entries(lines):
-        if trial:
-            found.setdefault(trial.guest, []).append(trial)
-    for trials in found.values():
-        trials.sort(key=lambda one: one.at_s, reverse=True)
-    return found
-
-
-def _entries(lines: Iterable[str]) -> list[tuple[str, Trial | None]]:
-    """Return each line but those of owners, with its drill, None if it is none."""
-    owners: dict[str, dict[str, Any]] = {}
-    found: list[tuple[str, Trial | None]] = []
-    for line in filter(None, lines):
-        try:
-            pairs = json.loads(line)
-            if pairs.keys() == {OWNERS}:
-                for key, (cluster, uuid) in pairs[OWNERS].items():
-                    owners[key] = {"cluster": cluster, "uuid": uuid}
-                continue
-            trial = Trial(**{n: v for n, v in pairs.items() if n in Trial._fields})
-            found.append((_line(pairs), trial._replace(at_s=float(trial.at_s))))
-        except (ValueError, TypeError, AttributeError):
-            found.append((line, None))
-    return [
-        (line, one and one._replace(**owners.get(_key(one), {}))) for line, one in found
-    ]
+    for path, text in texts.items():
+        history, own = History(text, path), Path(path).parent.name
+        unreadable[own] = history.unreadable
+        for trial in history.trials:
+            drills.setdefault(trial.guest, []).append(trial)
+    for trials in drills.values():
+        trials.sort(key=lambda trial: trial.at_s, reverse=True)
+    return drills, unreadable
 
 
 def _key(trial: Trial) -> str:
@@ -131,7 +159,8 @@ def add(folder: Path, trial: Trial) -> None:
         with suppress(OSError):  # storage without locks
             fcntl.flock(lock, fcntl.LOCK_EX)
         text = path.read_text("utf-8", "backslashreplace") if path.exists() else ""
-        entries = [*_entries(text.split("\n")), (_line(trial._asdict()), trial)]
+        history = History(text, path)
+        entries = [*history.entries, (_line(trial._asdict()), trial)]
         whose = ((trial.cluster, trial.uuid), ("", ""))
         found = [one for _, one in entries if one and one.guest == trial.guest]
         earlier = [one for one in found[:-1] if (one.cluster, one.uuid) in whose]
@@ -142,5 +171,5 @@ def add(folder: Path, trial: Trial) -> None:
         if owners := {
             _key(one): (one.cluster, one.uuid) for one in kept if one.cluster
         }:
-            lines.append(json.dumps({OWNERS: owners}))
+            lines.append(json.dumps({**history.owners, OWNERS: owners}))
         write_atomically(str(path), "".join(f"{line}\n" for line in lines))

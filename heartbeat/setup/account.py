@@ -8,7 +8,6 @@ by the next one, and ``remove`` finds what there is to remove.
 
 from __future__ import annotations
 
-import json
 import os
 import secrets
 import string
@@ -20,6 +19,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import read_text, write_atomically
 from vmha.fence.ipmi.access import OPERATOR
 from vmha.fence.ipmi.diagnoses import CommandRefused
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -83,6 +83,9 @@ class Own(NamedTuple):
     access: int
 
 
+FORMAT = Record("account", Own)
+
+
 class Account:
     """The account of this node ``name``; methods raise Refused and OSError.
 
@@ -100,7 +103,7 @@ class Account:
         The user is enabled last: until then nobody can log in with it.
         """
         lan = self._lan()
-        own, users = self._recorded(), self._users(lan.channel)
+        own, users = FORMAT.load(self._record), self._users(lan.channel)
         if own is None and os.path.exists(self._password_file):
             raise Refused(
                 f"{self._password_file} exists, and vmha did not make its account: "
@@ -108,7 +111,8 @@ class Account:
             )
         if own is None or not is_ours(own, users):
             own = Own(*chosen(users), lan.channel, lan.access)
-            self._write(self._record, json.dumps(own._asdict()))
+            os.makedirs(os.path.dirname(self._record), exist_ok=True)
+            FORMAT.save(self._record, own)
         user = next(one for one in users if one.slot == own.slot)
         if user.name != own.username:
             self._set(SET_USER_NAME, own.slot, *padded(own.username))
@@ -122,7 +126,7 @@ class Account:
 
     def remove(self) -> bool:
         """Delete the account; return False if there is none of ours."""
-        own = self._recorded()
+        own = FORMAT.load(self._record)
         if own is None:
             return False
         users = self._users(own.channel)
@@ -211,11 +215,6 @@ class Account:
                 raise
             return ""
         return answer.partition(b"\0")[0].decode(errors="replace").strip()
-
-    def _recorded(self) -> Own | None:
-        if not os.path.exists(self._record):
-            return None
-        return Own(**json.loads(read_text(self._record, Deadline(READS_S))))
 
     def _password(self) -> str:
         """Return the password in the file, after writing a new one if there is none."""

@@ -133,9 +133,9 @@ def test_the_drills_of_another_cluster_neither_count_nor_displace_ours(site):
     trials.add(site.folder, ours)
     for at_s in range(1, trials.MOST + 2):
         trials.add(site.folder, ours._replace(at_s=at_s, cluster="other"))
-    assert db1(site).trials() == [ours]
+    assert db1(site).trials(print) == [ours]
     lines = (site.folder / trials.FILE).read_text().splitlines()
-    assert len(trials.by_guest(lines)["db1"]) == trials.MOST + 1
+    assert len(trials.History("\n".join(lines), "").trials) == trials.MOST + 1
 
 
 @pytest.mark.parametrize("text", [b"", b'{"format": 1', b"\xff", b'{"format": 2}'])

@@ -172,7 +172,7 @@ def test_it_is_copied_and_its_copy_starts_in_a_drill_and_as_a_clone(
         write(alpha, guest, mib, "1M")
         name = back_up(alpha, guest)["name"]
     place = alpha.path(f"{STORE}/{guest.name}/{name}")
-    (copy,) = copies.by_guest([(place / copies.RECORD).read_text()])[guest.name]
+    copy = copies.at(place)
     assert bool(copy.parent) == has_changes
     vmha(alpha, "backup", "drill", guest.name, "--script", "/bin/true")
 

@@ -26,6 +26,7 @@ from vmha.heartbeat.operations.hardware.asking import (
     GROW,
     LOOK,
     NETWORKS,
+    REPLY,
     RUN,
     Request,
 )
@@ -98,7 +99,7 @@ class Node:
         return shell(partial(self.host.virsh, check=False), self.guest.name, script)
 
     def hardware(self, what: str = "running") -> Hardware:
-        return Hardware.of(self.ask(LOOK)[what]["hardware"])
+        return getattr(REPLY.of(self.ask(LOOK), ""), what).hardware
 
 
 @pytest.fixture

@@ -24,6 +24,7 @@ from vmha.agents.hypervisor.connection import connect
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
+from vmha.agents.protocol.formats import BadRecord
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import schedule
 from vmha.heartbeat.backup.create.copying import Copier, Site
@@ -85,7 +86,12 @@ def due_here(stores: Mapping[str, Store], say: Callable[[str], None]) -> Iterato
 def _due(stores: Mapping[str, Store], say: Callable[[str], None]) -> list[str]:
     known = copies_here(stores, say)
     here = {guest: stores[guest].settings for guest in known}
-    return schedule.due(here, known, attempts.read(), time.time())
+    try:
+        failed = attempts.read()
+    except BadRecord as error:  # backups go on, without a pause after a failure
+        say(str(error))
+        failed = {}
+    return schedule.due(here, known, failed, time.time())
 
 
 def copies_here(
@@ -126,7 +132,7 @@ def back_up(store: Store, say: Callable[[str], None], wants_full: str = "") -> C
 
 def _note(guest: str, reason: str) -> None:
     """Note how a backup has ended, unless this node's disk is full."""
-    with suppress(OSError):
+    with suppress(OSError, BadRecord):  # vmha check names a bad record
         attempts.note(guest, reason)
 
 

@@ -136,9 +136,8 @@ class _Way:
         """Restore one copy to the stage, verify it, and return its folder there."""
         guest, staged = self._store.guest, self._stage / place.lstrip("/")
         record = self._repository.text(snapshot, f"{place}/{RECORD}")
-        size_bytes = sum(
-            one.size_bytes for one in copies.by_guest([record]).get(guest, [])
-        )
+        where = f"the record of the off-site copy {staged.name}"
+        size_bytes = copies.FORMAT.read(record, where).size_bytes
         self._stage.mkdir(mode=0o700, exist_ok=True)
         watch = Watch(f"{guest}: fetching {staged.name}", self._say)
         self._repository.restore(snapshot, place, self._stage, watch, size_bytes)

@@ -11,16 +11,15 @@ from __future__ import annotations
 
 import base64
 import hashlib
-import json
 import shlex
 from pathlib import Path
 from typing import NamedTuple
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
-from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup.restore.hosts import Hosts
 from vmha.heartbeat.records.restores import Part, Step
+from vmha.heartbeat.text.record import Record
 
 READ = """\
 set -eu
@@ -57,6 +56,9 @@ class Content(NamedTuple):
     encoded: str
 
 
+FORMAT = Record("previous firmware", dict[str, Content], rows=(Content,))
+
+
 class FirmwareSteps:
     """For a firmware file; see ``exchange.Steps``."""
 
@@ -69,8 +71,10 @@ class FirmwareSteps:
     def keep(self, part: Part) -> bool:
         """Read the file on every node, before any is written: they may share it."""
         answers = self._hosts.ask(READ.format(path=shlex.quote(part.path)))
-        kept = {node: [*said.split(), ""][:3] for node, said in answers.items()}
-        write_atomically(part.former, json.dumps(kept))
+        kept = {
+            n: Content(*[*said.split(), "", "", ""][:3]) for n, said in answers.items()
+        }
+        write_atomically(part.former, FORMAT.text(kept))
         return True
 
     def put(self, part: Part) -> str:
@@ -122,8 +126,5 @@ class FirmwareSteps:
 
 def _kept(part: Part) -> dict[str, Content | None]:
     """Return what each node had, None where it had no file."""
-    try:
-        kept = json.loads(Path(part.former).read_text("utf-8"))
-        return {node: Content(*had) if had[0] else None for node, had in kept.items()}
-    except (ValueError, TypeError, AttributeError, LookupError) as error:
-        raise Refused(f"{part.former} is damaged") from error
+    kept = FORMAT.read(Path(part.former).read_bytes(), part.former)
+    return {node: had if had.owner else None for node, had in kept.items()}

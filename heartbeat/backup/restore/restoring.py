@@ -24,6 +24,7 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.formats import Newer
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.hold import exclusive, held
@@ -35,7 +36,6 @@ from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.plan import OtherDisks, Plan, Planner
 from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
-from vmha.heartbeat.records.copies import Newer
 from vmha.heartbeat.records.restores import (
     FILE,
     Kind,

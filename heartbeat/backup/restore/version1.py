@@ -7,20 +7,41 @@ agent kept the guest from starting meanwhile.
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.images import NEW
 from vmha.heartbeat.backup.restore.exchange import FORMER
-from vmha.heartbeat.records.restores import FILE, Kind, Part, Phase, Restore, Step
+from vmha.heartbeat.records.restores import (
+    FILE,
+    FORCE,
+    Kind,
+    Part,
+    Phase,
+    Restore,
+    Step,
+)
+from vmha.heartbeat.text.record import Record
 
 DEVICE = ".vmha-device"
 """A block device had a link with this ending in the guest's folder of copies."""
 TPM_STATE = ".permall"
+
+
+class FirstRestore(NamedTuple):
+    """A restore in the first format; ``done_s`` is 0.0 until its command has ended."""
+
+    copy: str
+    paths: tuple[str, ...]
+    done_s: float = 0.0
+    is_confirmed: bool = False
+
+
+FORMAT = Record("first restore journal", FirstRestore, remedy=FORCE)
 
 
 def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
@@ -31,19 +52,18 @@ def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
     """
     try:
         text = (folder / FILE).read_text("utf-8")
-        pairs = json.loads(text)
-        copy, paths = str(pairs["copy"]), [str(path) for path in pairs["paths"]]
+        copy, paths, done_s, is_confirmed = FORMAT.read(text, folder / FILE)
         parts = [_part(path) for path in paths]
     except FileNotFoundError as error:
         if error.filename == str(folder / FILE):
             return None
         raise _unreadable(folder) from error
-    except (OSError, ValueError, TypeError, KeyError) as error:
+    except (OSError, ValueError) as error:
         raise _unreadable(folder) from error
     local = [one for one in parts if one.path == nvram or one.path.endswith(TPM_STATE)]
     disks = [one for one in parts if one not in local]
-    is_done = bool(pairs.get("done_s"))
-    if pairs.get("is_confirmed"):
+    is_done = bool(done_s)
+    if is_confirmed:
         return Restore(copy, Phase.CLEANING, tuple(parts), converted=text)
     if is_held or not is_done:
         _check_present(disks)
@@ -70,9 +90,7 @@ def check_converted(folder: Path, restore: Restore) -> None:
 
 
 def _unreadable(folder: Path) -> Refused:
-    return Refused(
-        f"{folder / FILE} cannot be read; to begin a new restore, add --force"
-    )
+    return Refused(f"{folder / FILE} cannot be read; {FORCE}")
 
 
 def _part(path: str) -> Part:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.doctor import frozen
 from vmha.heartbeat.doctor.check import (
     CIB,
@@ -29,17 +30,19 @@ class Seen(NamedTuple):
 
     notes: Mapping[str, Notes]
     answers: Mapping[str, Reading]
+    unreadable: Mapping[str, str]
 
 
 def _seen(evidence: Evidence) -> Seen:
-    notes, answers = {}, dict(evidence.parts(PART))
+    notes, unreadable, answers = {}, {}, dict(evidence.parts(PART))
     for node, part in answers.items():
         places = part.part("places")
         try:
-            notes[node] = protection.parsed(places.raw if places else {})
-        except ValueError:
-            continue
-    return Seen(notes, answers)
+            raw = places.raw if places else {}
+            notes[node] = protection.FORMAT.of(raw, "its list of backups")
+        except BadRecord as error:
+            unreadable[node] = str(error)
+    return Seen(notes, answers, unreadable)
 
 
 def _protected(evidence: Evidence, seen: Seen) -> tuple[Protection, ...]:
@@ -66,13 +69,14 @@ def _better(one: Newest, other: Newest) -> Newest:
     return best._replace(
         offsite_at_s=max(best.offsite_at_s, worse.offsite_at_s),
         damaged=max(best.damaged, worse.damaged),
+        bad_records=best.bad_records or worse.bad_records,
     )
 
 
 def _gaps(evidence: Evidence) -> Iterator[Unknown]:
     """Yield the nodes of which nothing is known, if there are backups at all."""
     if evidence.was_asked and backed_up(evidence.cib.configuration):
-        for node, why in evidence.silent(PART):
+        for node, why in (*evidence.silent(PART), *_seen(evidence).unreadable.items()):
             yield Unknown(f"node {node}", why)
 
 
@@ -130,13 +134,20 @@ def _hours(seconds: float) -> str:
     "it, the folders of the damaged copies may be deleted.",
     (CIB,),
 )
-def backup_damaged(evidence: Evidence) -> Iterator[Finding]:
-    """Count what verifications have found."""
-    for one in _protected(evidence, _seen(evidence)):
+def backup_damaged(evidence: Evidence) -> Iterator[Finding | Unknown]:
+    """Count what verifications have found, and name records that cannot be read."""
+    seen = _seen(evidence)
+    for node, part in seen.answers.items():
+        for sentence in part.texts("bad_records"):
+            yield Unknown(f"node {node}", sentence)
+    for one in _protected(evidence, seen):
+        for sentence in one.newest.bad_records:
+            yield Unknown(f"guest {one.guest}", sentence)
         if one.newest.damaged:
             count = one.newest.damaged
             text = "1 copy is" if count == 1 else f"{count} copies are"
-            yield Finding(f"guest {one.guest}", f"{text} damaged")
+            state = "damaged or unreadable" if one.newest.unreadable else "damaged"
+            yield Finding(f"guest {one.guest}", f"{text} {state}")
 
 
 @check(

@@ -10,6 +10,7 @@ import os
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import private
 from vmha.heartbeat.cluster.shares import unescaped
 from vmha.heartbeat.doctor.cib import Cib
@@ -28,12 +29,18 @@ def tell(cib: Cib, deadline: Deadline) -> dict[str, object]:
     notes = protection.read()
     folders = {one.folder for one in backups.values()}
     files = {one.offsite_file for one in backups.values() if one.offsite_file}
-    failed = attempts.read()
+    try:
+        failed, bad_records = attempts.read(), []
+    except BadRecord as error:
+        failed, bad_records = {}, [str(error)]
     with open(MOUNTS, encoding="utf-8", errors="replace") as file:
         mounted = file.read()
     return {
-        "places": protection.as_json({f: notes[f] for f in folders if f in notes}),
+        "places": protection.FORMAT.as_json(
+            {f: notes[f] for f in folders if f in notes}
+        ),
         "failed": {g: failed[g]._asdict() for g in backups if g in failed},
+        "bad_records": bad_records,
         "mounts": mounts(mounted),
         "settings": {file: _problem(file, deadline) for file in files},
     }

@@ -6,7 +6,6 @@ hardware and the place of a definition, never a definition.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -14,14 +13,14 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.operations.hardware import node as local
-from vmha.heartbeat.operations.hardware.cards import Networks
+from vmha.heartbeat.operations.hardware.cards import Card, Networks
 from vmha.heartbeat.operations.hardware.change import Definition, Disk, Running
 from vmha.heartbeat.operations.hardware.definition import Hardware
 from vmha.heartbeat.operations.hardware.node import Seen
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 LOOK, NETWORKS = "look", "networks"
 DEFINE, RUN, GROW = "define", "run", "grow"
-FORM = 2
 MARGIN_S = 2.0  # the node itself ends earlier than we stop to wait for it
 
 
@@ -47,7 +46,24 @@ class Request(NamedTuple):
     disk: str = ""
     others: tuple[str, ...] = ()
     timeout_s: float = 10.0
-    form: int = FORM
+
+
+class Reply(NamedTuple):
+    """A node's answer: the parts of ``Seen`` or of ``Networks``, or why it failed."""
+
+    definition: Definition | None = None
+    running: Running | None = None
+    links: tuple[str, ...] = ()
+    macs: tuple[str, ...] = ()
+    refused: str | None = None
+    silent: str | None = None
+
+
+_ROWS = (Hardware, Card, Disk)
+REQUEST = Record(
+    "hardware request", Request, 2, key="form", rows=_ROWS, remedy=SAME_VERSION
+)
+REPLY = Record("hardware answer", Reply, key="form", rows=_ROWS, remedy=SAME_VERSION)
 
 
 class Nodes:
@@ -59,12 +75,13 @@ class Nodes:
 
     def look(self, node: str, request: Request, deadline: Deadline) -> Seen:
         """Return what a node has of a guest; raises AgentError."""
-        return _seen(self._answer(node, request, deadline))
+        reply = self._answer(node, request, deadline)
+        return Seen(reply.definition, reply.running)
 
     def networks(self, node: str, request: Request, deadline: Deadline) -> Networks:
         """Return what a node has for network cards; raises AgentError."""
-        raw = self._answer(node, request, deadline)
-        return Networks(tuple(raw["links"]), tuple(raw["macs"]))
+        reply = self._answer(node, request, deadline)
+        return Networks(reply.links, reply.macs)
 
     def do(self, node: str, request: Request, deadline: Deadline) -> None:
         """Have a node carry out a step.
@@ -73,30 +90,30 @@ class Nodes:
         """
         self._answer(node, request, deadline)
 
-    def _answer(self, node: str, request: Request, deadline: Deadline) -> Any:
+    def _answer(self, node: str, request: Request, deadline: Deadline) -> Reply:
         left_s = max(0.0, deadline.remaining_s() - MARGIN_S)
-        text = json.dumps(request._replace(timeout_s=left_s)._asdict())
+        text = REQUEST.text(request._replace(timeout_s=left_s))
         if node == self.own:
-            said = answered(text)
+            reply = REPLY.of(answered(text), f"the answer of {node}")
         else:
-            said = self._of_other(node, text, deadline)
-        if "refused" in said:
-            raise Declined(f"{node}: {said['refused']}")
-        if "silent" in said:
-            raise Unreachable(f"{node}: {said['silent']}")
-        return said
+            reply = self._of_other(node, text, deadline)
+        if reply.refused is not None:
+            raise Declined(f"{node}: {reply.refused}")
+        if reply.silent is not None:
+            raise Unreachable(f"{node}: {reply.silent}")
+        return reply
 
-    def _of_other(self, node: str, text: str, deadline: Deadline) -> dict[str, Any]:
+    def _of_other(self, node: str, text: str, deadline: Deadline) -> Reply:
         try:
             said = remote.vmha(node, "node-hardware", self._environ, deadline, text)
         except AgentError as error:
             raise Unreachable(f"{node}: {error}") from error
-        return _read(said)
+        return REPLY.read(said, f"the answer of {node}")
 
 
 def answered(text: str) -> dict[str, Any]:
     """Carry out a request on this node, and return the answer."""
-    request = _request(text)
+    request = REQUEST.read(text, "the request")
     deadline = Deadline(request.timeout_s)
     try:
         if request.step == LOOK:
@@ -122,41 +139,6 @@ def _carry_out(request: Request, deadline: Deadline) -> None:
         guest.live().grow(request.disk, before, after)
 
 
-def _request(text: str) -> Request:
-    """Read a request; raises Refused for what is none, such as one that is cut off."""
-    raw = _read(text)
-    if raw.get("form") != FORM:
-        raise Refused("install the same version of vmha on all nodes")
-    pair = {name: raw[name] for name in ("before", "after")}
-    sizes = {n: Hardware.of(one) for n, one in pair.items() if isinstance(one, list)}
-    return Request(**{**raw, **sizes})
-
-
-def _read(text: str) -> dict[str, Any]:
-    try:
-        raw = json.loads(text)
-    except ValueError as error:
-        raise Refused(f"this is not JSON: {error}") from error
-    if not isinstance(raw, dict):
-        raise Refused("this is not a JSON object")
-    return raw
-
-
 def _told(seen: Seen) -> dict[str, Any]:
     parts = seen._asdict().items()
     return {name: part and part._asdict() for name, part in parts}
-
-
-def _seen(raw: Mapping[str, Any]) -> Seen:
-    definition, running = raw["definition"], raw["running"]
-    if definition is not None:
-        has = Hardware.of(definition["hardware"])
-        named = tuple(definition["slots"])
-        definition = Definition(has, definition["devices"], named)
-    if running is not None:
-        disks = {name: Disk(*one) for name, one in running["disks"].items()}
-        now = Hardware.of(running["hardware"])
-        free = tuple(running["slots"])
-        parts = {"hardware": now, "disks": disks, "slots": free}
-        running = Running(**{**running, **parts})
-    return Seen(definition, running)

@@ -48,7 +48,7 @@ class Pacemaker:
 
     def keep(self, change: Change) -> None:
         """Keep a change that begins."""
-        words = ["--update", journal.written(change)]
+        words = ["--update", journal.FORMAT.text(change)]
         self._attribute(change, words)
 
     def drop(self, change: Change) -> None:

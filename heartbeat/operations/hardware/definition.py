@@ -7,8 +7,8 @@ devices". It is the same for a definition and for a running guest.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from lxml import etree
 
@@ -40,14 +40,6 @@ class Hardware(NamedTuple):
     largest_kib: int = 0
     cards: tuple[Card, ...] = ()
     limits: Mapping[str, Mapping[str, int]] = {}
-
-    @classmethod
-    def of(cls, fields: Sequence[Any]) -> Hardware:
-        """Return hardware from its fields, as JSON has them."""
-        found = cls(*fields)
-        return found._replace(
-            modules=tuple(found.modules), cards=tuple(Card(*one) for one in found.cards)
-        )
 
     @property
     def size(self) -> tuple[int, int, tuple[int, ...]]:

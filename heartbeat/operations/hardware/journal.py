@@ -7,18 +7,18 @@ holds hardware and places, no definition.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import NamedTuple
 
 from lxml import etree
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.operations.hardware import limits
+from vmha.heartbeat.operations.hardware.cards import Card
 from vmha.heartbeat.operations.hardware.definition import Hardware
 from vmha.heartbeat.operations.hardware.utilization import Value
 from vmha.heartbeat.render.marks import RESIZE
+from vmha.heartbeat.text.record import Record
 
 # Rough figures, for the time that a change takes.
 CLUSTER_S = 5.0  # the claim, and the changes of the CIB
@@ -87,40 +87,19 @@ class Change(NamedTuple):
         return round(CLUSTER_S + guest_s + NODE_S * steps)
 
 
-def written(change: Change) -> str:
-    """Return a change as text."""
-    return json.dumps(change._asdict(), separators=(",", ":"))
-
-
-def read(text: str) -> Change:
-    """Return the change in a text; raises Refused for one that cannot be read."""
-    try:
-        raw = json.loads(text)
-        return Change(
-            **{
-                **raw,
-                "running": _resized(raw["running"]),
-                "definitions": {n: _resized(o) for n, o in raw["definitions"].items()},
-                "values": {name: Value(*one) for name, one in raw["values"].items()},
-                "disks": {name: tuple(one) for name, one in raw["disks"].items()},
-            }
-        )
-    except (ValueError, TypeError, LookupError, AttributeError) as error:
-        raise Refused(
-            f"the attribute {RESIZE} of a node cannot be read ({error}): use the "
-            "version of vmha that has written it, or delete it"
-        ) from error
+FORMAT = Record(
+    "resize",
+    Change,
+    rows=(Resized, Hardware, Card, Value),
+    remedy="use the version of vmha that has written it, or delete it",
+)
 
 
 def kept(document: etree._Element) -> Change | None:
-    """Return the change that has not ended, None if there is none; raises as read."""
+    """Return the change that has not ended, if any; raises BadRecord."""
     cib = Configuration(document)
-    for element in cib.members.values():
+    for node, element in cib.members.items():
         text = cib.pairs(element, "instance_attributes").get(RESIZE)
         if text:
-            return read(text)
+            return FORMAT.read(text, f"the attribute {RESIZE} of {node}")
     return None
-
-
-def _resized(raw: list[list[object]]) -> Resized:
-    return Resized(*(Hardware.of(one) for one in raw))

@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 import json
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from lxml import etree
 
@@ -18,6 +18,7 @@ from vmha.agents.cib import Configuration, is_true
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.operations.moves import Halted, released
 from vmha.heartbeat.render.marks import MAINTENANCE as NAME
+from vmha.heartbeat.text import record as stored
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -65,6 +66,13 @@ class Record(NamedTuple):
     problem: str = ""
 
 
+FORMAT = stored.Record(
+    "maintenance",
+    Record,
+    remedy="use the version of vmha that has written it, or delete it",
+)
+
+
 def records(cib: etree._Element, sleeper: str = "") -> list[Record]:
     """Return the maintenance that has not ended: first what has begun, then by turn.
 
@@ -82,35 +90,34 @@ def sleepers(cib: etree._Element) -> list[str]:
 
 
 def _all(cib: etree._Element) -> list[Record]:
+    return [_read(node, text) for node, text in _texts(cib).items()]
+
+
+def _texts(cib: etree._Element) -> dict[str, str]:
     known = Configuration(cib)
-    found = []
-    for node, element in known.members.items():
-        text = known.pairs(element, "instance_attributes").get(NAME)
-        if text:
-            found.append(_read(node, text))
-    return found
+    return {
+        node: text
+        for node, element in known.members.items()
+        if (text := known.pairs(element, "instance_attributes").get(NAME))
+    }
 
 
 def _read(node: str, text: str) -> Record:
-    try:
-        raw = json.loads(text)
-        given: dict[str, Any] = {
-            n: tuple(v) if isinstance(v, list) else v for n, v in raw.items()
-        }
-        found = Record(node, **given)
-    except (ValueError, TypeError, AttributeError) as error:
-        raise Refused(
-            f"the attribute {NAME} of {node} cannot be read ({error}): use the version "
-            "of vmha that has written it, or delete it"
-        ) from error
-    if found.phase not in PHASES:
-        raise Refused(f"the attribute {NAME} of {node} has the phase {found.phase!r}")
-    return found
+    where = f"the attribute {NAME} of {node}"
+    record = FORMAT.read(text, where, node=node)._replace(node=node)
+    if record.phase not in PHASES:
+        raise FORMAT.damaged(where, f"it has the phase {record.phase!r}")
+    return record
 
 
 def kept(cib: etree._Element, record: Record) -> etree._Element:
     """Return a CIB with this record instead of the node's former one."""
-    words = {n: v for n, v in record._asdict().items() if n != "node"}
+    former = None
+    if text := _texts(cib).get(record.node):
+        _read(record.node, text)  # one that cannot be read is not replaced
+        former = FORMAT.parse(text, NAME)
+    words = FORMAT.as_json(record, former)
+    del words["node"]
     text = json.dumps(words, separators=(",", ":"))
     return with_attribute(cib, record.node, NAME, text)
 

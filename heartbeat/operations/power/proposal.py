@@ -123,8 +123,12 @@ def objections(
     if node == nodes.own:
         yield f"this command runs on {node}: use another node"
         return
-    if sleepers.read(seen.cib)[node].state == sleepers.NEVER:
-        yield f"{node} is excluded: its attribute {POWER} is {sleepers.NEVER}"
+    rest = sleepers.read(seen.cib)[node]
+    if rest.state == sleepers.NEVER:
+        yield (
+            rest.problem
+            or f"{node} is excluded: its attribute {POWER} is {sleepers.NEVER}"
+        )
         return
     if node in unproven.nodes():  # its device may switch another server
         yield f"the fencing of {node} is not proven: run vmha setup again"

@@ -101,13 +101,15 @@ def in_turn(do: Callable[[], None]) -> None:
 def keep(node: str, rest: Rest) -> None:
     """Write down what was done with a host; one that was excluded meanwhile stays so.
 
-    FAILED is always written: it keeps the timer from trying again and again.
+    FAILED is written even then: it keeps the timer from trying again and again. An
+    attribute that cannot be read is never replaced.
     """
 
     def make(cib: etree._Element) -> etree._Element:
-        if read(Configuration(cib))[node].state == NEVER and rest.state != FAILED:
+        former = read(Configuration(cib))[node]
+        if former.problem or (former.state == NEVER and rest.state != FAILED):
             return cib
-        return record.with_attribute(cib, node, POWER, text(rest))
+        return record.with_attribute(cib, node, POWER, text(rest, former))
 
     Cluster({}).amend(make, Deadline(ASKS_S))
 
@@ -129,7 +131,7 @@ def _leave(node: str, nodes: Nodes) -> None:
                 f"{node} stays on: {why or 'somebody has excluded it'}. To end its "
                 f"standby: vmha power wake {node}"
             )
-        value = text(Rest(ASLEEP, now_s))
+        value = text(Rest(ASLEEP, now_s), read(known)[node])
         return record.with_attribute(cib, node, POWER, value)
 
     # From now on it does not count as lost.

@@ -6,7 +6,7 @@ import calendar
 import json
 import time
 
-from vmha.heartbeat.records.copies import CopiedDisk, Copy, by_guest, name_of
+from vmha.heartbeat.records.copies import FORMAT, CopiedDisk, Copy, name_of
 
 HOUR_S, DAY_S = 3600.0, 86400.0
 DISK = CopiedDisk("vda", "vda.qcow2", "/srv/db1.qcow2", "qcow2", 1 << 30)
@@ -34,7 +34,7 @@ def version_1(one: Copy) -> str:
 
 def pushed(named_s: float, taken_s: float) -> Copy:
     """Return a copy of version 1 whose name follows one from the future."""
-    return by_guest([version_1(copy(named_s, verified_s=taken_s))])["db1"][0]
+    return FORMAT.read(version_1(copy(named_s, verified_s=taken_s)), "")
 
 
 def row(times: list[float], **changes: object) -> list[Copy]:

@@ -61,15 +61,16 @@ def test_the_history_outlives_the_copies_and_has_an_end(tmp_path: Path) -> None:
         trials.add(folder, tried(PASSED, 100 - number))
     (tmp_path / "db2").mkdir()
     trials.add(tmp_path / "db2", tried(FAILED, 1, "db2"))
-    found = trials.read(str(tmp_path), deadline())
+    found, _ = trials.read(str(tmp_path), deadline())
     assert len(found["db1"]) == trials.MOST
     assert found["db1"][0] == tried(PASSED, 100 - trials.MOST - 4)
     assert set(found) == {"db1", "db2"}
-    assert set(trials.read(str(tmp_path), deadline(), "db2")) == {"db2"}
+    assert set(trials.read(str(tmp_path), deadline(), "db2")[0]) == {"db2"}
 
 
 def test_a_damaged_line_of_the_history_is_left_out() -> None:
-    assert trials.by_guest(["{", "[]", '{"guest": "db1"}']) == {}
+    history = trials.History('{\n[]\n{"guest": "db1"}', "")
+    assert (history.trials, len(history.unreadable)) == ([], 3)
 
 
 def test_lines_that_cannot_be_read_stay_in_the_history(tmp_path):
@@ -79,7 +80,10 @@ def test_lines_that_cannot_be_read_stay_in_the_history(tmp_path):
     lines = (tmp_path / trials.FILE).read_text().splitlines()
     assert lines[:2] == ['{"torn', "[]"]
     assert json.loads(lines[2])["more"] == 1
-    assert trials.by_guest(lines) == {"db1": [tried(PASSED, 1), tried(FAILED, 3)]}
+    assert trials.History("\n".join(lines), "").trials == [
+        tried(PASSED, 1),
+        tried(FAILED, 3),
+    ]
 
 
 def test_version_1_reads_each_drill_and_adds_its_own(tmp_path):
@@ -95,5 +99,5 @@ def test_version_1_reads_each_drill_and_adds_its_own(tmp_path):
     theirs = json.dumps({key: getattr(tried(PASSED, 2), key) for key in keys})
     file.write_text("\n".join([*lines, theirs, ""]))
     trials.add(tmp_path, tried(PASSED, 1))
-    found = trials.by_guest(file.read_text().splitlines())["db1"]
+    found = trials.History(file.read_text(), file).trials
     assert found == [tried(PASSED, 1), tried(PASSED, 2), second, first]

@@ -6,8 +6,10 @@ import math
 from itertools import permutations
 from pathlib import Path
 
+import pytest
 from unit.heartbeat.history.examples import MONTH, failover
 
+from vmha.agents.protocol.formats import Damaged
 from vmha.heartbeat.history import book
 from vmha.heartbeat.history.book import Line
 from vmha.heartbeat.history.incident import (
@@ -40,14 +42,15 @@ def test_a_line_is_read_as_it_was_written() -> None:
         Line(2.0, "n1", guests=()),
         Line(3.0, "n2", watched=(1.0, 2.0)),
     ]
-    assert [book.parsed(book.written(one)) for one in lines] == lines
+    assert [book.FORMAT.read(book.written(one), "") for one in lines] == lines
 
 
 def test_what_is_no_line_is_left_out() -> None:
     for text in ("", "{", "[]", "7", '{"written_s":1}', '{"written_s":1,"by":"n",'):
-        assert book.parsed(text) is None
+        with pytest.raises(Damaged):
+            book.FORMAT.read(text, "")
     newer = book.written(line(1, failover(5))).replace('"kind"', '"new":1,"kind"')
-    assert book.parsed(newer) == line(1, failover(5))
+    assert book.FORMAT.read(newer, "") == line(1, failover(5))
 
 
 def test_an_outage_that_has_ended_is_not_going_on() -> None:

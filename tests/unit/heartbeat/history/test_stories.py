@@ -39,7 +39,7 @@ def booked(*events):
     """Return the seconds of db1 by cause, after the way through the ledger."""
     lines = [book.Line(1.0, "n", guests=("db1",))]
     lines += [book.Line(2.0, "n", incident=one) for one in found(*events)]
-    whole = book.read(book.parsed(book.written(line)) for line in lines)
+    whole = book.read(book.FORMAT.read(book.written(line), "") for line in lines)
     return sla.accounts(whole, 10000.0)[0]
 
 

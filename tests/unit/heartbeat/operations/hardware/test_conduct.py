@@ -76,10 +76,14 @@ class World(Nodes, Pacemaker):
         return Seen(None, Running(SMALL, 2, True, disks, 0))
 
     def kept(self) -> Change | None:
-        return journal.read(self.kept_text) if self.kept_text else None
+        return (
+            journal.FORMAT.read(self.kept_text, "vmha-resize")
+            if self.kept_text
+            else None
+        )
 
     def keep(self, change: Change) -> None:
-        self.kept_text = journal.written(change)
+        self.kept_text = journal.FORMAT.text(change)
 
     def drop(self, change: Change) -> None:
         assert change == CHANGE
@@ -195,7 +199,7 @@ def test_a_guest_that_keeps_a_processor_is_counted_with_it() -> None:
 @pytest.mark.parametrize("text", ["{", "[]", '{"guest": "web1"}'])
 def test_a_change_of_another_version_is_not_undone(text: str) -> None:
     with pytest.raises(Refused):
-        journal.read(text)
+        journal.FORMAT.read(text, "vmha-resize")
 
 
 def test_a_guest_that_fails_over_meanwhile_is_not_called_resized(

@@ -83,7 +83,7 @@ def test_a_new_card_has_an_address_and_a_slot_that_nobody_uses(
     assert known.refusals == ()
     assert cluster.files == (FILE,)
     assert {*known.change.definitions} == {"n1", "n2"}
-    assert journal.read(journal.written(known.change)) == known.change
+    assert journal.FORMAT.read(journal.FORMAT.text(known.change), "") == known.change
     for one in (known.change.running, *known.change.definitions.values()):
         assert (one.before.macs, one.after.macs) == ((), ("52:54:00:00:00:03",))
         xml = f"<domain><devices>{one.after.cards[0].xml}</devices></domain>"
