@@ -10,23 +10,14 @@ from __future__ import annotations
 from vmha.agents.hypervisor import definitions
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
-from vmha.agents.protocol.errors import (
-    BadConfiguration,
-    BadOnThisNode,
-    BadParameter,
-)
+from vmha.agents.protocol.errors import BadConfiguration, BadOnThisNode
 from vmha.agents.vm import leftovers, scripts
+from vmha.agents.vm.declared import combinations
 from vmha.agents.vm.migration import options
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.observation import LIBVIRT_ANSWERS_S, Observer, host_name
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from vmha.agents.protocol.parameters import Values
-
 LOCAL_LEVEL = 10
-# These are refused: if they were ignored, other data would be written to the disks.
-_CHANGE_DISKS = ("backingfile", "stateless", "copyindirs")
 
 
 def validate(operation: Operation, observer: Observer) -> Outcome:
@@ -55,11 +46,9 @@ def require_usable(operation: Operation) -> None:
     restarts the guest.
     """
     operation.values.require_good()
-    refuse_unsupported(operation.values)
+    combinations.check(operation.values)
     warn_of_deprecated(operation)
-    why = options.unencrypted(options.MigrationOptions(operation).transfer())
-    if why:
-        raise BadParameter("migration_tls", "true", why)
+    options.MigrationOptions(operation).transfer()  # logs what has no effect
 
 
 def refuse_clone(operation: Operation) -> None:
@@ -86,16 +75,6 @@ def reload_agent(operation: Operation) -> Outcome:
         operation.log.error(f"{problem}; actions that need it will fail")
     warn_of_deprecated(operation)
     return Outcome(exitcodes.OK, "the parameters are applied; the guest keeps running")
-
-
-def refuse_unsupported(values: Values) -> None:
-    """Raise BadParameter (6) for an unsupported parameter that changes the disks."""
-    for parameter in values.deprecated():
-        if parameter.name in _CHANGE_DISKS and values.text(parameter.name):
-            if parameter.name == "stateless" and not values.flag("stateless"):
-                continue
-            text = values.text(parameter.name)
-            raise BadParameter(parameter.name, text, str(parameter.deprecated))
 
 
 def warn_of_deprecated(operation: Operation) -> None:

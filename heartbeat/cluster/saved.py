@@ -6,17 +6,16 @@ that nobody writes to, ends with a sentence that names it.
 
 from __future__ import annotations
 
-import sys
-
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import Unreadable, read_bytes
+from vmha.agents.protocol.files import read_input
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
-LARGEST_BYTES = 64 * 1024 * 1024
-STDIN = ("-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0")
+# The status has an entry for each guest on each node: 30 x 3000 need about 70 MB.
+LARGEST_BYTES = 128 * 1024 * 1024
+MOST_TAGS = 2_000_000  # a parsed element needs some hundred bytes, however short it is
 
 
 class Unusable(Refused):
@@ -26,10 +25,9 @@ class Unusable(Refused):
 def text(path: str, deadline: Deadline) -> str:
     """Return a file's text, "-" for standard input; raises Unusable."""
     try:
-        if path in STDIN:
-            return sys.stdin.read()
-        return read_bytes(path, deadline, LARGEST_BYTES).decode("utf-8")
-    except UnicodeDecodeError as error:
-        raise Unusable(str(Unreadable(path, "it is not UTF-8 text"))) from error
+        content = read_input(path, deadline, LARGEST_BYTES).text
     except AgentError as error:
         raise Unusable(str(error)) from error
+    if content.count("<") > MOST_TAGS:
+        raise Unusable(f"{path} cannot be used: it has more than {MOST_TAGS} XML tags")
+    return content

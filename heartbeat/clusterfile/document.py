@@ -4,7 +4,7 @@ Called by ``reading``. YAML is composed, not loaded: no object is ever built fro
 every key has its line, and a name that YAML takes for a number or a truth value is
 found. Mappings become ``Section``, lists ``Listing``; scalars become str, int, float,
 bool or None, and ``Other`` where YAML sees something that no key accepts (a date, an
-octal number). An alias is expanded, within limits.
+octal number). An alias is expanded, within ``bounds``.
 """
 
 from __future__ import annotations
@@ -13,16 +13,17 @@ import re
 from collections.abc import Iterator
 from typing import Any, Union, cast
 
+from vmha.heartbeat.clusterfile import bounds
 from vmha.heartbeat.clusterfile.errors import Problem
 
-MOST_VALUES = 2_000_000
-DEEPEST = 40
+ANCHORS = "x-"
+"""How the top-level keys begin that only hold anchors."""
 _TAG = "tag:yaml.org,2002:"
 _TRUE = ("yes", "true", "on")
 _WHOLE = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
-_DECIMAL = re.compile(r"[-+]?[0-9]{1,18}\.[0-9]{0,18}([eE][-+]?[0-9]{1,2})?")
-_COMPACT = re.compile(r"(?:[-?:]\s+){20}")
-_CONTROL = re.compile(r"[\x00-\x1f\x7f]")
+_DECIMAL = re.compile(r"[-+]?(?=\.?\d)\d{0,18}\.\d{0,18}([eE][-+]?\d{1,2})?", re.ASCII)
+# With what XML cannot hold: surrogates and two noncharacters.
+_CONTROL = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff\ufffe\uffff]")
 _READ_AS = {
     "bool": "a truth value",
     "int": "a number",
@@ -94,9 +95,8 @@ def parse(text: str) -> tuple[Section, list[Problem]]:
 
     loader_class = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
-        deep = _too_deep(text)
-        if deep:
-            return Section(1), [Problem(deep, "", _TOO_DEEP)]
+        if excess := bounds.of_events(yaml.parse(text, loader_class)):
+            return Section(1), [excess]
         loader = loader_class(text)
         try:
             node = loader.get_single_node()
@@ -104,18 +104,12 @@ def parse(text: str) -> tuple[Section, list[Problem]]:
             loader.dispose()
     except yaml.YAMLError as error:
         return Section(1), [_syntax(error, text)]
-    except RecursionError:  # the parser that is not in C
-        return Section(1), [Problem(1, "", _TOO_DEEP)]
     if node is None or node.id != "mapping":
         seen = "it is empty" if node is None else f"it contains {_kind_of(node)}"
         sentence = f"a cluster file is a mapping (cluster, nodes, guests, ...): {seen}"
         return Section(1), [Problem(1, "", sentence)]
     walk = _Walk()
-    try:
-        root = walk.section(node, ())
-    except _TooLarge as error:
-        return Section(1), [*walk.problems, Problem(error.line, "", error.sentence)]
-    return root, walk.problems
+    return walk.section(node, ()), walk.problems
 
 
 def path_text(path: Path) -> str:
@@ -170,35 +164,6 @@ def read_as(value: object) -> str:
     return _READ_AS.get(kinds.get(type(value), ""), "")
 
 
-class _TooLarge(Exception):
-    """Aliases make more of a file than any cluster needs."""
-
-    def __init__(self, line: int, sentence: str) -> None:
-        super().__init__(sentence)
-        self.line = line
-        self.sentence = sentence
-
-
-_TOO_DEEP = f"lists and mappings are nested deeper than {DEEPEST} here"
-
-
-def _too_deep(text: str) -> int:
-    """Return the line where brackets nest too deep for the parser's stack, else 0.
-
-    Quotes and comments are not distinguished: a cluster file has no forty open brackets
-    anywhere. Nesting by indentation alone is bounded by the parser itself.
-    """
-    depth = 0
-    for at, line in enumerate(text.split("\n"), 1):
-        if _COMPACT.search(line):
-            return at
-        for bracket in re.findall(r"[\[\]{}]", line):
-            depth = max(0, depth + (1 if bracket in "[{" else -1))
-            if depth > DEEPEST:
-                return at
-    return 0
-
-
 def _syntax(error: Any, text: str) -> Problem:
     """Say where YAML itself stopped reading; it cannot go on from there.
 
@@ -215,9 +180,11 @@ def _syntax(error: Any, text: str) -> Problem:
         line = mark.line + 1
     else:
         line = text.count("\n", 0, refused.start()) + 1 if refused else 1
-    last = len(text.splitlines())
+    lines = text.splitlines()
     problem = f"{context}: {what}" if context else str(what)
-    line = max(1, min(line, last))
+    line = max(1, min(line, len(lines)))
+    if mark is not None and lines[line - 1][mark.column : mark.column + 1] == "\t":
+        problem = "this line has a tab where YAML accepts only spaces"
     return Problem(line, "", f"not valid YAML: {problem}; what follows was not read")
 
 
@@ -230,8 +197,6 @@ class _Walk:
 
     def __init__(self) -> None:
         self.problems: list[Problem] = []
-        self._values = 0
-        self._depth = 0
 
     def section(self, node: Any, path: Path) -> Section:
         """Turn a mapping into a Section; what is merged (<<) comes first and loses."""
@@ -256,10 +221,7 @@ class _Walk:
                 line = part.start_mark.line + 1
                 self._add(line, path, "<< accepts only a mapping or a list of mappings")
                 continue
-            self._count(part)
-            self._depth += 1
             taken = self.section(part, path)
-            self._depth -= 1
             for key, value in taken.items():
                 if key not in section:
                     section[key] = value
@@ -299,26 +261,11 @@ class _Walk:
             section.written[key] = node.value
 
     def _value(self, node: Any, path: Path) -> Any:
-        self._count(node)
         if node.id == "scalar":
             return self._scalar(node, path)
-        self._depth += 1
-        try:
-            if node.id == "mapping":
-                return self.section(node, path)
-            return self._listing(node, path)
-        finally:
-            self._depth -= 1
-
-    def _count(self, node: Any) -> None:
-        """Bound what aliases and merges can make of a short text, or of themselves."""
-        self._values += 1
-        if self._values > MOST_VALUES or self._depth > DEEPEST:
-            raise _TooLarge(
-                node.start_mark.line + 1,
-                f"more than {MOST_VALUES} values or {DEEPEST} levels with its "
-                "aliases expanded; write it without aliases",
-            )
+        if node.id == "mapping":
+            return self.section(node, path)
+        return self._listing(node, path)
 
     def _listing(self, node: Any, path: Path) -> Listing:
         listing = Listing(node.start_mark.line + 1)

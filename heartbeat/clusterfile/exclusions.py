@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from vmha.agents.protocol.parameters import Values
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.heartbeat.clusterfile.document import Path, Section
 from vmha.heartbeat.clusterfile.errors import Problem
@@ -38,6 +37,16 @@ def problems(root: Section, guesser: Guesser) -> list[Problem]:
     ]
 
 
+def devices(root: Section) -> Iterator[tuple[Path, Section]]:
+    """Yield each fence device with its path, also of a document with errors."""
+    for name, node in root.section("nodes").sections():
+        levels = node.get("fencing")
+        for at, level in enumerate(levels if isinstance(levels, list) else ()):
+            for number, device in enumerate(level if isinstance(level, list) else ()):
+                if isinstance(device, Section):
+                    yield ("nodes", name, "fencing", at, number), device
+
+
 def written_options(section: Section) -> dict[str, str]:
     """Return parameters as texts, as they stand in the file: YAML's "on" stays "on"."""
     return {
@@ -62,14 +71,8 @@ class _Check:
                 if isinstance(has, int) and isinstance(keeps, int) and keeps > has >= 0:
                     sentence = f"{keeps} is more than the capacity, {has}; reserve less"
                     yield self._root.problem(("nodes", name, "reserve", key), sentence)
-            levels = node.get("fencing")
-            for at, level in enumerate(levels if isinstance(levels, list) else ()):
-                for number, device in enumerate(
-                    level if isinstance(level, list) else ()
-                ):
-                    if isinstance(device, Section):
-                        path = ("nodes", name, "fencing", at, number)
-                        yield from self._device(device, path)
+        for path, device in devices(self._root):
+            yield from self._device(device, path)
 
     def _device(self, device: Section, path: Path) -> Iterator[Problem]:
         if device.get("cib_secret") is True and "password_file" in device:
@@ -148,11 +151,9 @@ class _Check:
 
     def _options(self, options: Section, guest: Path) -> Iterator[Problem]:
         known = {parameter.name: parameter for parameter in PARAMETERS}
-        given: dict[str, str] = {}
-        for key, text in written_options(options).items():
+        for key in options:
             path = (*guest, "options", key)
-            taken = list(self._taken(path))
-            yield from taken
+            yield from self._taken(path)
             if key in IDENTITY:
                 yield self._root.problem(
                     path, f"{key} is a key of the guest itself; move it there"
@@ -160,16 +161,6 @@ class _Check:
             elif key not in known:
                 guess = self._guesser.meant(key, known)
                 sentence = f"ocf:vmha:VirtualMachine has no parameter {key!r}{guess}"
-                yield self._root.problem(path, sentence)
-            elif not taken:
-                given[key] = text
-        yield from self._values(given, guest)
-
-    def _values(self, given: Mapping[str, str], guest: Path) -> Iterator[Problem]:
-        for problem in Values(PARAMETERS, given).problems():
-            if problem.name in given:
-                path = (*guest, "options", problem.name)
-                sentence = f"{problem.value!r} is not accepted: {problem.accepted}"
                 yield self._root.problem(path, sentence)
 
     def cycles(self) -> Iterator[Problem]:

@@ -14,8 +14,10 @@ from dataclasses import replace
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.agents.protocol.files import read_bytes
+from vmha.agents.protocol.files import NotText, read_input
 from vmha.heartbeat.clusterfile import (
+    addresses,
+    bounds,
     controllers,
     document,
     entries,
@@ -23,6 +25,8 @@ from vmha.heartbeat.clusterfile import (
     former,
     ineffective,
     limits,
+    parameters,
+    quantities,
     references,
     rules,
     schema,
@@ -33,10 +37,8 @@ from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.render.model import ClusterFile
 
-LARGEST_BYTES = 64 * 1024 * 1024
 ANSWERS_S = 30.0
 """Within which the file must have been read: a hung mount holds nobody for ever."""
-STDIN = ("-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0")
 # These may stand there with nothing below: what was in them is commented out.
 MAY_BE_EMPTY = ("quorum", "guests", "classes", "rules", "policy", "storage", "alerts")
 
@@ -46,7 +48,7 @@ def read(path: str) -> ClusterFile:
 
     Raises BadClusterFile with every problem that was found.
     """
-    return parse(_text(path), path)
+    return parse(read_text(path), path)
 
 
 def parse(text: str, path: str) -> ClusterFile:
@@ -58,6 +60,9 @@ def parse(text: str, path: str) -> ClusterFile:
         for key in MAY_BE_EMPTY:
             if key in root and root[key] is None:
                 del root[key]
+        if excess := bounds.of_cluster(root, root.lines):
+            raise BadClusterFile(path, excess)
+        quantities.convert(root, schema.resolved(schema.load()))
         return _content(root, path, problems)
 
 
@@ -73,6 +78,7 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     problems += exclusions.problems(root, guesser)
     problems += former.problems(root)
     problems += rules.problems(placed, places)
+    problems += _unusable(root, {problem.path for problem in problems})
     if problems:
         problems += entries.sizes_missing(root)
         raise BadClusterFile(path, _in_order(_without_echo(problems, malformed)))
@@ -104,8 +110,16 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
         *sorted(ignored.values()),
         *ineffective.warnings(file, placed),
         *former.warnings(root),
+        *quantities.warnings(root),
+        *parameters.warnings(root),
     )
     return replace(file, warnings=warnings)
+
+
+def _unusable(root: Section, refused: set[str]) -> list[Problem]:
+    """Return the values that cannot work, except at paths that are refused already."""
+    problems = (*addresses.problems(root), *parameters.problems(root))
+    return [problem for problem in problems if problem.path not in refused]
 
 
 def _without_echo(
@@ -126,36 +140,14 @@ def _in_order(problems: list[Problem]) -> list[Problem]:
     return sorted(set(problems))
 
 
-def _text(path: str) -> str:
-    """Read the file as UTF-8; raises BadClusterFile."""
+def read_text(path: str) -> str:
+    """Return the text of a cluster file; raises BadClusterFile."""
     try:
-        data = _bytes(path)
+        return read_input(path, Deadline(ANSWERS_S), bounds.LARGEST_BYTES).text
     except (AgentError, OSError) as error:
+        line = error.line if isinstance(error, NotText) else 0
         reason = str(error).removeprefix(f"{path} ")
-        raise BadClusterFile(path, [Problem(0, "", reason)]) from error
-    if len(data) > LARGEST_BYTES:
-        sentence = (
-            f"is larger than {LARGEST_BYTES} bytes, which is too large for a "
-            "cluster file"
-        )
-        raise BadClusterFile(path, [Problem(0, "", sentence)])
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        sentence = f"is not UTF-8 text ({error.reason})"
-        raise BadClusterFile(path, [Problem(line, "", sentence)]) from error
-
-
-def _bytes(path: str) -> bytes:
-    """Read at most a little more than the largest file; standard input without bound.
-
-    What comes through a pipe is the work of whoever writes it, and that may take time.
-    """
-    if path not in STDIN:
-        return read_bytes(path, Deadline(ANSWERS_S), LARGEST_BYTES)
-    with os.fdopen(os.dup(0), "rb") as file:
-        return file.read(LARGEST_BYTES + 1)
+        raise BadClusterFile(path, [Problem(line, "", reason)]) from error
 
 
 @contextmanager

@@ -1,8 +1,8 @@
 """The cluster file's JSON Schema, and its findings as sentences with lines.
 
 Called by ``reading``. The schema itself is ``schema.json`` beside this module, draft 7
-because every supported distribution's jsonschema knows it. Its keyword ``accepted`` is
-ours: what a value may be, in words.
+because every supported distribution's jsonschema knows it. Two keywords are ours:
+``accepted`` says in words what a value may be, and ``unit`` is for ``quantities``.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import Any
 
 from vmha.heartbeat.clusterfile import secrets
 from vmha.heartbeat.clusterfile.document import (
+    ANCHORS,
     Path,
     Section,
     path_text,
@@ -26,6 +27,7 @@ from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.guesses import Guesser
 
 RULES = ("spread", "together", "pin", "avoid")
+MOST_ERRORS = 10_000
 
 
 def load() -> dict[str, Any]:
@@ -57,11 +59,16 @@ def problems(root: Section, guesser: Guesser) -> tuple[list[Problem], dict[Path,
     from jsonschema import Draft7Validator, validators
 
     types = Draft7Validator.TYPE_CHECKER.redefine("integer", _is_whole)
-    validator_class = validators.extend(Draft7Validator, type_checker=types)
+    validator_class = validators.extend(
+        Draft7Validator, {"unit": _unconverted}, type_checker=types
+    )
     validator = validator_class(resolved(load()))
     found: list[Problem] = []
     ignored: dict[Path, str] = {}
     for error in validator.iter_errors(root):
+        if len(found) >= MOST_ERRORS:
+            sentence = f"there are more than {MOST_ERRORS} errors; not all are shown"
+            return [*found[:MOST_ERRORS], Problem(0, "", sentence)], ignored
         finding = _Finding(root, error, guesser)
         found += finding.problems()
         ignored |= finding.ignored
@@ -86,6 +93,14 @@ def resolved(schema: Mapping[str, Any]) -> dict[str, Any]:
         return {**inline(definitions[part["$ref"].rpartition("/")[2]]), **own}
 
     return {key: inline(part) for key, part in schema.items() if key != "definitions"}
+
+
+def _unconverted(_: object, unit: str, value: object, __: object) -> Iterator[Any]:
+    """Refuse a text that ``quantities`` could not turn into a number of its unit."""
+    from jsonschema import ValidationError
+
+    if isinstance(value, str):
+        yield ValidationError(unit)
 
 
 def _is_whole(_: object, value: object) -> bool:
@@ -129,6 +144,8 @@ class _Finding:
         for key in self._value:
             if key in declared or key in self._value.odd:
                 continue
+            if not self._path and key.startswith(ANCHORS):
+                continue
             if secrets.is_secret(key):
                 self.ignored[(*self._path, key)] = (
                     f"{path_text((*self._path, key))} is an unknown key and has no "
@@ -164,7 +181,7 @@ class _Finding:
 
     def _plain(self) -> Iterator[Problem]:
         path = self._path
-        if any(isinstance(part, str) and secrets.is_secret(part) for part in path):
+        if secrets.is_reported(path):
             return  # reported by ``secrets``, and never shown
         if path[:1] == ("alerts",) and secrets.is_url(str(self._value)):
             return
@@ -190,6 +207,8 @@ class _Finding:
             return f"a list of {len(self._value)}"
         if self._keyword == "minProperties":
             return "an empty mapping"
+        if len(self._path) == 2 and secrets.is_secret(str(self._path[-1])):
+            return "this value"  # a guest of that name, or a misplaced password
         return written(self._root, self._path) or "nothing"
 
     def _choices(self) -> str:
@@ -208,6 +227,6 @@ class _Finding:
         text = written(self._root, self._path)
         reading = f" (YAML reads it as {taken})"
         is_text = "string" in self._schema.get("type", ()) or text in self._limit
-        if not is_text or self._value is None:
+        if not is_text or self._value is None or "unit" in self._schema:
             return reading
         return f'{reading}; if it is meant, write "{text}"'

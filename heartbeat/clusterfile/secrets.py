@@ -8,7 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from vmha.heartbeat.clusterfile.document import Listing, Path, Section, path_text
+from vmha.heartbeat.clusterfile.document import (
+    ANCHORS,
+    Listing,
+    Path,
+    Section,
+    path_text,
+)
 from vmha.heartbeat.clusterfile.errors import Problem
 
 # Parameters of the fence agents that hold a secret (fence-agents' metadata: password,
@@ -69,6 +75,15 @@ def is_secret(name: str) -> bool:
     return _NAMES.fullmatch(name) is not None
 
 
+def is_reported(path: Path) -> bool:
+    """Return whether ``problems`` refuses a key on this path as a secret.
+
+    The name of a node, a guest or a class is no such key, nor is the rule ``pin``.
+    """
+    keys = {"nodes": path[2:], "guests": path[2:], "alerts": path[1:2]}
+    return bool(path) and any(is_secret(str(key)) for key in keys.get(str(path[0]), ()))
+
+
 def is_login(text: str) -> bool:
     """Return whether a text is a URI with a user's password in it."""
     return _URI.match(text) is not None
@@ -98,6 +113,10 @@ def problems(root: Section) -> list[Problem]:
     """Return every place of a document that holds a secret."""
     found = [*_below(root.get("nodes"), ("nodes",))]
     found += _below(root.get("guests"), ("guests",))
+    for key in root:
+        if key.startswith(ANCHORS):
+            held = _below(root[key], ("", key))  # its keys are parameters, not names
+            found += [problem for problem in held if not problem.path.endswith(".pin")]
     return [*found, *_of_alerts(root.get("alerts"))]
 
 

@@ -186,10 +186,12 @@ def _declared(agent: str) -> Sequence[parameters.Parameter]:
         from vmha.agents.vm.parameters import PARAMETERS
 
         return PARAMETERS
-    try:
-        from vmha.fence.ipmi.main import AGENT
-    except ImportError as error:
-        raise CannotDo("the fence agents are missing: install vmha-fence") from error
+    from importlib.util import find_spec
+
+    from vmha.fence.ipmi.main import AGENT
+
+    if find_spec("vmha.fence.ipmi.power") is None:
+        raise CannotDo("the fence agents are missing: install vmha-fence")
     return AGENT.parameters
 
 

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from vmha.heartbeat.clusterfile import flow, rules, writing
+from vmha.heartbeat.clusterfile.controllers import ADDRESSES, SELECTORS
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.render.model import (
@@ -163,7 +164,9 @@ class _Work:
     def _fencing(self, node: Node, place: str) -> tuple[tuple[Device, ...], ...]:
         """Leave out a parameter; else the level, which is none without the device."""
         level, device, key = _place(place)
-        if device is None or not key or key == "agent":
+        # Without one of these the device could switch another machine.
+        essential = ("", "agent", "hosts", *ADDRESSES, *SELECTORS)
+        if device is None or key.removeprefix("options.") in essential:
             self._levels.setdefault(node.name, set()).add(level)
             return node.fencing
         one = node.fencing[level][device]

@@ -37,8 +37,12 @@ SHARED = (
     "agents/vm/migration/__init__.py",
     "agents/vm/migration/virsh_options.py",
     "fence/__init__.py",
-    "fence/protocol/__init__.py",
-    "fence/protocol/hosts.py",
+    "fence/protocol/",
+    *(
+        f"fence/{kind}/{module}.py"
+        for kind in ("ipmi", "redfish")
+        for module in ("__init__", "access", "main", "parameters")
+    ),
 )
 FLOORS = ("agents", "fence", "heartbeat")
 FIXED = {

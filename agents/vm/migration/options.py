@@ -15,6 +15,7 @@ from vmha.agents.hypervisor.migration import DIRECT, P2P, TUNNELLED, Transfer
 from vmha.agents.hypervisor.suitability import Releases
 from vmha.agents.protocol.agent import Operation
 from vmha.agents.protocol.errors import BadParameter
+from vmha.agents.vm.declared.combinations import NO_TLS_IN_A_TUNNEL
 from vmha.agents.vm.migration import optional, virsh_options
 from vmha.agents.vm.migration.convergence import Convergence, Step
 from vmha.agents.vm.migration.virsh_options import VirshOptions
@@ -46,10 +47,7 @@ def unencrypted(transfer: Transfer) -> str:
     """Return why the memory would not be encrypted as requested, "" if it would."""
     if transfer.mode != TUNNELLED or "tls" not in transfer.flags:
         return ""
-    return (
-        "a tunnel does not support it; set migration_mode=p2p or direct, or leave it "
-        "out and let migration_transport=tls or ssh encrypt the tunnel"
-    )
+    return NO_TLS_IN_A_TUNNEL
 
 
 class MigrationOptions:

@@ -174,5 +174,5 @@ def test_every_deprecated_parameter_that_is_given_is_warned_about() -> None:
     lines: list[str] = []
     given.log = Notebook(lines)
     validate.warn_of_deprecated(given)
-    validate.refuse_unsupported(given.values)
+    validate.require_usable(given)
     assert ["snapshot" in lines[0], "stateless" in lines[1]] == [True, True]

@@ -385,7 +385,7 @@ WHOLE = [
     ("a: 1\n---\na: 2\n", 2, "", "not valid YAML"),
     ("a: *b\n", 1, "", "not valid YAML"),
     ("a: &a [*a]\n", 1, "", "aliases"),
-    ("b: 1\na: &a\n  <<: *a\n", 2, "", "aliases"),
+    ("b: 1\na: &a\n  <<: *a\n", 3, "", "aliases"),
     ("b: 1\na: &a {<<: [*a, *a], c: 1}\n", 2, "", "aliases"),
     ("a: 1\nb: 2\nc: x\0y\n", 3, "", "not valid YAML"),
     ("a: 1\nb: \x7f\n", 2, "", "not valid YAML"),

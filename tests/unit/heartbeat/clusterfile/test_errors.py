@@ -169,7 +169,7 @@ def test_ten_thousand_wrong_guests_are_ten_thousand_errors(is_bench: bool) -> No
             f"  g{n}: {{cpu: 1, memory_mib: 1, class: golden{n}}}\n"
             for n in range(guests)
         )
-        assert len(problems(BASE + "".join(wrong))) == guests
+        assert len(problems(NODES + "guests:\n" + "".join(wrong))) == guests
 
     read(10_000)
     if is_bench:

@@ -11,7 +11,7 @@ from vmha.heartbeat.clusterfile import reading
 WARNED = [
     ("policy: {tolerate: 3}", "there are 3 nodes"),
     (
-        "  d: {cpu: 1, memory_mib: 1, ha: false}\nrules: [{spread: [a, d]}]",
+        "  d: {cpu: 1, memory_mib: 512, ha: false}\nrules: [{spread: [a, d]}]",
         "which has ha: false",
     ),
     ("rules: [{spread: [a, b]}, {spread: [b, a]}]", "is repeated"),
@@ -28,7 +28,7 @@ WARNED = [
         "has no effect on a",
     ),
     (
-        "  d: {cpu: 1, memory_mib: 1, prefer: [n1]}\n"
+        "  d: {cpu: 1, memory_mib: 512, prefer: [n1]}\n"
         "rules: [{avoid: [d], nodes: [n1]}]",
         "prefers n1, but a hard rule excludes that",
     ),
@@ -42,5 +42,5 @@ def test_what_cannot_hold_is_warned_of_once(added: str, fragment: str) -> None:
 
 
 def test_the_same_domain_of_another_hypervisor_is_another_guest() -> None:
-    other = '  d: {cpu: 1, memory_mib: 1, domain: a, hypervisor: "lxc:///system"}\n'
+    other = '  d: {cpu: 1, memory_mib: 512, domain: a, hypervisor: "lxc:///system"}\n'
     assert reading.parse(BASE + other, "vmha.yaml").warnings == ()

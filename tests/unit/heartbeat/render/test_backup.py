@@ -57,7 +57,7 @@ def test_an_unusable_interval_is_refused_with_what_is_accepted() -> None:
     text = """\
 cluster: {name: demo}
 nodes: {n1: {}}
-guests: {db1: {cpu: 1, memory_mib: 1, backup: {folder: /srv/b, every_h: 4h}}}
+guests: {db1: {cpu: 1, memory_mib: 1, backup: {folder: /srv/b, every_h: 4m}}}
 """
     with pytest.raises(BadClusterFile) as refused:
         parse(text, "vmha.yaml")
