@@ -38,6 +38,18 @@ def one_line(text: str) -> str:
     return " ".join(printable(text).split())
 
 
+def virsh_domain(name: str, uuid: str) -> str:
+    """Return the word for a guest in a virsh command that a person is to copy.
+
+    That is the quoted name, or else the UUID: virsh takes "100" for the ID of another
+    guest and "-x" for an option, and a message does not keep double spaces.
+    """
+    import shlex  # with re 6 ms, needed only for such a message
+
+    is_usable = name[:1].isalpha() and name == one_line(name)
+    return shlex.quote(name if is_usable else uuid or name)
+
+
 def fitting(text: str, most_bytes: int) -> str:
     """Return the text, cut between two words to at most ``most_bytes`` of UTF-8."""
     if len(text.encode()) <= most_bytes:

@@ -13,6 +13,7 @@ from vmha.agents.hypervisor import definitions
 from vmha.agents.hypervisor.definitions import Definition
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, BadParameter, Refused
+from vmha.agents.protocol.text import virsh_domain
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -80,8 +81,9 @@ def settle_autostart(
     sentence = f"{definition.name} is marked autostart on {node}"
     choice = _chosen(operation, "autostart")
     if choice == "refuse":
+        domain = virsh_domain(definition.name, definition.uuid)
         raise Refused(
-            f"{sentence}: run virsh autostart --disable {definition.name} there, or "
+            f"{sentence}: run virsh autostart --disable {domain} there, or "
             "set autostart=clear; libvirt would start it at boot, without the cluster"
         )
     if choice == "clear":
@@ -186,7 +188,8 @@ def _image(operation: Operation, definition: Definition, node: str) -> str:
     """
     fate = "is deleted by this start"
     if operation.values.given("config"):
-        fate = f"is kept; remove it with virsh managedsave-remove {definition.name}"
+        domain = virsh_domain(definition.name, definition.uuid)
+        fate = f"is kept; remove it with virsh managedsave-remove {domain}"
     return (
         f"{definition.name} has a saved memory image on {node}, which is not resumed "
         f"because the guest may have run elsewhere since; it {fate}"

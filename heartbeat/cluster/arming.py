@@ -125,7 +125,8 @@ def repaired(ident: str, folder: str = FOLDER) -> str:
 
 def dismissed(ident: str, folder: str = FOLDER) -> str:
     """Return the script that ends the guard: there is nothing left to repair."""
-    return f"rm -f {folder}/{ident}-{GUARD}; rmdir {folder} 2>/dev/null; :"
+    file = shlex.quote(f"{folder}/{ident}-{GUARD}")
+    return f"rm -f {file}; rmdir {shlex.quote(folder)} 2>/dev/null; :"
 
 
 class Armed:

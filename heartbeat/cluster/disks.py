@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import read_text
@@ -71,7 +72,8 @@ def _of_resource(
         if given.get("config"):
             xml = read_text(given["config"], deadline.part(ONE_S))
         else:
-            xml = _virsh(uri, deadline, "dumpxml", "--domain", given.get("domain", ""))
+            uuid = _uuid(given.get("domain", ""), uri, deadline)
+            xml = _virsh(uri, deadline, "dumpxml", "--domain", uuid)
     except AgentError:
         return [UNREAD]
     return of_definition(xml, uri, known, deadline)
@@ -109,6 +111,14 @@ def _locked(xml: str, uri: str, deadline: Deadline) -> list[str]:
 def _resolved(paths: list[str], deadline: Deadline) -> list[str]:
     words = [REALPATH, "--canonicalize-missing", "--zero", "--", *paths]
     return _output(words, deadline).split("\0") if paths else []
+
+
+def _uuid(domain: str, uri: str, deadline: Deadline) -> str:
+    """Return a guest's UUID, "" for none: virsh takes the name "100" for an ID."""
+    listing = _virsh(uri, deadline, "list", "--all", "--uuid", "--name")
+    rows = (line.partition(" ") for line in listing.split("\n"))
+    uuids = {name: uuid for uuid, _, name in rows}
+    return canonical_uuid(domain) or uuids.get(domain, "")
 
 
 def _virsh(uri: str, deadline: Deadline, *words: str) -> str:

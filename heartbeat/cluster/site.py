@@ -14,7 +14,9 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.files import output_text
 
 GLUSTER = "fuse.glusterfs"
 NETWORKED = ("nfs", "nfs4", "cifs", "smb3", GLUSTER)
@@ -33,20 +35,37 @@ has_job() {
     esac
 }
 """
+# virsh takes the name "100" for the ID of another guest, and "-x" for an option, so it
+# only gets UUIDs. This prints "UUID NAME" for either of the two, or fails.
+LISTED = """\
+listed() {
+    $virsh list --all --uuid --name | {
+        while IFS= read -r line; do
+            [ "${line%% *}" = "$1" ] || [ "${line#* }" = "$1" ] || continue
+            printf '%s\\n' "$line"
+            exit 0
+        done
+        printf 'libvirt does not list the guest %s\\n' "$1" >&2
+        exit 1
+    }
+}
+"""
 BUSY = "is being migrated or backed up, or does not answer: wait and try again"
 # driver.pid is that of libvirt's daemon.
 GENERAL = """\
 if command -v nft >/dev/null; then echo nft=yes; fi
 ss -Huanp | grep '"corosync"' | sed 's/^/socket=/'
 virsh="timeout 3 virsh --quiet --connect qemu:///system"
-names=$($virsh list --name) ||
-    ! ls /run/libvirt/qemu/*.pid | grep -qv '/driver\\.pid$' || echo silent=yes
-printf '%s\\n' "$names" | while read -r name; do
-    [ -n "$name" ] || continue
+names=$($virsh list --uuid --name) ||
+    ! find /run/libvirt/qemu -maxdepth 1 -name '*.pid' |
+    grep -qv '/driver\\.pid$' || echo silent=yes
+printf '%s\\n' "$names" | while IFS= read -r line; do
+    [ -n "$line" ] || continue
+    name=${line#* }
     printf 'runs=%s\\n' "$name"
-    ! has_job "$name" || printf 'busy=%s\\n' "$name"
+    ! has_job "${line%% *}" || printf 'busy=%s\\n' "$name"
 done
-for record in /run/libvirt/lxc/*.xml; do
+for record in /run/libvirt/lxc/*.xml /run/libvirt/lxc/.*.xml; do
     [ ! -e "$record" ] || printf 'runs=%s\\n' "$(basename "$record" .xml)"
 done
 """
@@ -84,10 +103,12 @@ def question(parameters: Mapping[str, str], directory: str) -> str:
     ``parameters`` are those of the guest that is to fail, ``directory`` is the mount
     point that a StorageGuard watches; both may be empty.
     """
-    parts = [HAS_JOB, GENERAL]
+    parts = [HAS_JOB, LISTED, GENERAL]
     if parameters.get("domain"):
-        named = shlex.quote(parameters["domain"])
-        parts.append(f"$virsh dominfo {named} | sed -n 's/^Name: */domain=/p'\n")
+        named = shlex.quote(
+            canonical_uuid(parameters["domain"]) or parameters["domain"]
+        )
+        parts.append(f"listed {named} | sed 's/^[^ ]* /domain=/'\n")
     if directory:
         words = "findmnt --noheadings --raw --output FSTYPE,SOURCE,OPTIONS --mountpoint"
         parts.append(f"{words} {shlex.quote(directory)} | sed 's/^/storage=/'\n")
@@ -99,7 +120,8 @@ def question(parameters: Mapping[str, str], directory: str) -> str:
 
 def read(text: str) -> Site:
     """Read the answer; raises Refused for a definition that is none."""
-    text, _, definition = text.partition("definition=\n")
+    text, _, definition = f"\n{text}".partition("\ndefinition=\n")
+    definition = output_text(definition, "the definition of the guest")
     found: dict[str, list[str]] = {}
     for line in text.splitlines():
         name, _, value = line.partition("=")
@@ -130,9 +152,11 @@ def _peer(connection: str) -> str:
 
 def domain_name(definition: str) -> str:
     """Return libvirt's name in a guest's definition; raises Refused for none."""
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, load_dtd=False)
+    parser = etree.XMLParser(
+        encoding="utf-8", resolve_entities=False, no_network=True, load_dtd=False
+    )
     try:
         name = etree.fromstring(definition.encode(), parser).xpath("string(name)")
     except etree.XMLSyntaxError as error:
         raise Refused(f"the definition of the guest is not XML: {error}") from error
-    return str(name or "").strip()
+    return str(name or "")

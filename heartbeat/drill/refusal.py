@@ -7,6 +7,7 @@ data.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -110,7 +111,7 @@ def _of_guests(now: Situation) -> Iterator[Refusal]:
         if share.locks == UNTIL_BOOT:
             text = (
                 f"{listed(guests)} may stay down, because {share.cause}: mount "
-                f"{share.directory} with vers=4.2 first"
+                f"{shlex.quote(share.directory)} with vers=4.2 first"
             )
             yield Refusal("locks-kept", text, can_force=True)
     if now.fault.loses_node and now.site.is_silent:

@@ -7,6 +7,7 @@ nftables set have a timeout (nft(8)), so no process is needed to end it.
 
 from __future__ import annotations
 
+import html
 import shlex
 from collections.abc import Collection, Iterable
 
@@ -159,8 +160,10 @@ def _restarted(names: Iterable[str]) -> str:
 
 def _emulator(signal: str, domain: str) -> str:
     """Signal the emulator of a guest, whose process ID libvirt has written down."""
-    file = shlex.quote(f"{PIDS}/{domain}.pid")
-    name = shlex.quote(f"guest={domain}")
+    # libvirt 9.0 escapes the name of this file as if it were XML.
+    escaped = html.escape(domain).replace("&#x27;", "&apos;")
+    file = shlex.quote(f"{PIDS}/{escaped}.pid")
+    name = shlex.quote(f"guest={domain.replace(',', ',,')}")  # as QEMU escapes it
     return (
         f"pid=$(cat {file})\n"
         f"tr '\\0' '\\n' <\"/proc/$pid/cmdline\" | grep -qF -- {name}\n"

@@ -150,7 +150,7 @@ class Exchange(NamedTuple):
         return text.format(
             edit=shlex.quote(f"s/{_pattern(self.old)}/\\1{self.new}\\2/g"),
             files=" ".join(map(shlex.quote, self.files)),
-            device=self.place.device,
+            device=shlex.quote(self.place.device),
             prefix=self.place.prefix,
             **{
                 name: getattr(self, name) for name in ("old", "new", "wait_s", "rest_s")
@@ -240,7 +240,10 @@ def release(guest: str, old: str, new: str, inside: Inside) -> list[Refusal]:
     seen = look(old, new, inside)
     against = list(needed(guest, old, new, seen))
     if not against:
-        script = RELEASE.format(old=old, **seen.addresses[old]._asdict())
+        held = seen.addresses[old]
+        script = RELEASE.format(
+            old=old, device=shlex.quote(held.device), prefix=held.prefix
+        )
         inside.run(script, Deadline(STEP_S))
     return against
 

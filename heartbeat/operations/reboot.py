@@ -37,17 +37,19 @@ ASKS_S = 30.0
 MARGIN_S = 10.0
 
 ASK = """\
-virsh="timeout 5 virsh --quiet --connect {uri}"
-! has_job {domain} || echo busy=yes
-$virsh qemu-agent-command --timeout 2 {domain} '{{"execute":"guest-ping"}}' \\
+virsh="timeout 5 virsh --quiet --connect "{uri}
+guest=$(listed {domain}) || exit 1
+uuid=${{guest%% *}}
+! has_job "$uuid" || echo busy=yes
+$virsh qemu-agent-command --timeout 2 "$uuid" '{{"execute":"guest-ping"}}' \\
     >/dev/null 2>&1 && echo answers=yes
 echo definition=
-$virsh dumpxml {domain}
+$virsh dumpxml "$uuid"
 """
 BEGAN = 'echo "began=$(date +%s.%N)"\n'
 # libvirt says that a guest has restarted only to those who listen already.
 ORDER = """\
-virsh="virsh --quiet --connect {uri}"
+virsh="virsh --quiet --connect "{uri}
 timeout {limit_s} $virsh event {domain} --event reboot --timeout {limit_s} \\
     >/dev/null 2>&1 &
 seen=$!
@@ -56,7 +58,7 @@ timeout 30 $virsh reboot {domain}{mode} >&2 || {{ kill $seen; exit 1; }}
 wait $seen || exit 0
 """
 RESET = """\
-virsh="virsh --quiet --connect {uri}"
+virsh="virsh --quiet --connect "{uri}
 timeout 30 $virsh reset {domain} >&2 || exit 1
 """
 BOOT = """\
@@ -76,7 +78,7 @@ _TIME = re.compile(r"^(restarted|answers)=(\d+\.\d+)$", re.MULTILINE)
 
 
 class Guest(NamedTuple):
-    """A guest that is to restart; ``domain`` is libvirt's name of it.
+    """A guest that is to restart; ``domain`` is its UUID, as virsh needs it.
 
     ``answers``: an agent in it answers. ``on_reboot`` is libvirt's setting, and
     ``mode`` the method that its resource prefers. ``watched_by`` is the parameter
@@ -107,12 +109,11 @@ class Restart(NamedTuple):
 def question(parameters: Mapping[str, str], domain: str) -> str:
     """Return the script that asks the guest's node."""
     uri = parameters.get("hypervisor") or QEMU
-    return site.HAS_JOB + ASK.format(uri=shlex.quote(uri), domain=shlex.quote(domain))
+    ask = ASK.format(uri=shlex.quote(uri), domain=shlex.quote(domain))
+    return site.HAS_JOB + site.LISTED + ask
 
 
-def read(
-    name: str, node: str, domain: str, parameters: Mapping[str, str], text: str
-) -> Guest:
+def read(name: str, node: str, parameters: Mapping[str, str], text: str) -> Guest:
     """Read a node's answer; raises AgentError for a definition that is none."""
     said, _, definition = text.partition("definition=\n")
     parsed = document.parse(definition, f"the definition of {name}")
@@ -121,7 +122,7 @@ def read(
     return Guest(
         name,
         node,
-        domain,
+        parsed.child("uuid"),
         parameters.get("hypervisor") or QEMU,
         ",".join(known),
         "answers=yes" in said,
@@ -183,7 +184,7 @@ def find(name: str, nodes: Nodes) -> Guest:
     if not domain:
         raise Refused(f"libvirt on {node} does not say what {name} is called there")
     text = nodes.run(node, question(given, domain), deadline)
-    return read(name, node, domain, given, text)
+    return read(name, node, given, text)
 
 
 def confirm(guest: Guest, nodes: Nodes) -> None:

@@ -69,8 +69,9 @@ for process in /proc/[0-9]*; do
     read -r name <"$process/comm" || continue
     case $name in qemu-system*|qemu-kvm|kvm|libvirt_lxc) ;; *) continue ;; esac
     guest=$(tr '\0' '\n' <"$process/cmdline" |
-        sed -n -e '/^--name$/{n;p;}' -e 's/^guest=\([^,]*\).*/\1/p' | head -n 1)
-    echo "${guest:-process ${process#/proc/}}"
+        sed -n -e '/^--name$/{n;p;}' \
+            -e '/^guest=/{s/^guest=\(\([^,]\|,,\)*\).*/\1/;s/,,/,/g;p;}' | head -n 1)
+    printf '%s\n' "${guest:-process ${process#/proc/}}"
 done
 part units; systemctl show -p Id,ActiveState,UnitFileState {units}
 part host-key; cat /etc/ssh/ssh_host_ed25519_key.pub

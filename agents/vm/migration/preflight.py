@@ -35,6 +35,7 @@ from vmha.agents.protocol.errors import (
     Refused,
     Unreachable,
 )
+from vmha.agents.protocol.text import virsh_domain
 from vmha.agents.vm import leftovers
 from vmha.agents.vm.migration import storage
 from vmha.agents.vm.migration.options import unencrypted
@@ -324,7 +325,7 @@ class Preflight:
         )
         if not count:
             return ""
-        name = seen.sight.name
+        name = virsh_domain(seen.sight.name, seen.sight.uuid)
         return (
             f"delete its {count} snapshot(s) first, virsh snapshot-delete {name} NAME"
         )

@@ -6,6 +6,8 @@ nothing: a snapshot belongs to a guest (UUID) of a cluster.
 
 from __future__ import annotations
 
+import shlex
+
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.offsite.repository import Busy
 from vmha.heartbeat.records.copies import DEFINITION, uuid_in
@@ -58,7 +60,8 @@ def chosen(snapshots: Sequence[Snapshot], wanted: str) -> list[Snapshot]:
     if len(fitting) == 1:
         return [one for one in snapshots if one.owner == fitting[0]]
     choices = [
-        f"--owner {_named(o)} (newest copy {newest[o]})" for o in fitting or newest
+        f"--owner {shlex.quote(_named(o))} (newest copy {newest[o]})"
+        for o in fitting or newest
     ]
     reason = "several guests with this name have off-site copies"
     if not fitting:

@@ -277,7 +277,7 @@ class Planner:
 
 def _lists(said: str, domain: str) -> bool:
     """Return whether virsh has listed a domain, each as "UUID NAME"."""
-    return any(domain in line.strip().split(" ", 1) for line in said.splitlines())
+    return any(domain in line.split(" ", 1) for line in said.splitlines())
 
 
 def disks_of_others(cib: Configuration, guest: str) -> dict[str, str]:

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from os.path import normpath
 
+from vmha.agents.protocol.text import virsh_domain
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.doctor.check import (
@@ -207,7 +208,8 @@ def _unreported(evidence: Evidence) -> Iterator[Finding]:
                 continue
             done = _last(evidence, guest)
             if not (any(map(_is_under_way, done.values())) or _is_gone(done.get(node))):
-                asked = f"virsh domstate --reason {domain.text('name')}"
+                name = virsh_domain(domain.text("name"), domain.text("uuid"))
+                asked = f"virsh domstate --reason {name}"
                 text = f"it does not execute on {node}; {asked} shows why"
                 yield Finding(f"guest {guest}", text)
 

@@ -9,6 +9,7 @@ some process waited for memory (/proc/pressure/memory, in µs). Nothing is chang
 
 from __future__ import annotations
 
+import html
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -27,7 +28,7 @@ sed -n 's/^cpu /busy=/p' /proc/stat
 sed -n 's/^\\(MemTotal\\|MemAvailable\\|SwapTotal\\|SwapFree\\): */\\1=/p' /proc/meminfo
 sed -n 's/^some .*total=/stalled=/p' /proc/pressure/memory 2>/dev/null
 page=$(getconf PAGESIZE)
-for file in /run/libvirt/qemu/*.pid; do
+for file in /run/libvirt/qemu/*.pid /run/libvirt/qemu/.*.pid; do
     [ -e "$file" ] && [ "${{file##*/}}" != driver.pid ] || continue
     pid='' ran=0 waited=0 resident=0
     read -r pid <"$file" || :
@@ -42,7 +43,7 @@ for file in /run/libvirt/qemu/*.pid; do
         esac
     done
     name=${{file##*/}}
-    echo "guest=$ran $waited $((resident * page / 1024)) ${{name%.pid}}"
+    printf '%s\\n' "guest=$ran $waited $((resident * page / 1024)) ${{name%.pid}}"
 done
 grep -hs '"kind":"{BALANCE}"' {events.PATH}.1 {events.PATH} | sed 's/^/event=/'
 :
@@ -112,4 +113,5 @@ def _reading(found: Mapping[str, list[str]], node: str) -> Reading:
 
 def _guest(line: str) -> tuple[str, Counted]:
     ran, waited, resident, name = line.split(" ", 3)
+    name = html.unescape(name)  # libvirt escapes the name of a PID file as XML
     return name, Counted(int(ran) / NS, int(waited) / NS, int(resident) / KIB)

@@ -12,7 +12,7 @@ import shlex
 
 from vmha.agents.domainxml.features import HOST_CPU
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster.site import HAS_JOB, QEMU
+from vmha.heartbeat.cluster.site import HAS_JOB, LISTED, QEMU
 from vmha.heartbeat.operations import rehearsal
 from vmha.heartbeat.operations.balance.trial import Objection
 from vmha.heartbeat.render.timeouts import LINK_MIB_PER_S
@@ -25,10 +25,12 @@ if TYPE_CHECKING:
 
 QUESTION = """\
 virsh="timeout 5 virsh --quiet --connect {uri}"
-! has_job {domain} || echo job=
-if $virsh domdirtyrate-calc {domain} --seconds 1 >/dev/null 2>&1; then
+guest=$(listed {domain}) || exit 1
+uuid=${{guest%% *}}
+! has_job "$uuid" || echo job=
+if $virsh domdirtyrate-calc "$uuid" --seconds 1 >/dev/null 2>&1; then
     sleep 2
-    $virsh domstats --dirtyrate {domain} |
+    $virsh domstats --dirtyrate "$uuid" |
         sed -n 's/^ *dirtyrate.megabytes_per_second=/changes=/p'
 fi
 :
@@ -54,7 +56,7 @@ def objection(
     found = rehearsal.ask(places, nodes, deadline)[move.guest]
     if found.problem:
         return Objection(move, UNFIT, found.problem)
-    question = HAS_JOB + QUESTION.format(uri=QEMU, domain=shlex.quote(domain))
+    question = HAS_JOB + LISTED + QUESTION.format(uri=QEMU, domain=shlex.quote(domain))
     try:
         for problem in found.unconfirmed:
             if problem != HOST_CPU or not _are_alike(move, nodes, deadline):

@@ -27,7 +27,7 @@ IDLE = "echo 'Job type:         None'"
 BACKUP = "printf 'Job type:         Unbounded\\nOperation:        Backup\\n'"
 
 
-def answer(script, job=IDLE, names="echo web"):
+def answer(script, job=IDLE, names="echo 12ab web"):
     words = ["/bin/sh", "-c", VIRSH.format(job=job, names=names) + script]
     return subprocess.check_output(words, text=True, timeout=60)
 
@@ -40,7 +40,7 @@ def answer(script, job=IDLE, names="echo web"):
 def test_a_guest_is_busy_with_a_job_or_without_an_answer(monkeypatch, job, is_busy):
     assert site.read(answer(site.question({}, ""), job)).busy == ("web",) * is_busy
     said = answer(reboot.question({}, "web"), job)
-    assert reboot.read("web", "n1", "web", {}, said).is_busy == is_busy
+    assert reboot.read("web", "n1", {}, said).is_busy == is_busy
 
     fit = {"web": rehearsal.Rehearsed("", ())}
     monkeypatch.setattr(rehearsal, "ask", lambda *_: fit)

@@ -18,7 +18,8 @@ from vmha.heartbeat.operations.reboot import Guest, Restart
 ANSWER = """\
 answers=yes
 definition=
-<domain type='kvm'><name>web 1</name><on_reboot>{}</on_reboot></domain>
+<domain type='kvm'><name>web 1</name><uuid>12ab</uuid>
+<on_reboot>{}</on_reboot></domain>
 """
 VIRSH = """\
 #!/bin/sh
@@ -31,13 +32,13 @@ esac
 
 def read(on_reboot: str = "restart", **parameters: str) -> Guest:
     text = ANSWER.format(on_reboot)
-    return reboot.read("web1", "n1", "web 1", parameters, text)
+    return reboot.read("web1", "n1", parameters, text)
 
 
 def test_the_node_says_what_the_guest_is_like() -> None:
     found = read(shutdown_mode="agent,acpi", hypervisor="qemu:///session")
     assert found == Guest(
-        "web1", "n1", "web 1", "qemu:///session", "agent,acpi", True, False, "restart"
+        "web1", "n1", "12ab", "qemu:///session", "agent,acpi", True, False, "restart"
     )
 
 
@@ -77,7 +78,7 @@ def test_the_restart_is_timed_until_the_guest_answers(node: Path) -> None:
     assert found.restarted_s is not None
     assert found.answered_s is not None
     assert 0 < found.restarted_s <= found.answered_s
-    assert "reboot web 1 --mode agent" in (node / "said").read_text()
+    assert "reboot 12ab --mode agent" in (node / "said").read_text()
 
 
 def test_a_guest_that_ignores_the_request_is_reset_only_by_force(node: Path) -> None:
@@ -85,7 +86,7 @@ def test_a_guest_that_ignores_the_request_is_reset_only_by_force(node: Path) -> 
     assert ordered(read()) == Restart()
     assert "reset" not in (node / "said").read_text()
     assert ordered(read(), is_forced=True).restarted_s is not None
-    assert "reset web 1" in (node / "said").read_text()
+    assert "reset 12ab" in (node / "said").read_text()
 
 
 def test_a_guest_is_not_reset_before_its_time_if_libvirt_is_lost(node: Path) -> None:
