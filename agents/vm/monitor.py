@@ -15,6 +15,7 @@ from __future__ import annotations
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
+from vmha.agents.protocol.formats import Newer
 from vmha.agents.vm.policies import policies
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.identity import Identity, Known
@@ -289,8 +290,9 @@ def _adopt(
         return
     record = Record(name, uuid, guest.driver, guest.uri, guest.source)
     try:
-        store.write(operation.instance, record)
-    except OSError as error:
+        if warning := store.write(operation.instance, record):
+            operation.log.warning(warning)
+    except (OSError, Newer) as error:
         operation.log.warning(f"the record of {guest} cannot be written: {error}")
 
 

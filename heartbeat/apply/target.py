@@ -20,7 +20,7 @@ from vmha.heartbeat.cluster.options import spellings
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render.configuration import Order, Primitive
-from vmha.heartbeat.render.marks import is_marked, is_own
+from vmha.heartbeat.render.marks import check_format, is_marked, is_own
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -59,6 +59,7 @@ def target(
     ``adopt``: what others have set to another value is taken over. ``remove``: guests
     of vmha's that the configuration no longer has are removed, which stops them.
     """
+    check_format(live)
     work = _Work(live, adopt, remove)
     work.options(configuration)
     work.nodes(configuration)

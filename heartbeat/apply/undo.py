@@ -19,7 +19,7 @@ from lxml import etree
 from vmha.agents.protocol.formats import BadRecord, Format
 from vmha.heartbeat.apply.target import canonical
 from vmha.heartbeat.render.cib import container_id
-from vmha.heartbeat.render.marks import PROVEN
+from vmha.heartbeat.render.marks import PROVEN, check_format
 
 FOLDER = "/var/lib/vmha/undo"
 KEPT = 20
@@ -89,6 +89,7 @@ def undone(
 
     What was changed since is left as it is, unless ``force``.
     """
+    check_format(live)
     cib = copy.deepcopy(live)
     changed = []
     elements = _elements(cib)

@@ -98,7 +98,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     consent.require_root("a drill")
     deadline = Deadline(ASKS_S)
     nodes = Nodes(situation.own_name(deadline), streams.environ)
-    subject = arguments.subject or _next(fault, nodes.own, deadline)
+    subject = arguments.subject or _next(fault, nodes.own, deadline, streams)
     streams.progress("asking the cluster, its nodes and the fence devices")
     known = situation.look(fault, subject, nodes, deadline)
     against = refusal.reasons(known.now)
@@ -128,7 +128,7 @@ def _fault(name: str | None) -> Fault:
     return FAULTS[name]
 
 
-def _next(fault: Fault, own: str, deadline: Deadline) -> str:
+def _next(fault: Fault, own: str, deadline: Deadline, streams: Streams) -> str:
     """Return the node whose turn it is; raises BadUsage where a name is needed."""
     from vmha.heartbeat.cluster import observed
     from vmha.heartbeat.drill.fault import NODE
@@ -140,7 +140,7 @@ def _next(fault: Fault, own: str, deadline: Deadline) -> str:
     found = [name for name, one in nodes.items() if name != own and one.is_online]
     if not found:
         raise CannotDo("there is no other node to drill")
-    return longest_ago(found, kept())
+    return longest_ago(found, kept(streams.say))
 
 
 def span(times_s: list[float]) -> str:
@@ -259,7 +259,7 @@ def _list(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.drill.record import kept
     from vmha.heartbeat.text.times import moment
 
-    found = kept()
+    found = kept(streams.say)
     if arguments.json:
         streams.json([one._asdict() for one in found])
         return 0

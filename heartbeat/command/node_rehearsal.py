@@ -6,9 +6,9 @@ Run over ssh by ``vmha maintain`` and other commands that move guests.
 from __future__ import annotations
 
 import argparse
-import json
 import sys
 
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.command.errors import BadUsage
 
 TYPE_CHECKING = False
@@ -32,15 +32,9 @@ def run(_: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.operations import rehearsal
 
     try:
-        moves = json.load(sys.stdin)
-    except ValueError as error:
-        raise BadUsage(f"standard input is not JSON: {error}") from error
-    if not isinstance(moves, dict) or not all(map(_is_text, moves.values())):
-        raise BadUsage('give guests with their targets, such as {"web1": "node2"}')
+        moves = rehearsal.REQUEST.read(sys.stdin.read(), "standard input")
+    except BadRecord as error:
+        raise BadUsage(str(error)) from error
     found = rehearsal.here(moves, Deadline(rehearsal.LONGEST_S))
     streams.json({guest: one._asdict() for guest, one in found.items()})
     return 0
-
-
-def _is_text(value: object) -> bool:
-    return isinstance(value, str)

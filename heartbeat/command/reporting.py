@@ -81,11 +81,12 @@ def collected(arguments: argparse.Namespace, streams: Streams) -> Contents:
 
     overview = look(arguments.file or "", streams, Memory())
     findings, unknown = _examined(arguments, streams)
+    book = Ledger().read()
     return contents(overview)._replace(
         now_s=time.time(),
         findings=findings,
-        unknown=unknown,
-        found=Ledger().read(),
+        unknown=(*unknown, *map(str, book.unreadable)),
+        found=book,
         days=arguments.days,
         target=arguments.target,
     )

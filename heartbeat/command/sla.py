@@ -76,6 +76,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
     ledger, now_s = Ledger(), time.time()
     found = ledger.read()
+    for error in found.unreadable:
+        streams.say(f"warning: outages may be missing: {error}")
     accounts = sla.accounts(found, now_s, arguments.days, arguments.target)
     if not accounts:
         raise CannotDo(

@@ -202,13 +202,17 @@ def _list(
     """Show the snapshots of guests; 1 if some disks cannot be read."""
     from vmha.agents.protocol.errors import AgentError
     from vmha.heartbeat.backup.definition import disks_of
+    from vmha.heartbeat.backup.snapshot.snapshot import problems
     from vmha.heartbeat.backup.snapshot.stored import snapshots
     from vmha.heartbeat.command.tables import Table, show
 
     found, failures = {}, {}
     for guest, parameters in guests.items():
         try:
-            found[guest] = snapshots(disks_of(guest, parameters))
+            known = snapshots(disks_of(guest, parameters))
+            found[guest] = [snapshot for snapshot in known if not snapshot.problem]
+            if reason := problems(known):
+                raise AgentError(reason)
         except AgentError as error:
             failures[guest] = str(error)
             streams.say(f"{guest}: {error}")
@@ -261,6 +265,8 @@ def _expire(arguments: argparse.Namespace, streams: Streams) -> int:
 def _named(guest: str, name: str, known: Sequence[Snapshot]) -> Snapshot:
     for one in known:
         if one.name == name:
+            if one.problem:
+                raise CannotDo(one.problem)
             return one
     names = ", ".join(one.name for one in known) or "none"
     raise BadUsage(f"guest {guest} has no snapshot {name} (it has: {names})", "NAME")

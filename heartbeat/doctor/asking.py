@@ -7,7 +7,6 @@ node that did not answer is returned with the reason, never left out.
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from collections.abc import Mapping, Sequence
@@ -56,15 +55,9 @@ def read(text: str, node: str = "") -> Facts:
 
     ``node`` is the cluster's name of the node that was asked, "" to believe the facts.
     """
-    try:
-        raw = json.loads(text)
-    except ValueError as error:
-        raise Refused(f"the answer is not JSON: {error}") from error
-    if not isinstance(raw, dict) or raw.get("form") != facts.FORM:
-        raise Refused(
-            f"the answer is not of format {facts.FORM}: install the same "
-            "version of vmha on all nodes"
-        )
+    raw = facts.FORMAT.pairs(text, "the answer")
+    if facts.FORMAT.key not in raw:
+        raise facts.FORMAT.damaged("the answer", "it does not name its format")
     answer = Reading(raw)
     name = node or answer.text("node")
     if not name:

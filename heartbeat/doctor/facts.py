@@ -18,15 +18,16 @@ from vmha.agents.domainxml import document, identity
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled
 from vmha.agents.protocol.files import read_text
+from vmha.agents.protocol.formats import Format
 from vmha.agents.protocol.version import VERSION
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.doctor import cib as cibs
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.node import copies, fencing, health, system
+from vmha.heartbeat.text.record import SAME_VERSION
 
-FORM = 1
-"""The form of the answer; a reader that does not know it says so."""
+FORMAT = Format("facts", key="form", remedy=SAME_VERSION)
 ALL_S = 8.0
 """Within which the node tells; ssh and the asker's own 10 s come on top."""
 OF_CIB_S = 3.0
@@ -57,7 +58,13 @@ def gather(deadline: Deadline) -> dict[str, object]:
     answers = together(questions, deadline)
     silent = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
     parts = {n: None if n in silent else a for n, a in answers.items()}
-    return {"form": FORM, "vmha": VERSION, "node": name, **parts, "unknown": silent}
+    return {
+        "form": FORMAT.version,
+        "vmha": VERSION,
+        "node": name,
+        **parts,
+        "unknown": silent,
+    }
 
 
 def of_definition(path: str, deadline: Deadline) -> dict[str, object]:

@@ -6,13 +6,14 @@ Read by ``vmha drill --list`` and by reports on drills.
 
 from __future__ import annotations
 
-import json
 import os
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
-from vmha.agents.protocol.files import name_for, write_atomically
+from vmha.agents.protocol.files import name_for
+from vmha.agents.protocol.formats import BadRecord
+from vmha.heartbeat.text import record as stored
 
 FOLDER = "/var/lib/vmha/drills"
 PRIVATE_FOLDER = 0o700
@@ -37,6 +38,9 @@ class Record(NamedTuple):
     differences: tuple[Mapping[str, object], ...] = ()
 
 
+FORMAT = stored.Record("drill", Record, remedy="move it away")
+
+
 def path_of(record: Record, folder: str = FOLDER) -> str:
     """Return where a drill is kept."""
     stamp = time.strftime("%Y%m%d-%H%M%S", time.gmtime(record.began_s))
@@ -45,20 +49,24 @@ def path_of(record: Record, folder: str = FOLDER) -> str:
 
 
 def keep(record: Record, folder: str = FOLDER) -> None:
-    """Write a drill, over its earlier state; raises OSError."""
+    """Write a drill, over its earlier state; raises OSError and BadRecord."""
     os.makedirs(folder, PRIVATE_FOLDER, exist_ok=True)
-    text = json.dumps(record._asdict(), indent=2, ensure_ascii=False)
-    write_atomically(path_of(record, folder), text + "\n")
+    FORMAT.save(path_of(record, folder), record, indent=2)
 
 
-def kept(folder: str = FOLDER) -> list[Record]:
-    """Return the drills of this node, the newest first; what is none is left out."""
+def kept(say: Callable[[str], None], folder: str = FOLDER) -> list[Record]:
+    """Return the drills of this node, the newest first; ``say`` names bad files."""
     try:
         names = sorted(os.listdir(folder), reverse=True)
     except OSError:
         return []
-    found = (_read(os.path.join(folder, n)) for n in names if n.endswith(ENDING))
-    return [record for record in found if record is not None]
+    drills = []
+    for name in (name for name in names if name.endswith(ENDING)):
+        try:
+            drills.append(FORMAT.load(os.path.join(folder, name)))
+        except BadRecord as error:
+            say(str(error))
+    return [drill for drill in drills if drill]
 
 
 def longest_ago(names: Iterable[str], known: Iterable[Record]) -> str:
@@ -70,14 +78,3 @@ def longest_ago(names: Iterable[str], known: Iterable[Record]) -> str:
     for one in known:
         last[one.node] = max(one.began_s, last.get(one.node, 0.0))
     return min(sorted(names), key=lambda name: last.get(name, 0.0), default="")
-
-
-def _read(path: str) -> Record | None:
-    try:
-        with open(path, encoding="utf-8") as file:
-            raw = json.load(file)
-        given = {name: raw[name] for name in Record._fields}
-    except (OSError, ValueError, TypeError, KeyError):
-        return None
-    lists = {n: tuple(v) for n, v in given.items() if isinstance(v, list)}
-    return Record(**{**given, **lists})

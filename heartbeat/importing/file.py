@@ -22,7 +22,7 @@ from vmha.heartbeat.importing import corosync as imported_corosync
 from vmha.heartbeat.importing.cluster import Live
 from vmha.heartbeat.importing.sizes import Sizes
 from vmha.heartbeat.render import alerts, backup, health, throttle, tiebreak
-from vmha.heartbeat.render.marks import MARK, MARKED, is_marked
+from vmha.heartbeat.render.marks import MARK, MARKED, check_format, is_marked
 from vmha.heartbeat.render.model import ClusterFile, Guest, Node, Policy
 from vmha.heartbeat.render.scores import (
     UNMANAGED_PRIORITY,
@@ -62,6 +62,7 @@ def imported(
     where those of guests are looked for, without it in their files. Raises Unacceptable
     where no file can be made of it, such as without a node.
     """
+    check_format(cib)
     asked = Configuration(cib)
     fences, devices_left_out = fencing.levels(cib)
     left_out = [*live.unread, *devices_left_out]

@@ -7,16 +7,16 @@ with the checks of the agent's ``migrate_to``; ``ask`` asks the nodes. Changes n
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
 from vmha.agents import pacemaker
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
+from vmha.agents.protocol.errors import AgentError, NotInstalled
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,9 +34,17 @@ class Rehearsed(NamedTuple):
     ``unconfirmed`` are problems that only libvirt can confirm, when it migrates.
     """
 
-    problem: str = ""
+    problem: str
     unconfirmed: tuple[str, ...] = ()
     memory_mib: int = 0
+
+
+REQUEST = Record(
+    "rehearsal request",
+    dict[str, str],
+    remedy='give guests with their targets, such as {"web1": "node2"}',
+)
+ANSWER = Record("rehearsal answer", dict[str, Rehearsed], remedy=SAME_VERSION)
 
 
 def ask(
@@ -70,27 +78,17 @@ def _of_node(
 ) -> dict[str, Rehearsed]:
     if node == nodes.own:
         return here(moves, deadline)
-    text = json.dumps(moves)
+    text = REQUEST.text(dict(moves))
     answer = remote.vmha(node, "node-rehearsal", nodes.environ, deadline, text)
     return read(answer, moves)
 
 
 def read(text: str, moves: Mapping[str, str]) -> dict[str, Rehearsed]:
     """Read a node's answer; raises Refused if it does not name each guest."""
-    try:
-        answers = json.loads(text)
-        return {
-            guest: Rehearsed(
-                str(answers[guest]["problem"]),
-                tuple(map(str, answers[guest]["unconfirmed"])),
-                int(answers[guest]["memory_mib"]),
-            )
-            for guest in moves
-        }
-    except (ValueError, KeyError, TypeError) as error:
-        raise Refused(
-            "its answer cannot be read: install the same version of vmha on all nodes"
-        ) from error
+    answers = ANSWER.read(text, "its answer")
+    if missing := sorted(moves.keys() - answers.keys()):
+        raise ANSWER.damaged("its answer", f"{missing[0]} is missing")
+    return {guest: answers[guest] for guest in moves}
 
 
 def here(moves: Mapping[str, str], deadline: Deadline) -> dict[str, Rehearsed]:

@@ -5,8 +5,10 @@ Every source becomes this one form, so that nothing above it knows a log's forma
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import NamedTuple
+
+from vmha.heartbeat.text.record import Record
 
 LOST, JOINED = "lost", "joined"
 """A node left the cluster's membership, or came (back). A loss "took" the silence
@@ -119,32 +121,18 @@ class Event(NamedTuple):
         return self.result == OK
 
 
-def read(pairs: Mapping[str, object], node: str, source: str) -> Event | None:
-    """Return the event that a mapping describes; None for what is none.
+FORMAT = Record("event", Event)
+
+
+def read(raw: object, where: str, node: str, source: str) -> Event:
+    """Return the event in JSON's objects; raises BadRecord.
 
     ``node`` and ``source`` hold where it does not name them.
     """
-    numbers = [pairs.get(name, 0.0) for name in ("at_s", "error_s", "took_s")]
-    texts = [
-        pairs.get(name, default)
-        for name, default in (
-            ("kind", ""),
-            ("subject", ""),
-            ("node", node),
-            ("source", source),
-            ("result", OK),
-            ("text", ""),
-        )
-    ]
-    at_s, error_s, took_s = (
-        float(one) if isinstance(one, (int, float)) else -1.0 for one in numbers
-    )
-    kind, subject, where, who, result, text = (str(one) for one in texts)
-    if at_s <= 0 or error_s < 0 or not kind:
-        return None
-    return Event(
-        at_s, kind, subject, where, who, error_s, max(0.0, took_s), result, text
-    )
+    event = FORMAT.of(raw, where, subject="", node=node, source=source)
+    if event.at_s <= 0 or event.error_s < 0 or not event.kind:
+        raise FORMAT.damaged(where, "it has no time or no kind")
+    return event._replace(took_s=0.0) if event.took_s < 0 else event
 
 
 def merged(events: Iterable[Event]) -> list[Event]:

@@ -7,8 +7,6 @@ returned with the reason, never left out.
 
 from __future__ import annotations
 
-import json
-import math
 import time
 from collections.abc import Mapping
 from functools import partial
@@ -16,7 +14,8 @@ from typing import NamedTuple
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import AgentError
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import remote, sleepers
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.records import clocks, guest_nodes, node, state
@@ -120,17 +119,11 @@ def _other(
 def parse(text: str, name: str, asked_s: float) -> Answer:
     """Read a node's answer that came now; raises Refused for what is none."""
     answered_s = time.time()
-    try:
-        raw = json.loads(text)
-        if raw["form"] != node.FORM:
-            raise Refused("its version of vmha is another one")
-        events = [read(pairs, name, LOG) for pairs in raw["events"]]
-        rings = {str(r): (float(a), float(e)) for r, (a, e) in raw["rings"].items()}
-        unknown = {str(source): str(why) for source, why in raw["unknown"].items()}
-        began_s, ended_s = float(raw["began_s"]), float(raw["ended_s"])
-    except (LookupError, TypeError, ValueError, AttributeError) as error:
-        raise Refused(f"its answer cannot be read: {error}") from error
-    clock = clocks.of_answer(asked_s, began_s, ended_s, answered_s)
-    if not math.isfinite(clock.offset_s):
-        raise Refused("its clock has no time")
-    return Answer(Written([e for e in events if e], rings, unknown), clock)
+    answer, events = node.FORMAT.read(text, "its answer"), []
+    for raw in answer.events:
+        try:
+            events.append(read(raw, "an event in its answer", name, LOG))
+        except BadRecord as error:
+            answer.unknown["events"] = str(error)
+    clock = clocks.of_answer(asked_s, answer.began_s, answer.ended_s, answered_s)
+    return Answer(Written(events, answer.rings, answer.unknown), clock)

@@ -34,8 +34,8 @@ from vmha.heartbeat.records import (
     written,
 )
 from vmha.heartbeat.records.event import JOINED, LOST, Event, merged
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 
-FORM = 1
 CIB = "/var/lib/pacemaker/cib/cib.xml"
 PACEMAKER_LOG = "/var/log/pacemaker/pacemaker.log"
 COROSYNC_LOGS = ("/var/log/corosync/corosync.log", "/var/log/cluster/corosync.log")
@@ -53,6 +53,22 @@ class Written(NamedTuple):
     events: list[Event]
     rings: dict[str, tuple[float, float]]
     unknown: dict[str, str]
+
+
+class EventsAnswer(NamedTuple):
+    """What ``vmha node-events`` prints; each event is a record of its own."""
+
+    began_s: float
+    rings: dict[str, tuple[float, float]]
+    unknown: dict[str, str]
+    events: list[object]
+    ended_s: float
+    node: str = ""
+
+
+FORMAT = Record(
+    "events answer", EventsAnswer, key="form", remedy=SAME_VERSION, is_stamped=True
+)
 
 
 class Place(NamedTuple):
@@ -87,6 +103,7 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
     """Return what has happened since a moment, each event once."""
     deadline = deadline.part(max(0.0, deadline.remaining_s() - READ_S))
     rings: dict[str, tuple[float, float]] = {}
+    skipped: dict[str, str] = {}
 
     def of_corosync() -> list[Event]:
         found, seen = corosync.read(
@@ -96,8 +113,8 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
         return found
 
     questions = {
-        "agents": lambda: _of_agents(since_s, place),
-        "alerts": lambda: _of_alerts(since_s, place),
+        "agents": lambda: _of_agents(since_s, place, skipped),
+        "alerts": lambda: _of_alerts(since_s, place, skipped),
         "fencing history": lambda: _fencings(deadline),
         "CIB": lambda: state.operations(place.cib, place.own),
         "Pacemaker's log": lambda: _pacemaker(since_s, place, deadline),
@@ -108,17 +125,29 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
     found = [e for a in answers.values() if not isinstance(a, AgentError) for e in a]
     recent = [event for event in merged(found) if event.at_s >= since_s]
     unknown = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
-    return Written(recent[-MOST:], rings, unknown)
+    return Written(recent[-MOST:], rings, {**skipped, **unknown})
 
 
-def _of_agents(since_s: float, place: Place) -> list[Event]:
-    paths = [f"{log.PATH}.1", log.PATH]
-    return written.of_agents(_text(paths, since_s), place.own)
+def _of_agents(since_s: float, place: Place, skipped: dict[str, str]) -> list[Event]:
+    """Return the agents' events; ``skipped`` gets why one since then is missing."""
+    events = []
+    for entry in written.entries(
+        _text([f"{log.PATH}.1", log.PATH], since_s), place.own
+    ):
+        if not isinstance(entry, Event):
+            skipped["agents"] = str(entry)
+            continue
+        events.append(entry)
+        if entry.at_s < since_s:  # so are the lines before it
+            skipped.pop("agents", None)
+    return events
 
 
-def _of_alerts(since_s: float, place: Place) -> list[Event]:
+def _of_alerts(since_s: float, place: Place, skipped: dict[str, str]) -> list[Event]:
     """Return the events of Pacemaker's alerts; no node reports its own loss."""
-    found = alerts.read(place.own, since_s).events
+    found, mangled = alerts.read(place.own, since_s)
+    if mangled:
+        skipped["alerts"] = f"damaged lines in {alerts.FOLDERS[0]}: {mangled}"
     changes = (LOST, JOINED)
     return [e for e in found if e.kind not in changes or e.subject != place.own]
 
@@ -181,15 +210,11 @@ def _corosync_lines(since_s: float, deadline: Deadline) -> list[lines.Line]:
 
 def as_json(told: Written, place: Place, began_s: float) -> dict[str, object]:
     """Return the answer to another node; both times are by this node's clock."""
-    return {
-        "form": FORM,
-        "node": place.own,
-        "began_s": began_s,
-        "rings": told.rings,
-        "unknown": told.unknown,
-        "events": [_fields(event) for event in told.events],
-        "ended_s": time.time(),
-    }
+    events: list[object] = [_fields(event) for event in told.events]
+    answer = EventsAnswer(
+        began_s, told.rings, told.unknown, events, time.time(), place.own
+    )
+    return dict(FORMAT.as_json(answer))
 
 
 def _fields(event: Event) -> dict[str, object]:

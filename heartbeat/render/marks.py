@@ -5,6 +5,8 @@ Pure. ``apply`` changes and removes only this; ``importing`` reads it back exact
 
 from __future__ import annotations
 
+from vmha.agents.protocol.formats import Format
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -13,6 +15,8 @@ if TYPE_CHECKING:
 
 PREFIX = "vmha-"
 MARK, MARKED = "written-by", "vmha"
+FORMAT = Format("configuration", 2, "vmha-format", "delete it")
+"""Versions 1 and 2 differ in their scores. A later one sets this cluster property."""
 MAINTENANCE = "vmha-maintenance"
 """The attribute of a node on which ``vmha maintain`` has not ended."""
 POWER = "vmha-power"
@@ -42,3 +46,9 @@ def is_marked(primitive: etree._Element) -> bool:
     """Return whether vmha wrote this resource, which is named after its guest."""
     pairs = primitive.iterfind("meta_attributes/nvpair")
     return any(p.get("name") == MARK and p.get("value") == MARKED for p in pairs)
+
+
+def check_format(cib: etree._Element) -> None:
+    """Raise BadRecord if a newer vmha wrote the configuration."""
+    for pair in cib.iterfind(f"configuration/crm_config/*/*[@name='{FORMAT.key}']"):
+        FORMAT.check(pair.get("value"), f"the cluster property {FORMAT.key}")

@@ -7,7 +7,6 @@ password is in memory only, until each node has it in a file of root's.
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
 import stat
@@ -19,6 +18,7 @@ from vmha.agents.protocol.files import output_text, read_text
 from vmha.heartbeat.clusterfile import editing, writing
 from vmha.heartbeat.corosync import reading, timing
 from vmha.heartbeat.render.model import ClusterFile, Device, Node
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -90,6 +90,16 @@ def of_machine(machine: Machine, username: str, password: str) -> Controller:
     return Controller(machine.controller, username, password)
 
 
+class NewAccount(NamedTuple):
+    """What ``vmha node-account`` prints."""
+
+    address: str
+    username: str
+
+
+ANSWER = Record("account answer", NewAccount, remedy=SAME_VERSION)
+
+
 def with_new_account(nodes: Nodes, name: str) -> Controller:
     """Let a node make an account on its own controller, or complete it; raises Refused.
 
@@ -98,13 +108,14 @@ def with_new_account(nodes: Nodes, name: str) -> Controller:
     deadline = Deadline(ACCOUNT_S)
     own = shlex.quote(name)
     try:
-        answer = json.loads(nodes.run(name, f"vmha node-account {own}", deadline))
+        said = nodes.run(name, f"vmha node-account {own}", deadline)
+        answer = ANSWER.read(said, "its answer")
         path = shlex.quote(PASSWORD_FILE.format(name))
         password = nodes.run(name, f"cat {path}", deadline)
         password = output_text(password, path).partition("\n")[0]
     except AgentError as error:
         raise Refused(f"{name} has no account for fencing yet: {error}") from error
-    return Controller(answer["address"], answer["username"], password)
+    return Controller(answer.address, answer.username, password)
 
 
 def cluster_file(

@@ -7,12 +7,12 @@ less than the first timers.
 
 from __future__ import annotations
 
-import json
-
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.formats import Damaged
 from vmha.heartbeat.corosync import timing
 from vmha.heartbeat.setup import plan
+from vmha.heartbeat.setup.fencing import RESULT
 from vmha.heartbeat.setup.steps import CLUSTER_S, START, first_timers
 
 TYPE_CHECKING = False
@@ -49,8 +49,10 @@ def fit(nodes: Nodes, site: Site) -> None:
     load = "" if any(one.guests for one in site.machines) else "--load"
     said = nodes.run(first, MEASURE.format(load), deadline)
     try:
-        wanted = timing.of_token(json.loads(said)["token_ms"])
-    except (ValueError, KeyError) as error:
+        wanted = timing.of_token(
+            RESULT.pairs(said, f"the answer of {first}")["token_ms"]
+        )
+    except (Damaged, ValueError, KeyError) as error:
         text = f'the timing cannot be measured: "vmha timing" on {first} says why'
         raise Refused(text) from error
     if wanted.token_ms > site.timers.token_ms:

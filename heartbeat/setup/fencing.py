@@ -6,9 +6,9 @@ file, so that they are those which it expects later.
 
 from __future__ import annotations
 
-import json
 import shlex
 from functools import partial
+from typing import Any
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -16,6 +16,7 @@ from vmha.agents.protocol.files import output_text
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile.secrets import OWN_AGENTS
 from vmha.heartbeat.clusterfile.writing import text_of
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -48,10 +49,19 @@ def is_applied(nodes: Nodes, node: str, text: str) -> bool:
     Asked before the members change: ``Fencing.apply`` applies the whole file, so an old
     one would take back what others have changed, or be refused half-way.
     """
-    answer = json.loads(nodes.run(node, DIFF, Deadline(APPLY_S), text))
-    if "errors" in answer:
-        raise Refused("; ".join(one["message"] for one in answer["errors"]))
+    answer = result(nodes.run(node, DIFF, Deadline(APPLY_S), text), node)
     return not (answer["changes"] or answer["conflicts"])
+
+
+RESULT = Record("result of a command", object, remedy=SAME_VERSION)
+
+
+def result(text: str, node: str) -> Any:
+    """Return what a command with --json printed on a node; raises its errors."""
+    answer = RESULT.read(text, f"the answer of {node}")
+    if isinstance(answer, dict) and "errors" in answer:
+        raise Refused("; ".join(error["message"] for error in answer["errors"]))
+    return answer
 
 
 def controllers(file: ClusterFile) -> dict[str, Device]:

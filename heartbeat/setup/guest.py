@@ -6,13 +6,14 @@ cluster has.
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
 from functools import partial
+from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,6 +22,17 @@ if TYPE_CHECKING:
     from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.remote import Nodes
+
+
+class Needs(NamedTuple):
+    """What ``vmha node-facts --config`` says about a definition."""
+
+    missing: dict[str, list[str]]
+    unanswered: list[str]
+    immovable: str | None = None
+
+
+FORMAT = Record("facts of a definition", Needs, remedy=SAME_VERSION)
 
 
 def obstacles(
@@ -33,8 +45,12 @@ def obstacles(
     script = f"vmha node-facts --config {shlex.quote(config)}"
     asked = {name: partial(nodes.run, name, script, deadline) for name in names}
     answers = together(asked, deadline)
-    said = [json.loads(a) for a in answers.values() if not isinstance(a, AgentError)]
-    ties = [one["immovable"] for one in said if one.get("immovable")]
+    said = [
+        FORMAT.read(a, f"the answer of {n}")
+        for n, a in answers.items()
+        if not isinstance(a, AgentError)
+    ]
+    ties = [needs.immovable for needs in said if needs.immovable]
     missing = [
         f"{name}: {problem}"
         for name, answer in answers.items()
@@ -47,11 +63,11 @@ def obstacles(
 
 def lacks(answer: str) -> Iterator[str]:
     """Yield what a node said is missing there, or could not be asked."""
-    found = json.loads(answer)
-    for problems in found["missing"].values():
+    found = FORMAT.read(answer, "the answer")
+    for problems in found.missing.values():
         yield from problems
     # Several questions fail with one reason: libvirt does not answer.
-    yield from dict.fromkeys(one.partition(": ")[2] for one in found["unanswered"])
+    yield from dict.fromkeys(one.partition(": ")[2] for one in found.unanswered)
 
 
 def storage(cib: Configuration, paths: Iterable[str]) -> tuple[str, ...]:

@@ -7,7 +7,6 @@ the node, pcs removes it, and ``vmha apply`` its fence device.
 
 from __future__ import annotations
 
-import json
 import shlex
 from typing import NamedTuple
 
@@ -15,7 +14,7 @@ from vmha.agents import cib as cibs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile import editing, reading
-from vmha.heartbeat.setup.fencing import DIFFERS, Fencing, is_applied
+from vmha.heartbeat.setup.fencing import DIFFERS, Fencing, is_applied, result
 from vmha.heartbeat.setup.plan import WITNESSED, Step, cluster_of, steps_of
 
 TYPE_CHECKING = False
@@ -196,7 +195,4 @@ class Leaving:
     def _ask(self, script: str, limit_s: float, stdin: str = "") -> Any:
         """Return what vmha answers on another node."""
         text = self._nodes.run(self._others[0], script, Deadline(limit_s), stdin)
-        answer = json.loads(text)
-        if "errors" in answer:
-            raise Refused("; ".join(one["message"] for one in answer["errors"]))
-        return answer
+        return result(text, self._others[0])

@@ -8,17 +8,17 @@ thread was ready and not running, in nanoseconds (the kernel's sched-stats.rst).
 
 from __future__ import annotations
 
-import json
 import os
 from functools import partial
 from glob import glob
 from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
+from vmha.heartbeat.text.record import SAME_VERSION, Record
 from vmha.heartbeat.timing import load
 from vmha.heartbeat.timing.load import Load
 from vmha.heartbeat.timing.probes import Link, Probes
@@ -27,8 +27,6 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-FORM = 2
-"""The form of a node's answer; a reader that does not know it says so."""
 PORTION_S = 60.0
 """The nodes measure for so long at once: no longer than this do they go on, and stay
 busy, when vmha is ended here."""
@@ -60,6 +58,9 @@ class Measured(NamedTuple):
     has_priority: bool | None
     was_busy: bool = False
     note: str = ""
+
+
+FORMAT = Record("timing answer", Measured, 2, key="form", remedy=SAME_VERSION)
 
 
 def of_this_node(
@@ -252,19 +253,9 @@ def _other(
 
 def as_json(measured: Measured) -> dict[str, object]:
     """Return a node's answer for a program, or for ``read`` on another node."""
-    links = [link._asdict() for link in measured.links]
-    return {"form": FORM, **measured._asdict(), "links": links}
+    return dict(FORMAT.as_json(measured))
 
 
 def read(text: str) -> Measured:
     """Return what another node has measured; raises Refused for another version's."""
-    try:
-        raw = json.loads(text)
-        form = raw.pop("form")
-        links = tuple(Link(**link) for link in raw.pop("links"))
-        measured = Measured(**raw, links=links)
-    except (ValueError, TypeError, LookupError, AttributeError) as error:
-        raise Refused("its answer is of another version of vmha") from error
-    if form != FORM:
-        raise Refused("its answer is of another version of vmha")
-    return measured
+    return FORMAT.read(text, "its answer")

@@ -4,6 +4,9 @@ One small file per resource instance on a tmpfs, readable by root only: a reboot
 every guest and removes the records too. With it, stop finds the guest even if the
 definition file or libvirt is gone. Written atomically; removed only after a proven
 stop.
+
+Every version keeps the fields of ``Record`` with their meaning. So they are read from a
+newer record too: a stop that refused it would have the node fenced.
 """
 
 from __future__ import annotations
@@ -14,6 +17,7 @@ import time
 
 from vmha.agents.protocol import files
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.formats import Damaged, Format
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,6 +25,8 @@ if TYPE_CHECKING:
     from vmha.agents.vm.presence.observation import Observation
 
 FOLDER = "/run/vmha/guests"
+FORMAT = Format("guest record")
+DAMAGED = "damaged"  # a record that could not be read, and was made again
 GUEST, HEALTH = "guest", "health"  # its identity; the history of its health checks
 NOTE = "definition"  # the definition with which it was started
 LEFT = "left"  # a migration to another node was begun, and the guest may have left
@@ -110,13 +116,28 @@ class RecordStore:
         """
         return _record(self._pairs(self._path(instance)))
 
-    def write(self, instance: str, record: Record) -> None:
-        """Write an instance's record, unless it is unchanged."""
-        if self.read(instance) == record:
-            return
+    def write(self, instance: str, record: Record) -> str:
+        """Write an instance's record, unless it is unchanged; unknown fields stay.
+
+        A damaged one is kept beside it: then the result is a warning, else "". Raises
+        OSError, and Newer.
+        """
+        path, warning = self._path(instance), ""
+        pairs = self._pairs(path)
+        if _record(pairs) == record:
+            return ""
+        try:
+            FORMAT.check(pairs.get(FORMAT.key), path)
+            if _record(pairs) is None and os.path.isfile(path):
+                raise FORMAT.damaged(path, "it does not identify a guest")
+        except Damaged as error:
+            os.rename(path, kept := self.beside(instance, DAMAGED))
+            pairs, warning = {}, f"{error}: it was made again, and is kept as {kept}"
         os.makedirs(self._folder, mode=0o700, exist_ok=True)
-        text = f"{_text(record)}{_RESOURCE}={instance}\n"
-        files.write_atomically(self._path(instance), text)
+        pairs[_RESOURCE] = instance
+        others = "".join(f"{n}={v}\n" for n, v in pairs.items() if n not in _FIELDS)
+        files.write_atomically(path, _text(record) + others)
+        return warning
 
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
@@ -284,7 +305,8 @@ def write_record(
         pending,
     )
     try:
-        store.write(operation.instance, record)
+        if warning := store.write(operation.instance, record):
+            operation.log.warning(warning)
     except OSError as error:
         raise Refused(f"the record of {guest} cannot be written: {error}") from error
 

@@ -189,7 +189,10 @@ def expire(now_s: float) -> tuple[dict[str, list[str]], dict[str, str]]:
     for claim in RecordStore().claims():
         try:
             with opened(claim.resource) as one:
-                due = [s for s in one.snapshots() if s.ends_s <= now_s]
+                known = one.snapshots()
+                if problems := snapshot.problems(known):
+                    failures[claim.resource] = problems
+                due = [s for s in known if s.ends_s <= now_s and not s.problem]
                 doubt = clock.doubt(one.folder()) if due else ""
                 if doubt:
                     raise Refused(f"no snapshot is deleted, because {doubt}")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
+from vmha.agents.protocol.formats import BadRecord, Format
 from vmha.heartbeat.text.sizes import size
 from vmha.heartbeat.text.times import stamp
 
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.disks import Disk
 
 OWNER = "vmha"
+FORMAT = Format("snapshot")
 QCOW2 = "qcow2"
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 BEFORE_REVERT = "before-revert"
@@ -33,18 +35,21 @@ class Snapshot(NamedTuple):
     """A snapshot of a guest; times are seconds since 1970.
 
     ``missing`` are disks of the guest that do not have it: they were added later, or a
-    node died while it was made or deleted.
+    node died while it was made or deleted. ``further`` are fields that a newer vmha has
+    added to the tag. One with a ``problem`` cannot be read, and must be left alone.
     """
 
     name: str
     made_s: float
     ends_s: float
     missing: tuple[str, ...] = ()
+    further: tuple[str, ...] = ()
+    problem: str = ""
 
     @property
     def tag(self) -> str:
         """Return its name in the disk images."""
-        return f"{OWNER}:{self.name}:{self.ends_s:.0f}"
+        return ":".join((OWNER, self.name, f"{self.ends_s:.0f}", *self.further))
 
 
 def read(images: Mapping[str, Mapping[str, int]]) -> list[Snapshot]:
@@ -56,12 +61,26 @@ def read(images: Mapping[str, Mapping[str, int]]) -> list[Snapshot]:
     found: dict[str, Snapshot] = {}
     for tags in images.values():
         for tag, made_s in tags.items():
-            owner, _, rest = tag.partition(":")
-            name, _, ends = rest.partition(":")
-            if owner == OWNER and NAME.fullmatch(name) and ends.isdecimal():
+            if tag.startswith(f"{OWNER}:"):
                 missing = tuple(disk for disk, has in images.items() if tag not in has)
-                found[tag] = Snapshot(name, float(made_s), float(ends), missing)
+                found[tag] = _of_tag(tag, float(made_s))._replace(missing=missing)
     return sorted(found.values(), key=lambda one: (one.made_s, one.name), reverse=True)
+
+
+def _of_tag(tag: str, made_s: float) -> Snapshot:
+    where = f"the snapshot {tag!r}"
+    try:
+        _, name, *fields = FORMAT.split(tag, where)
+        if not (NAME.fullmatch(name) and fields and fields[0].isdecimal()):
+            raise FORMAT.damaged(where, f"its tag is not {OWNER}:NAME:END")
+    except BadRecord as error:
+        return Snapshot(tag.split(":")[1], made_s, 0.0, problem=str(error))
+    return Snapshot(name, made_s, float(fields[0]), further=tuple(fields[1:]))
+
+
+def problems(snapshots: Iterable[Snapshot]) -> str:
+    """Return the sentences about snapshots that cannot be read, "" for none."""
+    return "; ".join(snapshot.problem for snapshot in snapshots if snapshot.problem)
 
 
 def before_revert(now_s: float, ends_s: float) -> Snapshot:

@@ -191,6 +191,8 @@ def maintenance(evidence: Evidence) -> Iterator[Finding]:
         yield Finding("the cluster", "maintenance-mode is on: nothing is recovered")
     for text in _defaults(cib):
         yield Finding("the cluster", text)
+    rests = sleepers.read(cib.configuration).items()
+    yield from (Finding(f"node {n}", rest.problem) for n, rest in rests if rest.problem)
     for node in cib.nodes:
         if node in cib.asleep:
             continue

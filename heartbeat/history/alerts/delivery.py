@@ -65,6 +65,11 @@ def problems(
         for node in online
         if node not in silent and (why := news[node].failures.get(target))
     ]
+    found += [
+        f"Alerts of {node} may be missing: {news[node].problem}"
+        for node in online
+        if node in news and news[node].problem
+    ]
     if silent:
         what = "No alerts are sent" if silent == online else "Alerts may be missing"
         found.append(

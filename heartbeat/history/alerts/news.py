@@ -11,9 +11,11 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.records.event import FENCED, JOINED, LOST, OK, Event
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -53,6 +55,7 @@ class News(NamedTuple):
     sent: Sent = {}  # noqa: RUF012 - never changed in place
     alive_s: float | None = None
     failures: dict[str, str] = {}  # noqa: RUF012
+    problem: str = ""  # why the attribute cannot be read
 
     def is_alive(self, now_s: float) -> bool:
         """Return whether the sender runs; what it has published outlives it."""
@@ -135,6 +138,16 @@ def left(news: News, node: str, targets: Iterable[str]) -> News:
     return news._replace(reports=kept)
 
 
+def _unpacked(raw: Any) -> Any:
+    """Name the parts of the compressed array; a report has its event inline."""
+    last, reports, sent = raw["compressed"][:3]
+    rows = [[*report[:2], report[2:]] for report in reports]
+    return {**raw, "last": last, "reports": rows, "sent": sent}
+
+
+FORMAT = Record("alert news", News, rows=(Report, Event), migrate=_unpacked)
+
+
 def text(news: News) -> str:
     """Return the news as the value of a node attribute.
 
@@ -149,15 +162,13 @@ def text(news: News) -> str:
 
 
 def parsed(value: str) -> News:
-    """Return what a node has published; nothing if it cannot be read."""
+    """Return what a node has published; or only a ``problem``."""
+    where, packed = "the state of its alert sender", zlib.decompressobj()
     try:
-        packed = zlib.decompressobj()
         whole = packed.decompress(base64.urlsafe_b64decode(value), LARGEST_BYTES)
-        last, reports, sent = json.loads(whole)
-        found = [Report(one[0], one[1], Event(*one[2:])) for one in reports]
-        state = json.loads(packed.unused_data or "{}")
-        alive_s = None if state.get("alive_s") is None else float(state["alive_s"])
-        failures = {name: str(why) for name, why in state.get("failures", {}).items()}
-        return News(int(last), tuple(found), merged(sent, {}), alive_s, failures)
-    except (AttributeError, TypeError, ValueError, LookupError, zlib.error):
-        return News()
+        state = FORMAT.pairs(packed.unused_data or "{}", where)
+        return FORMAT.of(state, where, compressed=FORMAT.parse(whole, where))
+    except BadRecord as error:
+        return News(problem=str(error))
+    except (ValueError, zlib.error) as error:
+        return News(problem=str(FORMAT.damaged(where, error)))

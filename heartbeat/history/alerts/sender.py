@@ -12,7 +12,6 @@ other nodes have reported what came before.
 
 from __future__ import annotations
 
-import json
 import math
 import os
 import time
@@ -28,6 +27,7 @@ from vmha.heartbeat.history.alerts.news import News
 from vmha.heartbeat.history.alerts.spool import Spool
 from vmha.heartbeat.records.alerts import FOLDERS
 from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.history.alerts.message import Message
 
 MEMORY = "/run/vmha/alerts.json"
+FORMAT = Record("memory of the sender", tuple[dict[str, int], str])
 TICK_S = 2.0
 LISTENS_S = 8.0  # a query costs about 20 ms of processor time
 IDLE_S = 30.0  # the same on a node where Pacemaker has not reported anything
@@ -281,7 +282,7 @@ class Sender:
         known = (self._spool.positions, self._own)
         if known == self._remembers:
             return
-        text = json.dumps([self._spool.positions, news.text(self._own)])
+        text = FORMAT.text((self._spool.positions, news.text(self._own)))
         try:
             os.makedirs(os.path.dirname(self._memory), mode=0o700, exist_ok=True)
             files.write_atomically(self._memory, text)
@@ -292,9 +293,7 @@ class Sender:
 
 def _remembered(path: str) -> tuple[dict[str, int] | None, News]:
     """Return what the service knew before its restart, if it has run since the boot."""
-    try:
-        with open(path, encoding="utf-8") as file:
-            positions, own = json.load(file)
-        return {str(name): int(at) for name, at in positions.items()}, news.parsed(own)
-    except (OSError, ValueError, TypeError, AttributeError):
+    memory = FORMAT.cached(path)
+    if memory is None:
         return None, News()
+    return memory[0], news.parsed(memory[1])._replace(problem="")

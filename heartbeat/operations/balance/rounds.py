@@ -8,7 +8,6 @@ and no process of vmha runs between them.
 from __future__ import annotations
 
 import contextlib
-import json
 import math
 import os
 import time
@@ -20,6 +19,7 @@ from vmha.agents.protocol.files import read_text, write_atomically
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.site import domain_name
 from vmha.heartbeat.operations.balance import counters
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     Texts = Mapping[str, str]
 
 PATH = "/var/lib/vmha/balance.json"
+FORMAT = Record("load samples", list[tuple[float, Mapping[str, str]]])
 MOST = 6
 """Rounds that are kept: the timer makes one every ten minutes."""
 LEAST = 4
@@ -108,7 +109,7 @@ def keep(texts: Texts, path: str = PATH) -> list[Texts]:
     """Add a round to those that are kept, and return them; raises OSError."""
     entries = [*_entries(path), (time.time(), texts)][-MOST:]
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    write_atomically(path, json.dumps(entries))
+    write_atomically(path, FORMAT.text(entries))
     return [one for _, one in entries]
 
 
@@ -124,10 +125,6 @@ def age_s(path: str = PATH) -> float:
 
 
 def _entries(path: str) -> list[tuple[float, Texts]]:
-    try:
-        with open(path, encoding="utf-8") as file:
-            found = [(float(at_s), dict(texts)) for at_s, texts in json.load(file)]
-    except (OSError, ValueError, TypeError):
-        return []
+    found = FORMAT.cached(path) or []
     now_s = time.time()
     return [entry for entry in found if 0 <= now_s - entry[0] <= KEPT_S]

@@ -37,7 +37,8 @@ def test_a_snapshot_that_a_disk_lacks_says_so_and_those_of_others_are_not_ours()
     newer = Snapshot("newer", 200.0, 900.0)
     tags = {UPDATE.tag: 100, newer.tag: 200, "backup": 5, "vmha:x": 6, "vmha:a b:7": 8}
     found = snapshot.read({"vda": tags, "vdb": {newer.tag: 200}})
-    assert found == [newer, UPDATE._replace(missing=("vdb",))]
+    assert found[:2] == [newer, UPDATE._replace(missing=("vdb",))]
+    assert [bool(other.problem) for other in found[2:]] == [True, True]
 
 
 @pytest.mark.parametrize(

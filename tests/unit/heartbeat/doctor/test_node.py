@@ -220,8 +220,8 @@ def test_questions_that_hang_or_fail_take_nothing_from_the_others() -> None:
     ("text", "words"),
     [
         ("", "not JSON"),
-        ("[]", "not of format 1"),
-        ('{"form": 7, "node": "n1"}', "not of format 1"),
+        ("[]", "not a JSON object"),
+        ('{"form": 7, "node": "n1"}', "newer vmha"),
         ('{"form": 1}', "does not name its node"),
     ],
 )

@@ -149,10 +149,10 @@ def test_bad_usage_does_nothing(now: list[Situation], words: tuple[str, ...]) ->
 
 
 def test_earlier_drills_are_listed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(record, "kept", lambda: [DONE])
+    monkeypatch.setattr(record, "kept", lambda _: [DONE])
     code, answer, _ = said("--list")
     assert code == 0
     assert answer.splitlines()[2].split()[2:] == ["cut", "n2", "as", "forecast", "6.8"]
     assert json.loads(said("--list", "--json")[1])[0]["fault"] == "cut"
-    monkeypatch.setattr(record, "kept", list)
+    monkeypatch.setattr(record, "kept", lambda _: [])
     assert "No drill" in said("--list")[1]

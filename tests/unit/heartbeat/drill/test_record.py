@@ -18,8 +18,8 @@ def test_drills_are_kept_and_the_newest_comes_first(tmp_path: Path) -> None:
     keep(ended, str(tmp_path))
     (tmp_path / "99.json").write_text("{")
     (tmp_path / "98.json").write_text("[]")
-    assert kept(str(tmp_path)) == [later, ended]
-    assert kept(str(tmp_path / "none")) == []
+    assert kept(print, str(tmp_path)) == [later, ended]
+    assert kept(print, str(tmp_path / "none")) == []
 
 
 def test_the_node_whose_drill_is_the_longest_ago_is_next() -> None:

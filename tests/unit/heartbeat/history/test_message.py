@@ -104,7 +104,8 @@ def test_news_come_through_an_attribute() -> None:
     assert [one.times for one in made.reports] == [1, 2, 1]
     assert news.parsed(news.text(made)) == made
     for damaged in ("", "x", news.text(made)[:40], "eJwDAAAAAAE="):
-        assert news.parsed(damaged) == News()
+        assert "damaged" in news.parsed(damaged).problem
+        assert news.parsed(damaged)._replace(problem="") == News()
 
 
 def test_numbers_rise_if_the_clock_is_set_back() -> None:

@@ -35,7 +35,7 @@ def build(monkeypatch: pytest.MonkeyPatch) -> Callable[[], Town]:
     monkeypatch.setattr(claim, "held", lambda *_: contextlib.nullcontext())
     monkeypatch.setattr(events, "add", lambda *_, **__: True)
     monkeypatch.setattr(
-        rehearsal, "ask", lambda asked, *_: dict.fromkeys(asked, Rehearsed())
+        rehearsal, "ask", lambda asked, *_: dict.fromkeys(asked, Rehearsed(""))
     )
 
     def made() -> Town:

@@ -19,7 +19,7 @@ GOOD = Prediction({"web1": "n3"})
 
 def good(**different: Any) -> Situation:
     """Return a cluster in which n2 can be emptied, but for what is different."""
-    rehearsed = {"web1": Rehearsed(memory_mib=2048)}
+    rehearsed = {"web1": Rehearsed("", memory_mib=2048)}
     now = Situation("n2", NODES, SITE, GOOD, ("web1",), rehearsed=rehearsed)
     return now._replace(**different)
 

@@ -145,5 +145,5 @@ class Town(Nodes):
             Site(domains=here),
             Prediction(dict.fromkeys(here, target)),
             here,
-            rehearsed=dict.fromkeys(here, Rehearsed()),
+            rehearsed=dict.fromkeys(here, Rehearsed("")),
         )

@@ -184,7 +184,7 @@ def test_the_wait_for_a_processor_is_read_from_the_kernel(tmp_path: Path) -> Non
 
 def test_an_answer_of_another_version_is_refused() -> None:
     for text in ("", "[]", "{}", '{"form": 1, "links": []}'):
-        with pytest.raises(Refused, match="another version"):
+        with pytest.raises(Refused, match=r"newer vmha|same version"):
             measurement.read(text)
 
 
