@@ -75,6 +75,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         arguments.live,
         not arguments.no_ask,
     )
+    streams.progress("reading the cluster")
     try:
         evidence = gather(
             request,
@@ -89,6 +90,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     except AgentError as problem:
         # Monitoring must not read "critical" where nothing at all was seen.
         return _unseen(problem, arguments, streams)
+    streams.progress("running the checks")
     report = examination.examine(evidence, checks())
     if arguments.json:
         streams.json(shown.as_json(report))

@@ -187,7 +187,7 @@ def _forecast(
         deadline = Deadline(FORECAST_S)
         cib = Cib(Cluster(streams.environ).read(deadline))
         now = observed.look(deadline, streams.environ)
-        found = margin_of(cib, now, 1, streams, deadline)
+        found = margin_of(cib, now, 1, streams, deadline, True)
         found = found and found.unless(sizes.unknown(sizes.look(cib)))
         result = {"forecast": state, "tolerates": found and found.tolerates}
     finally:

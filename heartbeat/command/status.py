@@ -11,7 +11,7 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from vmha.heartbeat.command import amounts
+from vmha.heartbeat.command.amounts import timeout
 from vmha.heartbeat.command.errors import Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
@@ -57,18 +57,15 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("file", nargs="?", metavar="FILE", help="a cluster file")
     again = "repeat the output every SECONDS (default: 2) until Ctrl-C"
     parser.add_argument(
-        "--watch",
-        nargs="?",
-        type=amounts.timeout,
-        const=2.0,
-        metavar="SECONDS",
-        help=again,
+        "--watch", nargs="?", type=timeout, const=2.0, metavar="SECONDS", help=again
     )
     parser.add_argument(
         "--all",
         action="store_true",
         help="show also guests, fence devices and the last fencings",
     )
+    anew = "make a new forecast, even if that takes minutes, as in a large cluster"
+    parser.add_argument("--forecast", action="store_true", help=anew)
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
@@ -84,6 +81,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             if streams.out.isatty():
                 streams.out.write(CLEAR)
             _once(arguments, streams, memory)
+            arguments.forecast = False
             streams.out.flush()
             time.sleep(max(0.5, arguments.watch))
     except Terminated:
@@ -93,7 +91,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 
 def _once(arguments: argparse.Namespace, streams: Streams, memory: Memory) -> int:
-    found = look(arguments.file or "", streams, memory)
+    from vmha.heartbeat.doctor.margin import place
+
+    found = look(arguments.file or "", streams, memory, arguments.forecast)
+    if arguments.forecast and place(streams.environ):  # minutes may have passed
+        found = look(arguments.file or "", streams, memory)
     failover = last_failover(streams.environ)
     if arguments.json:
         last = failover and {"at_s": failover.at_s, "sentence": failover.sentence}
@@ -103,10 +105,10 @@ def _once(arguments: argparse.Namespace, streams: Streams, memory: Memory) -> in
     return 0 if found.is_well else 1
 
 
-def look(path: str, streams: Streams, memory: Memory) -> Overview:
+def look(path: str, streams: Streams, memory: Memory, anew: bool = False) -> Overview:
     """Read the cluster; raises AgentError where it does not answer.
 
-    ``memory`` is that of what fence devices answered.
+    ``memory`` is that of what fence devices answered; ``anew`` waits for a forecast.
     """
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster import observed, sleepers
@@ -114,11 +116,11 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
     from vmha.heartbeat.doctor import overview, parting, sizes
     from vmha.heartbeat.doctor.cib import Cib
     from vmha.heartbeat.doctor.placement import Situation
+    from vmha.heartbeat.forecast.failures import time_limit_s
     from vmha.heartbeat.history.alerts import delivery
 
-    deadline = Deadline(ANSWERS_S)
-    cib = Cib(Cluster(streams.environ).read(deadline))
-    now = observed.look(deadline, streams.environ)
+    cib = Cib(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
+    now = observed.look(Deadline(ANSWERS_S), streams.environ)
     seen = sleepers.marked(now, cib.configuration)
     wanted, classes, name = 1, {}, ""
     if path:
@@ -127,8 +129,10 @@ def look(path: str, streams: Streams, memory: Memory) -> Overview:
         file = read(path)
         wanted, name = file.policy.tolerate, file.name
         classes = {g.name: g.guest_class or "" for g in file.guests}
-    found = margin_of(cib, seen, wanted, streams, deadline)
+    longest_s = time_limit_s(len(cib.nodes), len(cib.guests), max(1, wanted))
+    deadline = Deadline(longest_s if anew else ANSWERS_S)
     votes = _votes(cib, streams.environ, deadline)
+    found = margin_of(cib, seen, wanted, streams, deadline, anew)
     is_saved = "CIB_file" in streams.environ
     outgrown = () if is_saved else sizes.look(cib)
     found = found and found.unless(sizes.unknown(outgrown))
@@ -163,7 +167,12 @@ def last_failover(environ: Mapping[str, str]) -> Incident | None:
 
 
 def margin_of(
-    cib: Cib, seen: Observed, wanted: int, streams: Streams, deadline: Deadline
+    cib: Cib,
+    seen: Observed,
+    wanted: int,
+    streams: Streams,
+    deadline: Deadline,
+    anew: bool,
 ) -> Margin | None:
     """Return how many failures are survived; raises AgentError."""
     from vmha.heartbeat.command.plan import shown
@@ -171,7 +180,7 @@ def margin_of(
 
     where = margin.place(streams.environ)
     votes = _votes(cib, streams.environ, deadline)
-    return margin.of(cib, seen, votes, wanted, deadline, where, shown(streams))
+    return margin.of(cib, seen, votes, wanted, deadline, where, shown(streams), anew)
 
 
 def _votes(cib: Cib, environ: Mapping[str, str], deadline: Deadline) -> Quorum:
@@ -210,10 +219,8 @@ def _show(
     if found.parting is not None:
         survivor, wait_s = found.parting
         said = f"If the nodes lose each other, {survivor} survives; if {survivor} fails"
-        paragraph(
-            streams,
-            f"{said}, the other one waits {duration(round(wait_s), exact=True)}.",
-        )
+        wait = duration(round(wait_s), exact=True)
+        paragraph(streams, f"{said}, the other one waits {wait}.")
     if failover is not None:
         last = f"Last failover: {moment(failover.at_s)}, {failover.sentence}."
         paragraph(streams, last)
@@ -310,7 +317,7 @@ def _margin(found: Overview) -> str:
 
 def _age(margin: Margin) -> str:
     """Say how old a margin is that was not worked out now."""
-    if margin.age_s < 1:
+    if margin.age_s < 1 or not margin.is_current:
         return ""
     age = duration(round(margin.age_s))
     return f" (forecast of {age} ago, still valid)"

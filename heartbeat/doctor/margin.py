@@ -2,7 +2,8 @@
 
 Called by ``vmha status``, which is to be quick: a forecast of 16 nodes with 500 guests
 takes a quarter of a minute. It holds for one configuration and one state of nodes and
-guests; after any change it is made anew. The file holds digests and one sentence,
+guests; after any change it is made anew. A large cluster gets a new one only on
+request, and until then its margin is unknown. The file holds digests and one sentence,
 nothing of the CIB.
 """
 
@@ -16,10 +17,12 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.protocol.errors import Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,6 +37,8 @@ if TYPE_CHECKING:
     from vmha.heartbeat.forecast.outcome import Plan
 
 OLDEST_S = 3600.0
+LARGE = 30_000
+"""Nodes times guests above which a forecast takes minutes."""
 PRIVATE = 0o600
 UNKNOWN = "the number of failures that the cluster survives is unknown"
 
@@ -41,7 +46,8 @@ UNKNOWN = "the number of failures that the cluster survives is unknown"
 class Margin(NamedTuple):
     """How many failures are survived; ``text`` names what is lost on the first not.
 
-    It was worked out ``age_s`` ago. ``is_current`` is always true, and kept for --json.
+    It was worked out ``age_s`` ago. Unless it ``is_current``, there is no forecast of
+    the cluster as it is now, and ``tolerates`` is 0.
     """
 
     tolerates: int
@@ -70,10 +76,12 @@ def of(
     deadline: Deadline,
     path: str = "",
     progress: Progress | None = None,
+    anew: bool = False,
 ) -> Margin | None:
     """Return the margin, None for a cluster without guests; raises as the forecast.
 
-    ``path`` is the file in which it is remembered, "" for none.
+    ``path`` is the file in which it is remembered, "" for none. With ``anew`` a
+    forecast is made in any case. Without, one that takes too long is left out.
     """
     if not cib.guests or not cib.nodes:
         return None
@@ -83,9 +91,16 @@ def of(
     known = _remembered(path)
     age_s = time.time() - float(known.get("time", 0))
     is_same = known.get("configured") == configured and 0 <= age_s < OLDEST_S
-    if is_same and known.get("placed") == placed:
+    if is_same and known.get("placed") == placed and not anew:
         return Margin(int(known["tolerates"]), wanted, str(known["text"]), age_s)
-    plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
+    if len(cib.nodes) * len(cib.guests) > LARGE and not anew:
+        return _outdated(str(known.get("text", "")), age_s, wanted)
+    try:
+        plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
+    except Unreachable:
+        if anew:
+            raise
+        return _outdated(str(known.get("text", "")), age_s, wanted)
     found = summed_up(plan, wanted)
     _remember(
         path,
@@ -98,6 +113,16 @@ def of(
         },
     )
     return found
+
+
+def _outdated(last: str, age_s: float, wanted: int) -> Margin:
+    """Return a margin that promises nothing; ``last`` is the last result, or ""."""
+    age_s = max(0.0, age_s) if last else 0.0
+    why = "this node has no forecast"
+    if last:
+        why = f"the forecast of {duration(round(age_s))} ago ({last}) is out of date"
+    remedy = "A new one can take minutes: run vmha status with --forecast"
+    return Margin(0, wanted, f"{UNKNOWN}: {why}. {remedy}", age_s, is_current=False)
 
 
 def summed_up(plan: Plan, wanted: int) -> Margin:

@@ -18,15 +18,15 @@ from vmha.heartbeat.doctor import asking, cib, facts
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.evidence import Evidence, Facts
 from vmha.heartbeat.forecast import state
-from vmha.heartbeat.forecast.failures import Forecast
+from vmha.heartbeat.forecast.failures import Forecast, loss_count, time_limit_s
 
 if TYPE_CHECKING:
     from vmha.heartbeat.forecast.failures import Progress
     from vmha.heartbeat.forecast.outcome import Plan
     from vmha.heartbeat.render.model import ClusterFile
 
-CIB_ANSWERS_S = 5.0
-PLAN_S = 600.0
+NAME_ANSWERS_S = 5.0
+CIB_ANSWERS_S = 30.0  # 3000 guests on 30 nodes are 49 MB
 FILE_ANSWERS_S = 30.0
 
 
@@ -69,7 +69,7 @@ def gather(
     answers: Mapping[str, Facts] = {}
     unasked: Mapping[str, str] = {}
     if asks:
-        own = asking.own_name(Deadline(CIB_ANSWERS_S))
+        own = asking.own_name(Deadline(NAME_ANSWERS_S))
         nodes = [n for n in found.nodes if n not in (*given, *found.asleep)]
         answers, unasked = asking.ask(nodes, own, environ)
     plan, why_not = planned(found, file, {**answers, **given}, progress)
@@ -106,17 +106,20 @@ def planned(
     """
     if not found.guests or not found.nodes:
         return None, ""
+    wanted = max(1, file.policy.tolerate) if file is not None else 1
+    if progress:  # a large cluster takes a minute before its first failure
+        progress(0, loss_count(len(found.nodes), wanted))
+    deadline = Deadline(time_limit_s(len(found.nodes), len(found.guests), wanted))
     cib = found.root
     if found.is_rendered and file is not None:
         cib = state.of_file(file)
     elif not found.has_status:
         cib = state.with_state(cib, {})
     try:
-        cluster = Forecast(cib, _votes(found, file, answers), Deadline(PLAN_S))
+        cluster = Forecast(cib, _votes(found, file, answers), deadline)
         if not found.has_status:
             cluster = cluster.settled()
-        wanted = file.policy.tolerate if file is not None else 1
-        return cluster.plan(max(1, wanted), progress), ""
+        return cluster.plan(wanted, progress), ""
     except AgentError as problem:
         return None, str(problem)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from functools import cached_property
 from itertools import combinations
+from math import comb
 from typing import Union
 
 from lxml import etree
@@ -50,6 +51,20 @@ if TYPE_CHECKING:
 RACK = "rack"
 RACKS = ("vmha-rack", "rack")
 Failures = Union[int, str]
+SHORTEST_LIMIT_S, LONGEST_LIMIT_S = 600.0, 86400.0
+PER_NODE_AND_GUEST_S = 0.005
+"""Ten times what one run of the scheduler takes with 30 nodes and 3000 guests."""
+
+
+def loss_count(nodes: int, failures: int) -> int:
+    """Return how many sets of lost nodes a plan examines at most."""
+    return sum(comb(nodes, lost) for lost in range(1, failures + 1))
+
+
+def time_limit_s(nodes: int, guests: int, failures: int) -> float:
+    """Return a limit that a whole plan keeps on one busy processor, at most a day."""
+    needed_s = loss_count(nodes, failures) * nodes * guests * PER_NODE_AND_GUEST_S
+    return min(SHORTEST_LIMIT_S + needed_s, LONGEST_LIMIT_S)
 
 
 class Forecast:

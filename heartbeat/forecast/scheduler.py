@@ -23,6 +23,7 @@ import resource
 import select
 import subprocess
 from collections import deque
+from sys import intern
 from typing import NamedTuple
 
 from lxml import etree
@@ -57,6 +58,10 @@ ENVIRONMENT = {
 STARTED = ("Started", "Promoted", "Unpromoted", "Master", "Slave")
 SCHEMAS = "/usr/share/pacemaker"
 FEATURES = "3.0.14"
+MEMINFO = "/proc/meminfo"
+BYTES_PER_BYTE = 45
+"""Memory of a crm_simulate for each byte of its CIB: 1.5 GB for 45 MB with 2.1.5, and
+its input, its answer and a margin."""
 ONLINE, STANDBY, MAINTENANCE = "online", "standby", "maintenance"
 
 
@@ -124,7 +129,7 @@ def written(cib: etree._Element, changes: Iterable[Change] = ()) -> bytes:
 def decide_all(
     cibs: Iterable[bytes], deadline: Deadline, progress: Progress | None = None
 ) -> list[Decision]:
-    """Return a decision for each CIB, with as many processes as there are processors.
+    """Return a decision for each CIB, from several processes at once.
 
     ``progress`` is called with the number of those that are done. Raises NotInstalled,
     Refused for a CIB that crm_simulate does not accept, Unreachable at the deadline. No
@@ -140,8 +145,10 @@ def decide_all(
             progress(len(found))
 
     try:
+        most = 0
         for cib in cibs:
-            if len(running) >= len(os.sched_getaffinity(0)):
+            most = most or _most_at_once(cib)  # before any of them has taken memory
+            if len(running) >= most:
                 finish()
             running.append(_Run(cib))
         while running:
@@ -150,6 +157,21 @@ def decide_all(
         for one in running:
             one.end()
     return found
+
+
+def _most_at_once(cib: bytes) -> int:
+    """Return one process for each processor, within half of the available memory.
+
+    The other half stays for the guests of this node. One process is always allowed.
+    """
+    try:
+        with open(MEMINFO, encoding="ascii") as file:
+            words = file.read().split()
+        available_bytes = 1024 * int(words[words.index("MemAvailable:") + 1])
+    except (OSError, ValueError):
+        return 1
+    fitting = available_bytes // 2 // (BYTES_PER_BYTE * len(cib))
+    return max(1, min(fitting, len(os.sched_getaffinity(0))))
 
 
 class _Run:
@@ -258,7 +280,8 @@ def read(text: str) -> Decision:
     scores: dict[str, dict[str, str]] = {}
     for weight in root.iterfind(".//node_weight"):
         own = scores.setdefault(_plain(weight.get("id")), {})
-        own[str(weight.get("node"))] = str(weight.get("score"))
+        # Every decision has nodes x guests of these strings, and few that differ.
+        own[intern(str(weight.get("node")))] = intern(str(weight.get("score")))
     free = {
         str(one.get("node")): {
             str(size.tag): int(size.text or 0) for size in one if size.text

@@ -41,7 +41,7 @@ def measured(nodes: int, guests: int, promised_s: float) -> Timing:
     """Time one plan, as the command makes it."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "vmha.yaml"
-        path.write_text(_file(nodes, guests), encoding="utf-8")
+        path.write_text(cluster_file(nodes, guests), encoding="utf-8")
         before, began_s = os.times(), time.monotonic()
         out = io.StringIO()
         code = run(["plan", str(path), "--json"], Streams(out, out, {}))
@@ -59,7 +59,7 @@ def row(timing: Timing) -> list[str]:
     return [str(timing.nodes), str(timing.guests), *seconds]
 
 
-def _file(nodes: int, guests: int) -> str:
+def cluster_file(nodes: int, guests: int) -> str:
     """Return a cluster file, two thirds full, with rules between a fifth of them."""
     chance = random.Random(SEED)
     room = f"{{cpu: {4 * guests // nodes}, memory_mib: {6000 * guests // nodes}}}"

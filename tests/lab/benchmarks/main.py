@@ -61,6 +61,8 @@ def _arguments() -> argparse.Namespace:
     copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     _failover_arguments(which.add_parser("failover", help="a full node is lost"))
     which.add_parser("forecast", help="vmha plan on large clusters")
+    scale = which.add_parser("scale", help="time and memory of plan, check and status")
+    scale.add_argument("--large", action="store_true", help="also 30 x 3000 guests")
     speed = which.add_parser("speed", help="the tests that assert times, one by one")
     speed.add_argument("tiers", nargs="*", metavar="TIER", help="only those of these")
     speed.add_argument("--only", metavar="TEXT", help="tests named like this")
@@ -242,6 +244,19 @@ def _fencing(options: argparse.Namespace) -> int:
     return int(was_interrupted or not all(promise.is_kept for promise in kept))
 
 
+def _scale(options: argparse.Namespace) -> int:
+    """Print what the commands cost; a wrong answer of one raises."""
+    from lab.benchmarks import scale
+
+    costs = scale.measured(options.large)
+    for line in table.lines([scale.HEADING, *map(scale.row, costs)], 2):
+        print(line)
+    if options.json:
+        rows = [cost._asdict() for cost in costs]
+        options.json.write_text(json.dumps(rows, indent=2) + "\n")
+    return 0
+
+
 def _forecast(options: argparse.Namespace) -> int:
     """Print what a forecast takes; 1 when it takes longer than is promised."""
     from lab.benchmarks import forecast
@@ -292,5 +307,6 @@ COMMANDS = {
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
+    "scale": _scale,
     "speed": _speed,
 }

@@ -44,7 +44,7 @@ def shown(
     out = kind()
     streams = Streams(out, io.StringIO(), {})
     arguments = argparse.Namespace(file=None, watch=None, json=False, all=False)
-    vars(arguments).update(options)
+    vars(arguments).update(options, forecast=False)
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(status, "look", lambda *_: found)
         code = status.run(arguments, streams)
