@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import shlex
 
 from vmha.heartbeat.command import clone, consent, trial
 from vmha.heartbeat.command.errors import BadUsage, CannotDo
@@ -210,7 +211,9 @@ def _copied_there(guest: str, arguments: argparse.Namespace, streams: Streams) -
     if not where:
         raise Refused("it does not run, so there is nothing new to copy")
     streams.progress(f"{guest}: copying on {where}")
-    words = f"backup create --json{' --full' if arguments.full else ''} {guest}"
+    words = shlex.join(
+        ["backup", "create", "--json", *["--full"] * arguments.full, guest]
+    )
     _, answer = remote.relayed(where, words, streams.environ)
     if not answer.strip():
         raise Refused(f"the backup on {where} gave no answer")

@@ -9,6 +9,7 @@ copies have a clock of their own.
 from __future__ import annotations
 
 import os
+import shlex
 import time
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -192,7 +193,8 @@ def check_declared_mounts(folder: str) -> None:
             return
     missing = missing_mount(folder, *texts)
     if missing:
-        raise Refused(f"{folder} is not mounted on this node: mount {missing}")
+        remedy = f"mount {shlex.quote(missing)}"
+        raise Refused(f"{folder} is not mounted on this node: {remedy}")
 
 
 def missing_mount(folder: str, fstab: str, mounts: str) -> str:
