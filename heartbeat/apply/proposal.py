@@ -43,6 +43,7 @@ class Proposal(NamedTuple):
 
     ``conflicts`` need an option or another file, ``reasons`` are against it and can be
     overruled by --force. ``actions`` are what Pacemaker would do with guests.
+    ``warnings`` name the nodes that could not be asked.
     """
 
     before: etree._Element
@@ -52,6 +53,7 @@ class Proposal(NamedTuple):
     kept: tuple[str, ...]
     actions: tuple[Action, ...]
     reasons: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
 
     @property
     def version(self) -> str:

@@ -101,7 +101,7 @@ def of(
     lacking, unasked = passwords.ask(files, before.members, nodes, deadline, required)
     for warning in unasked:
         streams.say(f"warning: {warning}")
-    return found._replace(reasons=(*found.reasons, *lacking))
+    return found._replace(reasons=(*found.reasons, *lacking), warnings=tuple(unasked))
 
 
 def show(proposal: Proposal, streams: Streams, verbose: bool = False) -> None:
@@ -192,4 +192,6 @@ def as_json(proposal: Proposal) -> dict[str, object]:
             for c in proposal.conflicts
         ],
         "objections": list(proposal.reasons),
+        "against": list(proposal.reasons),  # the former name
+        "warnings": list(proposal.warnings),
     }

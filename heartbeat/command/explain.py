@@ -85,6 +85,7 @@ def answer(guest: Resource, now: Situation) -> dict[str, object]:
                 "here": name == node,
                 "preference": now.rules.score(guest.id, name),
                 "obstacles": [o._asdict() for o in now.obstacles(guest.id, name)],
+                "doubts": [],  # the scheduler's own scores cover every kind of rule
             }
             for name in now.observed.nodes
         },

@@ -74,6 +74,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.command import report
     from vmha.heartbeat.forecast import recovery
+    from vmha.heartbeat.forecast.fit import is_certain
 
     origin = source.read(arguments, streams)
     streams.progress("asking Pacemaker's scheduler")
@@ -91,7 +92,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         )
     if arguments.json:
         answer = plan.as_json()
-        streams.json(answer if more is None else {**answer, "fit": more})
+        if more is not None:
+            answer.update(fit=more, fit_is_certain=is_certain(more, plan, forecast))
+        streams.json(answer)
         return OK if holds else NOT_TOLERATED
     unit = RACK if examined == RACK else "node"
     streams.line(f"{origin.name}: {report.size(forecast)}")

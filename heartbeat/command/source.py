@@ -91,6 +91,9 @@ def add_answer(parser: argparse.ArgumentParser) -> None:
         "--all", action="store_true", help="show all guests, also in long lists"
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
+    # They switched off steps that no longer exist; scripts may still give them.
+    for flag in ("--no-confirm", "--no-could-place"):
+        parser.add_argument(flag, action="store_true", help=argparse.SUPPRESS)
 
 
 def _tolerated(text: str) -> int:

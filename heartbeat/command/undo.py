@@ -105,7 +105,7 @@ def _refused(
     nothing: dict[str, object] = {"version": None, "changes": [], "actions": []}
     found = {"kept": [], "conflicts": conflicts, "objections": [sentence]}
     result = {"undone": False, "done": False, "problem": ""}
-    streams.json({**result, **nothing, **found, "warnings": []})
+    streams.json({**result, **nothing, **found, "against": [sentence], "warnings": []})
     return apply.NO
 
 

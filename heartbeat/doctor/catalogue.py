@@ -14,6 +14,7 @@ from vmha.heartbeat.doctor.checks import (
     fence_devices,
     fencing,
     guests,
+    hard_rules,
     health,
     hosts,
     locks,
@@ -25,7 +26,7 @@ from vmha.heartbeat.doctor.checks import (
 _TOPICS = {
     "Fencing": (fence_devices, fencing),
     "Cluster": (cluster, throttle, corosync, alerts),
-    "Placement": (placement,),
+    "Placement": (placement, hard_rules),
     "Health of nodes": (health,),
     "Guests": (guests, operations, locks, hosts),
     "Backups": (backups,),

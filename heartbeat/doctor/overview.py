@@ -160,7 +160,7 @@ class Overview(NamedTuple):
                 for node in self.nodes
             ],
             "guests": [guest._asdict() for guest in self.guests],
-            "fencing": [device._asdict() for device in self.devices],
+            "fencing": [{**row._asdict(), "said": row.answer} for row in self.devices],
             "unfenced": list(self.unfenced),
             "unproven": [one.as_json() for one in self.unproven],
             "margin": margin and {**margin._asdict(), "holds": margin.holds},

@@ -13,6 +13,7 @@ from vmha.heartbeat.forecast.failures import Forecast
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.forecast.failures import Progress
+    from vmha.heartbeat.forecast.outcome import Plan
 
 NAME = "zz-fit-{:06d}"  # sorts behind most names of guests
 
@@ -29,6 +30,12 @@ def fit(
         else:
             fails = middle
     return max(0, fits)
+
+
+def is_certain(count: int, plan: Plan, forecast: Forecast) -> bool:
+    """Return whether the number is known, and holds whatever the guests' names are."""
+    by_name = forecast.document.findall("configuration/constraints/*[@rsc-pattern]")
+    return not plan.unknown and not (count and by_name)
 
 
 def holds(

@@ -113,10 +113,12 @@ class Plan(NamedTuple):
         """Return it as ``vmha plan --json`` prints it."""
         failures = [outcome.as_json() for outcome in self.failures]
         for outcome, entry in zip(self.failures, failures):
+            entry["could_place"] = []
             if outcome.lost in self.last_guest_s:
                 entry["last_guest_s"] = self.last_guest_s[outcome.lost]
         return {
             "tolerates": self.tolerates,
+            "exact": False,  # nothing searches for a better packing than Pacemaker's
             "warnings": list(self.warnings),
             "failures": failures,
             "headroom": {name: free._asdict() for name, free in self.headroom.items()},

@@ -41,7 +41,37 @@ def all_apart(ill: Patient, size: int) -> None:
         ill.constraint("rsc_colocation", id=f"{primary}-{other}", **words)
 
 
+def three_apart_on_two(ill: Patient) -> None:
+    for guest in ("web1", "web2"):
+        words = {"rsc": "db1", "with_rsc": guest, "score": "-INFINITY"}
+        ill.constraint("rsc_colocation", id=f"apart-{guest}", **words)
+    banned(ill, "^(web|db)", "n3")
+
+
+def banned(ill: Patient, pattern: str, *nodes: str) -> None:
+    for node in nodes:
+        words = {"id": f"p-{node}", "rsc_pattern": pattern, "node": node}
+        ill.constraint("rsc_location", **words, score="-INFINITY")
+
+
 RULES: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
+    "rule-infeasible": [
+        (three_apart_on_two, "3 guests must run apart, and there are 2"),
+        (lambda ill: ill.close("db1"), "exclude every node"),
+        (
+            lambda ill: ill.constraint(
+                "rsc_colocation", id="x", rsc="web2", with_rsc="web1", score="INFINITY"
+            ),
+            "both with web1 and apart",
+        ),
+    ],
+    "guest-one-node": [
+        (lambda ill: ill.close("db1", ("n2", "n3")), "only n1 (not-n2, not-n3)"),
+        (
+            lambda ill: banned(ill, "^web[[:digit:]]", "n1", "n3"),
+            "only n2 (p-n1, p-n3)",
+        ),
+    ],
     "rule-ineffective": [
         (
             lambda ill: ill.constraint(
