@@ -68,6 +68,7 @@ FIXED = {
         "/usr/lib/systemd/system/vmha-verify.service",
         "/usr/share/vmha/monitoring/alerts.yml",
         "/usr/share/vmha/monitoring/dashboard.json",
+        "/usr/share/vmha/switch-over",
     },
     "vmha-agents": {
         "/usr/lib/systemd/system/pacemaker.service.d/vmha.conf",

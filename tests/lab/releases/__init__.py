@@ -1,0 +1,1 @@
+"""What the released commits offered and stored, and how it is recorded."""
