@@ -6,7 +6,6 @@ shell prints its files and the answers of its tools, and they are read here.
 
 from __future__ import annotations
 
-import json
 import re
 import shlex
 import time
@@ -14,8 +13,10 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import shares
 from vmha.heartbeat.corosync import cards
+from vmha.heartbeat.records.event import FORMAT as EVENT
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -289,9 +290,9 @@ def fenced(text: str) -> list[dict[str, object]]:
     found = []
     for line in text.splitlines():
         try:
-            event = json.loads(line)
-        except ValueError:  # the last line of a machine that lost its power
+            event = EVENT.pairs(line, "an event")
+        except BadRecord:  # it proves nothing; a loss of power cuts the last line
             continue
-        if isinstance(event, dict) and event.items() >= FENCED_OK.items():
+        if event.items() >= FENCED_OK.items():
             found.append(event)
     return found

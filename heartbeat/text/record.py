@@ -15,7 +15,7 @@ from enum import Enum
 from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, Generic, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Any, Generic, TypeVar, Union, get_type_hints
 
 from vmha.agents.protocol.files import write_atomically
 from vmha.agents.protocol.formats import KEY, BadRecord, Format
@@ -122,7 +122,7 @@ class Record(Format, Generic[Content]):
         elif _fields(kind):
             if actual in ((list, tuple) if kind in self.rows else (dict,)):
                 return self._named(kind, raw)
-        elif get_origin(kind):
+        elif hasattr(kind, "__origin__"):
             return self._composed(kind, raw, field)
         elif issubclass(kind, Enum):
             return kind(raw)
@@ -130,16 +130,24 @@ class Record(Format, Generic[Content]):
 
     def _named(self, kind: Any, raw: Any) -> Any:
         pairs = raw if isinstance(raw, dict) else dict(zip(kind._fields, raw))
-        values = {}
+        values = []
         for field, inner in _fields(kind).items():
             if field in pairs:
-                values[field] = self._decoded(inner, pairs[field], field)
-            elif field not in kind._field_defaults:
+                value = pairs[field]
+                # A shortcut for plain values: status reads the whole ledger.
+                if type(value) is not inner or (
+                    inner is float and not math.isfinite(value)
+                ):
+                    value = self._decoded(inner, value, field)
+                values.append(value)
+            elif field in kind._field_defaults:
+                values.append(kind._field_defaults[field])
+            else:
                 raise ValueError(f"{field} is missing")
-        return kind(**values)
+        return kind._make(values)
 
     def _composed(self, kind: Any, raw: Any, field: str) -> Any:
-        origin, inner = get_origin(kind), get_args(kind)
+        origin, inner = kind.__origin__, kind.__args__
         if origin is Union:  # only the first alternative may be more than a plain type
             chosen = type(raw) if type(raw) in inner else inner[0]
             return self._decoded(chosen, raw, field)
