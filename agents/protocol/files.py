@@ -152,6 +152,22 @@ def write_atomically(
         raise
 
 
+def rewrite(path: str, text: str, withheld: int = 0) -> None:
+    """Replace the text of a person's file in one step; raises OSError.
+
+    Its encoding, line ends, owner and mode stay, and so does a symbolic link to it.
+    ``withheld`` is as for ``write_atomically``. A mount that hangs blocks this.
+    """
+    real = os.path.realpath(path)
+    with open(real, "rb") as file:
+        old = os.fstat(file.fileno())
+        try:
+            data = TextFile(file.read(LIMIT_BYTES), path).encoded(text)
+        except NotText as error:  # somebody has saved it anew since it was read
+            raise OSError(0, error.reason) from error
+    write_atomically(real, data, like=old, withheld=withheld)
+
+
 def _created(path: str, mode: int) -> int:
     """Create a new file and return its descriptor.
 
@@ -239,24 +255,22 @@ def read_bytes(path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES) ->
     if complaint:
         reason = complaint.decode(errors="replace").strip().rsplit(": ", 1)[-1]
         raise Unreadable(path, reason)
-    return data
+    return bytes(data)
 
 
-def _drain(descriptor: int, deadline: Deadline, limit_bytes: int) -> bytes | None:
+def _drain(descriptor: int, deadline: Deadline, limit_bytes: int) -> bytearray | None:
     """Read to the end of a pipe; None if the deadline passes first."""
-    chunks = []
-    size = 0
+    data = bytearray()
     poll = select.poll()
     poll.register(descriptor, select.POLLIN | select.POLLHUP)
-    while size <= limit_bytes:
+    while len(data) <= limit_bytes:
         if not poll.poll(deadline.remaining_s() * 1000):
             return None
         chunk = os.read(descriptor, 65536)
         if not chunk:
             break
-        chunks.append(chunk)
-        size += len(chunk)
-    return b"".join(chunks)
+        data += chunk
+    return data
 
 
 def _has_ended(child: int) -> bool:

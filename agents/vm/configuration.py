@@ -127,13 +127,12 @@ def _sync(operation: Operation, path: str) -> None:
 
 
 def write(path: str, xml: str, withheld: int = 0) -> bool:
-    """Replace a definition in one step; keep its owner, mode, and a symbolic link.
+    """Replace a definition in one step; what stays is as for ``files.rewrite``.
 
     Removes the mode bits ``withheld``; returns whether there were any.
     """
-    real = os.path.realpath(path)
-    old = os.stat(real)
-    files.write_atomically(real, xml, like=old, withheld=withheld)
+    old = os.stat(path)
+    files.rewrite(path, xml, withheld)
     return bool(old.st_mode & withheld)
 
 

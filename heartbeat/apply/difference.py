@@ -172,9 +172,9 @@ def _constraint(element: etree._Element) -> Facts:
                 del facts[name]
     if facts.get("score"):
         facts["score"] = str(reading.number(facts["score"]))
-    for number, child in enumerate(element, 1):
+    for number, child in enumerate(element.iterfind("*"), 1):
         said = {str(n): str(v) for n, v in child.attrib.items() if n != "id"}
-        inner = [_said(one) for one in child]
+        inner = [_said(one) for one in child.iterfind("*")]
         shown = " ".join(f"{n}={v}" for n, v in sorted(said.items()))
         facts[f"{child.tag} {number}"] = f"{shown}: {', '.join(inner)}"
     return {"kind of constraint": element.tag, **facts}

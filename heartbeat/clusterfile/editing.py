@@ -7,7 +7,8 @@ result like any other cluster file, which finds what no longer fits.
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
 INDENT = 2
 SECTION = "guests"
@@ -23,6 +24,24 @@ class Unfit(Exception):
         )
 
 
+class _Span(NamedTuple):
+    """Where a YAML node is written; ``end`` is the number of lines up to its end.
+
+    An alias counts where it stands, not at its anchor. What is not written ends at 0.
+    """
+
+    event: Any
+    end: int
+    children: list[_Span]
+
+    def entry(self, name: str) -> tuple[_Span, _Span] | None:
+        """Return a key of this mapping and its value."""
+        pairs = zip(self.children[::2], self.children[1::2])
+        return next(
+            (p for p in pairs if getattr(p[0].event, "value", "") == name), None
+        )
+
+
 def with_guest(text: str, entry: str) -> str:
     """Return the text with an entry (``web: {...}``) at the end of its guests."""
     return with_entry(text, entry, SECTION)
@@ -30,17 +49,18 @@ def with_guest(text: str, entry: str) -> str:
 
 def with_entry(text: str, entry: str, name: str) -> str:
     """Return the text with an entry at the end of a section; raises Unfit."""
-    lines = text.splitlines()
-    found = _section(text, name)
-    if found is None:
-        return "\n".join([*lines, f"{name}:", f"{' ' * INDENT}{entry}", ""])
-    key, section = found
-    if section.id != "mapping":  # nothing stands below the key
-        at, indent = key.start_mark.line + 1, INDENT
+    root, section = _section(text, name)
+    margin = " " * root.children[0].event.start_mark.column
+    added = f"{margin}{' ' * INDENT}{entry}\n"
+    if section is None:
+        at, added = root.end, f"{margin}{name}:\n{added}"
     else:
-        at = _end(lines, section.value[-1][1])
-        indent = section.value[0][0].start_mark.column
-    return "\n".join([*lines[:at], " " * indent + entry, *lines[at:], ""])
+        key, value = section
+        at = max(key.end, value.end)
+        if value.children:
+            added = f"{' ' * value.children[0].event.start_mark.column}{entry}\n"
+    lines = (text.removesuffix("\n") + "\n").splitlines(keepends=True)
+    return "".join([*lines[:at], added, *lines[at:]])
 
 
 def without_guest(text: str, name: str) -> str:
@@ -50,37 +70,39 @@ def without_guest(text: str, name: str) -> str:
 
 def without_entry(text: str, name: str, section: str) -> str:
     """Return the text without an entry of a section; raises Unfit."""
-    lines = text.splitlines()
-    found = _section(text, section)
-    for key, value in found[1].value if found and found[1].id == "mapping" else ():
-        if key.value == name:
-            del lines[key.start_mark.line : _end(lines, value)]
-            return "\n".join([*lines, ""])
-    return text
+    _, written = _section(text, section)
+    entry = written[1].entry(name) if written else None
+    if entry is None:
+        return text
+    key, value = entry
+    lines = text.splitlines(keepends=True)
+    del lines[key.event.start_mark.line : max(key.end, value.end)]
+    return "".join(lines)
 
 
-def _section(text: str, name: str) -> tuple[Any, Any] | None:
-    """Return the nodes of a section's key and value; raises Unfit."""
+def _section(text: str, name: str) -> tuple[_Span, tuple[_Span, _Span] | None]:
+    """Return the whole mapping, and a section's key and value; raises Unfit."""
     import yaml
 
-    root = yaml.compose(f"{text}\n", yaml.SafeLoader)
-    for key, value in root.value:
-        if key.value == name:
-            if value.id == "mapping" and value.flow_style:
-                raise Unfit(name)
-            return key, value
-    return None
+    events = yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    root = _span(next(e for e in events if isinstance(e, yaml.NodeEvent)), events)
+    section = root.entry(name)
+    value = section[1] if section else root
+    is_block = value.children and not value.event.flow_style
+    if root.event.flow_style or (value.end and not is_block):
+        raise Unfit(name)
+    return root, section
 
 
-def _end(lines: list[str], value: Any) -> int:
-    """Return the number of lines up to the end of a value.
+def _span(first: Any, events: Iterator[Any]) -> _Span:
+    """Read the node that begins with an event."""
+    import yaml
 
-    YAML ends a block where the next thing begins, behind blank lines and comments.
-    """
-    at: int = value.end_mark.line
-    if value.id == "scalar" or value.flow_style:
-        return at + 1
-    at = min(at, len(lines))
-    while not lines[at - 1].strip() or lines[at - 1].lstrip().startswith("#"):
-        at -= 1
-    return at
+    last, children = first, []
+    if isinstance(first, yaml.CollectionStartEvent):
+        while not isinstance(last := next(events), yaml.CollectionEndEvent):
+            children.append(_span(last, events))
+    mark = last.end_mark
+    # The end of a block has no width, and lies behind blank lines and comments.
+    end = mark.line + bool(mark.column) if mark.index > last.start_mark.index else 0
+    return _Span(first, max([end, *(child.end for child in children)]), children)

@@ -85,11 +85,10 @@ def others(path: str, name: str) -> tuple[str, ...]:
         )
         raise CannotDo(text, "--file")
     names = [node.name for node in reading.read(path).nodes]
-    with open(path, encoding="utf-8-sig") as opened:
-        try:
-            editing.with_entry(opened.read(), "any: {}", "nodes")
-        except editing.Unfit as error:
-            raise CannotDo(str(error), "--file") from error
+    try:
+        editing.with_entry(reading.read_text(path), "any: {}", "nodes")
+    except editing.Unfit as error:
+        raise CannotDo(str(error), "--file") from error
     return tuple(one for one in names if one != name)
 
 
@@ -123,8 +122,7 @@ def file_of(
         return file, writing.text_of(file)
     if not accounts.unknown:
         return accounts.file, ""
-    with open(path, encoding="utf-8-sig") as opened:
-        former = opened.read()
+    former = reading.read_text(path)
     text = controllers.with_newcomer(former, site, found[site.newcomer])
     return reading.parse(text, path), text
 
@@ -162,14 +160,13 @@ def check_current(path: str, site: Site, nodes: Nodes) -> None:
 
     A run that was killed has asked that already, and the next one must end its work.
     """
-    from vmha.heartbeat.clusterfile import editing
+    from vmha.heartbeat.clusterfile import editing, reading
     from vmha.heartbeat.setup import fencing, plan
 
     first = site.machines[0]
     if site.newcomer in ("", *(plan.cluster_of(first) or ())):
         return
-    with open(path, encoding="utf-8-sig") as opened:
-        text = editing.without_entry(opened.read(), site.newcomer, "nodes")
+    text = editing.without_entry(reading.read_text(path), site.newcomer, "nodes")
     if not fencing.is_applied(nodes, first.name, text):
         raise CannotDo(fencing.DIFFERS.format(path), "--file")
 

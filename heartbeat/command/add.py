@@ -11,6 +11,7 @@ from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.agents.domainxml.document import Document
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.render.model import ClusterFile, Guest
@@ -40,6 +41,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("config", metavar="FILE.xml", help="the guest's definition")
     parser.add_argument(
         "--class", dest="guest_class", help="a class of the cluster file"
+    )
+    parser.add_argument(
+        "--name", help="its name in the cluster (default: made from libvirt's name)"
     )
     add_file(parser)
 
@@ -112,20 +116,21 @@ def _show_locks(guest: Guest, streams: Streams, deadline: Deadline) -> None:
 
 def read(path: str) -> tuple[str, ClusterFile]:
     """Return a cluster file's text and content; raises BadClusterFile."""
+    from vmha.agents.protocol.files import STDIN
     from vmha.heartbeat.clusterfile import reading
 
-    file = reading.read(path)
-    with open(path, encoding="utf-8-sig") as opened:
-        return opened.read(), file
+    if path in STDIN:
+        raise CannotDo("standard input cannot be edited: name the file", "--file")
+    text = reading.read_text(path)
+    return text, reading.parse(text, path)
 
 
 def write(path: str, text: str) -> None:
-    """Write the cluster file anew; its owner and mode stay."""
-    from vmha.agents.protocol.files import write_atomically
+    """Write the edited cluster file; raises CannotDo."""
+    from vmha.agents.protocol.files import rewrite
 
-    real = os.path.realpath(path)
     try:
-        write_atomically(real, text, like=os.stat(real))
+        rewrite(path, text)
     except OSError as error:
         raise CannotDo(
             f"the cluster was changed, but {path} cannot be written: {error.strerror}. "
@@ -152,9 +157,7 @@ def _guest(
     path = os.path.abspath(arguments.config)
     text = read_text(path, deadline)
     domain = document.parse(text, path)
-    name = domain.text_at("name")
-    if name in {guest.name for guest in file.guests}:
-        raise CannotDo(f"{arguments.file} already has the guest {name}", "FILE.xml")
+    name = _name(arguments.name, domain, file, deadline)
     if arguments.guest_class not in (None, *file.classes):
         known = ", ".join(file.classes) or "none"
         text = f"there is no class {arguments.guest_class} (known: {known})"
@@ -175,6 +178,29 @@ def _guest(
         after=storage(cib, [path, *needs.of(domain).paths]),
         options=SSH,
     )
+
+
+def _name(
+    wanted: str | None, domain: Document, file: ClusterFile, deadline: Deadline
+) -> str:
+    """Return the guest's name in the cluster; raises CannotDo if it cannot have it."""
+    from vmha.agents.domainxml.identity import declared_name
+    from vmha.heartbeat.clusterfile.schema import refused_guest_name
+    from vmha.heartbeat.setup.names import present_as, resource_name
+
+    if present := present_as(domain, file.guests, deadline):
+        raise CannotDo(f"{file.path} already has the guest {present}", "FILE.xml")
+    name = resource_name(declared_name(domain)) if wanted is None else wanted
+    if accepted := refused_guest_name(name):
+        raise CannotDo(f"{name!r} is not accepted: give {accepted}", "--name")
+    for kind, entries in (("guest", file.guests), ("node", file.nodes)):
+        if any(entry.name == name for entry in entries):
+            raise CannotDo(
+                f"{file.path} already has the {kind} {name}: give a new guest another "
+                "name with --name",
+                "FILE.xml" if wanted is None else "--name",
+            )
+    return name
 
 
 def _obstacles(

@@ -99,12 +99,13 @@ def work(
 
 def save(file: str, text: str) -> None:
     """Write the cluster file; raises CannotDo."""
-    from vmha.agents.protocol.files import write_atomically
+    from vmha.agents.protocol.files import rewrite, write_atomically
 
-    path = os.path.realpath(file)
-    like = os.stat(path) if os.path.exists(path) else None
     try:
-        write_atomically(path, text, PRIVATE, like)
+        if os.path.exists(file):
+            rewrite(file, text)
+        else:
+            write_atomically(os.path.realpath(file), text, PRIVATE)
     except OSError as error:
         said = f"{file} cannot be written: {error.strerror}"
         raise CannotDo(said, "--file") from error

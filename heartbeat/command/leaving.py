@@ -21,7 +21,7 @@ NO = 1
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Forecast, ask, and do what is missing."""
-    from vmha.heartbeat.clusterfile.reading import read
+    from vmha.heartbeat.clusterfile.reading import read, read_text
     from vmha.heartbeat.setup import leaving, tiebreak
     from vmha.heartbeat.setup.steps import Steps
 
@@ -41,8 +41,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     steps = Steps(nodes, (*others, name), "", ())
     site = steps.look()
     accounts.check_guests(read(arguments.file), site)
-    with open(arguments.file, encoding="utf-8-sig") as opened:
-        text = opened.read()
+    text = read_text(arguments.file)
     work = leaving.Leaving(nodes, steps, site)
     rest = work.rest(text, arguments.file)
     todo = leaving.missing(site, rest.text != text)

@@ -27,7 +27,7 @@ EXAMPLES = """\
 
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
-    parser.add_argument("guest", metavar="GUEST", help="the guest's name")
+    parser.add_argument("guest", metavar="GUEST", help="its name in the cluster")
     adding.add_file(parser)
     parser.set_defaults(remove=True)
 
@@ -48,6 +48,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         new = editing.without_guest(text, arguments.guest)
     except editing.Unfit as error:
         raise CannotDo(str(error), "--file") from error
+    if new == text:  # it comes from a merge key
+        raise CannotDo(str(editing.Unfit()), "--file")
     changed = reading.parse(new, arguments.file)
     return apply.configure(
         changed, arguments, streams, lambda: adding.write(arguments.file, new)

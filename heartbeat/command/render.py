@@ -82,4 +82,9 @@ def rendered(file: ClusterFile, form: str, streams: Streams) -> str:
         )
     if form == "pcs":
         return pcs.text(made)
+    if form == "crm" and (misread := ", ".join(crm.misread(made))):
+        streams.say(
+            f"warning: crm can misread {misread}: a value has a character outside "
+            "ASCII, or a backslash at its end or before a quote; use vmha apply"
+        )
     return crm.text(made) if form == "crm" else cib.text(made)

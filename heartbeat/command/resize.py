@@ -7,7 +7,7 @@ import re
 
 from vmha.heartbeat.command import amounts, consent, hardware
 from vmha.heartbeat.command.errors import BadUsage
-from vmha.heartbeat.text.sizes import MIB
+from vmha.heartbeat.text.sizes import MEANT_AS_GIB, MIB
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -39,7 +39,6 @@ EXAMPLES = """\
 
 NO = 1
 MOST = 10**8  # MiB, as in a cluster file
-MEANT_AS_GIB = 64  # no guest lives on so few MiB
 MAC = r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}"  # an odd first byte is for a group
 
 

@@ -73,10 +73,10 @@ def _current(path: str, nodes: Nodes, node: str) -> str:
     A run that was killed may have applied it with the witness, or without.
     """
     from vmha.heartbeat.clusterfile.editing import Unfit
+    from vmha.heartbeat.clusterfile.reading import read_text
     from vmha.heartbeat.setup import fencing, witness
 
-    with open(path, encoding="utf-8-sig") as opened:
-        text = opened.read()
+    text = read_text(path)
     try:
         forms = (text, witness.with_witness(text, "any"), witness.without_witness(text))
     except Unfit as error:

@@ -7,6 +7,7 @@ corosync.conf(5), votequorum(5), corosync-qdevice(8).
 
 from __future__ import annotations
 
+from vmha.agents.protocol.text import fitting, printable
 from vmha.heartbeat.corosync import timing
 
 TYPE_CHECKING = False
@@ -20,6 +21,8 @@ MOST_LINKS = 8
 """knet's limit."""
 LOG_FOLDERS = ("/var/log/corosync", "/var/log/cluster")
 """Debian's and the RPM's. Corosync does not start if its log has no folder."""
+LONGEST_PATH = 400
+"""Corosync refuses a line of more than 511 bytes, also a comment."""
 
 HEAD = """\
 # Written by vmha render from {path}. The same file belongs on every node.
@@ -33,7 +36,7 @@ def text(file: ClusterFile, log_folder: str = "") -> str:
     """
     ordered = sorted(file.nodes, key=lambda node: node.name)
     parts = [
-        HEAD.format(path=file.path),
+        HEAD.format(path=fitting(printable(file.path), LONGEST_PATH)),
         _section("totem", _totem(file), _links(file)),
         _section("nodelist", {}, [_node(n, i) for i, n in enumerate(ordered, 1)]),
         _quorum(file),

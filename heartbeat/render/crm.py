@@ -49,6 +49,17 @@ def entries(configuration: Configuration) -> Iterator[str]:
     yield _entry(f"property {OPTIONS}:", _pairs(configuration.properties))
 
 
+def misread(configuration: Configuration) -> Iterator[str]:
+    """Yield the kind and name of each entry that crmsh 4.4 changes or cannot load.
+
+    It stores ü as the text &#252;, and takes a backslash before a quote for an escape
+    even if it is escaped itself. Single quotes and its ``xml`` entries do not help.
+    """
+    for entry in entries(configuration):
+        if not entry.isascii() or '\\\\"' in entry:
+            yield " ".join(entry.split()[:2])
+
+
 def _node(node: NodeSettings) -> str:
     parts = [
         _part("attributes", node.attributes),

@@ -11,7 +11,7 @@ import shlex
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.protocol.files import read_text, write_atomically
+from vmha.agents.protocol.files import read_text, rewrite
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.records import fencings
@@ -54,7 +54,7 @@ def settle(nodes: Nodes, names: Sequence[str], path: str) -> int | None:
         raise Refused(f"add {KEY}: {wait_s} to {path}: {error}") from error
     # The file last: by that a later run knows that it is done.
     nodes.run(names[0], SET.format(shlex.quote(str(wait_s))), deadline)
-    write_atomically(os.path.abspath(path), changed, os.stat(path).st_mode & 0o777)
+    rewrite(path, changed)
     return wait_s
 
 
