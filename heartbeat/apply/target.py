@@ -116,7 +116,7 @@ class _Work:
     def nodes(self, wanted: Configuration) -> None:
         """Give each node its capacity and its rack."""
         container = _part(self._root, "nodes")
-        present = {str(node.get("uname")): node for node in container}
+        present = {str(node.get("uname")): node for node in container.iterfind("node")}
         for node in wanted.nodes:
             element = present.get(node.name)
             if element is None:

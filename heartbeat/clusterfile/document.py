@@ -183,8 +183,15 @@ def _syntax(error: Any, text: str) -> Problem:
     lines = text.splitlines()
     problem = f"{context}: {what}" if context else str(what)
     line = max(1, min(line, len(lines)))
-    if mark is not None and lines[line - 1][mark.column : mark.column + 1] == "\t":
+    at_mark = lines[line - 1][mark.column :] if mark is not None else ""
+    if at_mark.startswith("\t"):
         problem = "this line has a tab where YAML accepts only spaces"
+    elif at_mark.startswith("```"):
+        problem = "``` belongs to Markdown: remove this line"
+    # YAML takes it for a letter, and often notices the mistake only in the next line.
+    for near in range(max(1, line - 1), line + 1):
+        if "\xa0" in lines[near - 1].partition("#")[0]:
+            problem += f" (line {near} has a no-break space: type a plain one)"
     return Problem(line, "", f"not valid YAML: {problem}; what follows was not read")
 
 

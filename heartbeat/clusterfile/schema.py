@@ -221,6 +221,10 @@ class _Finding:
 
     def _advice(self) -> str:
         """Say what YAML took a value for, where something else was wanted."""
+        types = str(self._schema.get("type"))
+        is_digits = isinstance(self._value, str) and self._value.isdecimal()
+        if is_digits and ("integer" in types or "number" in types):
+            return " (in quotes it is a text)"
         taken = "" if self._is_name else read_as(self._value)
         if not taken or self._keyword not in {"type", "enum"}:
             return ""
