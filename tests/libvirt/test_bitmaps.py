@@ -13,7 +13,7 @@ from lab.hosts.command import CIB, words
 from lab.hosts.host import PATH
 from lab.waiting import until
 
-from vmha.heartbeat.operations.hardware.asking import Request
+from vmha.heartbeat.operations.hardware.asking import REQUEST, Request
 
 FOREIGN = "vmha-by-hand"
 MIB = 1024 * 1024
@@ -55,7 +55,7 @@ class Subject:
         where = {"source": guests.config_path(self.guest), "uri": "qemu:///system"}
         sizes = {"disk": "vda", "before": 8 * MIB, "after": 16 * MIB}
         step = {"step": "grow", "operation": self.guest.name, "timeout_s": 120}
-        request = json.dumps(Request(**step, **where, **sizes)._asdict())
+        request = REQUEST.text(Request(**step, **where, **sizes))
         command = self.host.inside(words("node-hardware"))
         said = subprocess.check_output(command, input=request, text=True, timeout=150)
         return json.loads(said)
