@@ -10,7 +10,6 @@ nothing of the CIB.
 from __future__ import annotations
 
 import hashlib
-import json
 import os
 import time
 from typing import NamedTuple
@@ -23,6 +22,7 @@ from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -68,6 +68,19 @@ class Margin(NamedTuple):
         return Margin(0, self.wanted, f"{UNKNOWN}: {unknown}")
 
 
+class Remembered(NamedTuple):
+    """The last forecast, with digests of the configuration and the state it is for."""
+
+    configured: str
+    placed: str
+    time: float
+    tolerates: int
+    text: str
+
+
+FORMAT = Record("last forecast", Remembered)
+
+
 def of(
     cib: Cib,
     observed: Observed,
@@ -88,30 +101,22 @@ def of(
     failing = fencing.known_to_fail(cib.configuration)
     configured = _digest(etree.tostring(cib.root[0]), votes, wanted, failing)
     placed = _state(cib, observed)
-    known = _remembered(path)
-    age_s = time.time() - float(known.get("time", 0))
-    is_same = known.get("configured") == configured and 0 <= age_s < OLDEST_S
-    if is_same and known.get("placed") == placed and not anew:
-        return Margin(int(known["tolerates"]), wanted, str(known["text"]), age_s)
+    known = FORMAT.cached(path) or Remembered("", "", 0.0, 0, "")
+    age_s = time.time() - known.time
+    is_same = known.configured == configured and 0 <= age_s < OLDEST_S
+    if is_same and known.placed == placed and not anew:
+        return Margin(known.tolerates, wanted, known.text, age_s)
     if len(cib.nodes) * len(cib.guests) > LARGE and not anew:
-        return _outdated(str(known.get("text", "")), age_s, wanted)
+        return _outdated(known.text, age_s, wanted)
     try:
         plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
     except Unreachable:
         if anew:
             raise
-        return _outdated(str(known.get("text", "")), age_s, wanted)
+        return _outdated(known.text, age_s, wanted)
     found = summed_up(plan, wanted)
-    _remember(
-        path,
-        {
-            "configured": configured,
-            "placed": placed,
-            "time": time.time(),
-            "tolerates": found.tolerates,
-            "text": found.text,
-        },
-    )
+    known = Remembered(configured, placed, time.time(), found.tolerates, found.text)
+    _remember(path, known)
     return found
 
 
@@ -177,18 +182,9 @@ def place(environ: Mapping[str, str]) -> str:
     return folder and f"{folder}/margin.json"
 
 
-def _remembered(path: str) -> dict[str, str | float]:
-    try:
-        with open(path, encoding="utf-8") as file:
-            found = json.load(file)
-    except (OSError, ValueError):
-        return {}
-    return found if isinstance(found, dict) else {}
-
-
-def _remember(path: str, known: dict[str, object]) -> None:
+def _remember(path: str, known: Remembered) -> None:
     try:
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-        write_atomically(path, json.dumps(known), PRIVATE)
+        write_atomically(path, FORMAT.text(known), PRIVATE)
     except OSError:
         return  # it is worked out again the next time
