@@ -18,7 +18,7 @@ from vmha.heartbeat.cluster import site
 from vmha.heartbeat.drill import steps
 from vmha.heartbeat.operations import reboot
 from vmha.heartbeat.operations.balance import counters
-from vmha.heartbeat.operations.hardware.asking import LOOK, Request
+from vmha.heartbeat.operations.hardware.asking import LOOK, REQUEST, Request
 
 AWKWARD = "Büro 10,a;id 'b' \"$c\" \\n"
 
@@ -79,7 +79,7 @@ def test_a_guest_with_any_name_is_copied_measured_and_drilled(alpha, agent, fres
     assert back_up(alpha, guest)["name"] == back_up(alpha, guest)["parent"]
     vmha(alpha, "snapshot", "create", guest.name, "before")
     assert "before" in vmha(alpha, "snapshot", "list", guest.name).stdout
-    request = json.dumps(Request(LOOK, config, site.QEMU, guest.name)._asdict())
+    request = REQUEST.text(Request(LOOK, config, site.QEMU, guest.name))
     command = alpha.inside(words("node-hardware"))
     hardware = subprocess.check_output(command, input=request.encode(), timeout=120)
     assert json.loads(hardware)["running"]

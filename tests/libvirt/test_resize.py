@@ -27,6 +27,7 @@ from vmha.heartbeat.operations.hardware.asking import (
     LOOK,
     NETWORKS,
     REPLY,
+    REQUEST,
     RUN,
     Request,
 )
@@ -81,7 +82,7 @@ class Node:
     def ask(self, step: str, **more: Any) -> dict[str, Any]:
         """Have the command do one step."""
         request = Request(step, self.config, "qemu:///system", self.guest.name)
-        text = json.dumps(request._replace(timeout_s=STEP_S, **more)._asdict())
+        text = REQUEST.text(request._replace(timeout_s=STEP_S, **more))
         said = subprocess.run(
             self.host.inside([str(self._vmha), "node-hardware"]),
             input=text,
