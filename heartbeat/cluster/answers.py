@@ -6,6 +6,8 @@ and a message, and ``<errors>``; older ones add what they have to say on stderr.
 
 from __future__ import annotations
 
+import io
+
 from lxml import etree
 
 TYPE_CHECKING = False
@@ -56,3 +58,13 @@ def _plain(text: str) -> str:
     """Return the lines that are no XML, joined."""
     lines = [line.strip() for line in text.splitlines()]
     return "; ".join(line for line in lines if line and not line.startswith("<"))
+
+
+def document(xml: bytes, parser: etree.XMLParser | None = None) -> etree._Element:
+    """Return the root of XML that grows with the cluster; raises XMLSyntaxError.
+
+    It is read as a stream. From memory, libxml2 2.9.14 refuses more than 10 MB with a
+    long tag near the end ("Huge input lookup"), and ``huge_tree`` would also lift the
+    limits on depth and entities.
+    """
+    return etree.parse(io.BufferedReader(io.BytesIO(xml)), parser).getroot()

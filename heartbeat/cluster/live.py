@@ -169,7 +169,7 @@ def parsed(text: str, source: str = "the cluster's configuration") -> etree._Ele
     """Parse a CIB; entities are not expanded. Raises Refused for what is none."""
     parser = etree.XMLParser(resolve_entities=False, remove_blank_text=True)
     try:
-        root = etree.fromstring(text.encode(errors="surrogateescape"), parser)
+        root = answers.document(text.encode(errors="surrogateescape"), parser)
     except etree.XMLSyntaxError as error:
         raise Refused(f"{source} is not XML: {error}") from error
     if root.tag != "cib":

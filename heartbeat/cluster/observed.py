@@ -136,7 +136,7 @@ def parse(text: str) -> Observed:
     """Read crm_mon's XML; raises Unreachable for what is none."""
     parser = etree.XMLParser(resolve_entities=False, no_network=True, load_dtd=False)
     try:
-        root = etree.fromstring(text.encode(), parser)
+        root = answers.document(text.encode(), parser)
     except etree.XMLSyntaxError as error:
         raise Unreachable(f"the answer of crm_mon is not XML: {error}") from error
     dc = root.find("summary/current_dc")

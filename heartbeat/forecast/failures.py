@@ -16,6 +16,7 @@ from typing import Union
 from lxml import etree
 
 from vmha.agents.cib import Configuration
+from vmha.heartbeat.cluster import answers
 from vmha.heartbeat.forecast import changes, fencing, notes, reasons
 from vmha.heartbeat.forecast.guests import CPU, meant_to_run, memory_name
 from vmha.heartbeat.forecast.obstacles import Rules, Situation
@@ -106,7 +107,7 @@ class Forecast:
 
     def without(self, lost: tuple[str, ...]) -> tuple[Forecast, Outcome]:
         """Return the forecast of the cluster without these nodes, and their loss."""
-        cib = etree.fromstring(
+        cib = answers.document(
             changes.lose(self.document, lost, self._is_quorate(lost))
         )
         then = self.of(cib)

@@ -231,7 +231,7 @@ class _Run:
 
 
 def _refusal(cib: bytes, result: Result) -> Refused:
-    schema = etree.fromstring(cib).get("validate-with")
+    schema = answers.document(cib).get("validate-with")
     if os.path.isdir(SCHEMAS) and not os.path.exists(f"{SCHEMAS}/{schema}.rng"):
         return Refused(
             f"the configuration is from a newer Pacemaker (schema {schema}) than the "
@@ -258,7 +258,7 @@ def _text(file: BinaryIO) -> str:
 def read(text: str) -> Decision:
     """Read the XML of ``crm_simulate --run``; raises Refused for what is none."""
     try:
-        root = etree.fromstring(text.encode())
+        root = answers.document(text.encode())
     except etree.XMLSyntaxError as error:
         raise Refused(f"the answer of crm_simulate is not XML: {error}") from error
     nodes = {

@@ -12,6 +12,7 @@ from lxml import etree
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
+from vmha.heartbeat.cluster import live
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.doctor import margin, source
@@ -135,3 +136,9 @@ def test_schedulers_take_at_most_half_of_the_available_memory(
 
     assert len(scheduler.decide_all(cibs(), deadline(), done.append)) == 5
     assert max(running) == most
+
+
+def test_a_cib_of_more_than_10_mb_that_ends_with_a_long_tag_is_read():
+    operation = f'<lrm_rsc_op exit-reason="{"y" * 600}" id="last"/>\n'
+    root = live.parsed(f"<cib><status>{operation * 18_000}</status></cib>")
+    assert len(root[0]) == 18_000
