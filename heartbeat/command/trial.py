@@ -16,6 +16,7 @@ from vmha.heartbeat.command import amounts
 from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.trials import FAILED, POSTPONED, Trial
+from vmha.heartbeat.text.sizes import of_mib
 from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
@@ -160,8 +161,8 @@ def _booted(
     spare_mib = _spare_mib(streams)
     if needs_mib > spare_mib:
         raise Refused(
-            f"it needs {needs_mib} MiB, and this node can spare {spare_mib} MiB if "
-            "another node fails"
+            f"it needs {of_mib(needs_mib)}, and this node can spare "
+            f"{of_mib(spare_mib)} if another node fails"
         )
     with held(folder, copy.name):
         return engine.run(copy, folder, sign, streams.progress)

@@ -27,6 +27,7 @@ from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.operations.inside import Failed
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -232,7 +233,9 @@ def needed(guest: str, old: str, new: str, seen: Seen) -> Iterator[Refusal]:
         yield Refusal("not-confirmed", f"{new} has not replaced {old} in {guest}")
     elif seen.ports:
         text = f"{old} is still in use (ports: {listed(map(str, seen.ports))})"
-        yield Refusal("in-use", f"{text}; it goes by itself in {place.valid_s} s")
+        yield Refusal(
+            "in-use", f"{text}; it goes by itself in {duration(place.valid_s)}"
+        )
 
 
 def release(guest: str, old: str, new: str, inside: Inside) -> list[Refusal]:
@@ -308,8 +311,9 @@ def _keep(exchange: Exchange, inside: Inside) -> None:
         raise
     except AgentError as error:
         raise Unreachable(
-            f"it is unknown whether {exchange.new} was kept; if not, it goes by itself "
-            f"within {exchange.wait_s} s. Repeat the command with --dry-run ({error})"
+            f"it is unknown whether {exchange.new} was kept; if not, it goes by "
+            f"itself within {duration(exchange.wait_s, exact=True)}. Repeat the "
+            f"command with --dry-run ({error})"
         ) from error
 
 

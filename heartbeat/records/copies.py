@@ -25,6 +25,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.files import name_for
 from vmha.agents.protocol.formats import BadRecord
+from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
@@ -262,7 +263,7 @@ def ask(folder: str, words: Sequence[str], deadline: Deadline) -> process.Result
         return process.run(words, deadline)
     except Unreachable:
         raise Unreachable(
-            f"{folder} gave no answer within {deadline.timeout_s:.0f} s: check its "
+            f"{folder} gave no answer within {duration(deadline.timeout_s)}: check its "
             "mount and its server"
         ) from None
 

@@ -19,6 +19,7 @@ from vmha.heartbeat.doctor.evidence import Evidence, Reading
 from vmha.heartbeat.records import protection, trials
 from vmha.heartbeat.records.protection import AGAIN_S, Newest, Notes, Place, Protection
 from vmha.heartbeat.render.backup import backed_up
+from vmha.heartbeat.text.durations import DAY, duration
 
 PART = "copies"
 BUSY = 0.9
@@ -103,8 +104,8 @@ def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
             text += "; the copies with its name are of another guest or cluster"
         age_s = one.age_s(now_s)
         if age_s is not None:
-            text = f"its newest verified backup is {_hours(age_s)} old, and "
-            text += f"{_hours(one.backup.allowed_age_s)} are allowed"
+            text = f"its newest verified backup is {duration(age_s)} old, and "
+            text += f"{duration(one.backup.allowed_age_s, exact=True)} are allowed"
         yield Finding(f"guest {one.guest}", text + _failure(one, seen))
 
 
@@ -118,10 +119,6 @@ def _failure(one: Protection, seen: Seen) -> str:
                 last_s = at_s
                 text = f"; the last try on {node} failed: {failed.text('reason')}"
     return text
-
-
-def _hours(seconds: float) -> str:
-    return f"{seconds / 3600:.0f} h"
 
 
 @check(
@@ -300,7 +297,7 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
             and not one.newest.is_unknown
         ):
             age_s = now_s - one.newest.offsite_at_s
-            text = f"its newest off-site copy is {_hours(age_s)} old"
+            text = f"its newest off-site copy is {duration(age_s)} old"
             if not one.newest.offsite_at_s:
                 text = "it has no off-site copy"
             yield Finding(f"guest {one.guest}", text)
@@ -315,6 +312,7 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
     nodes = max(1, len(evidence.cib.nodes))
     if share > BUSY * nodes:
         text = (
-            f"sending the copies of a day takes {24 * share / nodes:.0f} h on each node"
+            f"sending the copies of a day takes {duration(DAY * share / nodes)} on "
+            "each node"
         )
         yield Finding("the cluster", text)

@@ -20,6 +20,7 @@ from vmha.heartbeat.doctor.check import (
 from vmha.heartbeat.doctor.down import why_held
 from vmha.heartbeat.doctor.evidence import Evidence
 from vmha.heartbeat.render import listener, timeouts
+from vmha.heartbeat.text.durations import duration
 
 
 @check(
@@ -244,7 +245,8 @@ def dead_guest_late(evidence: Evidence) -> Iterator[Finding]:
             continue
         for node in sorted(_nodes(evidence, guest.id) - watched):
             text = (
-                f"{node} has no listener, and its monitor runs every {interval_s:g} s"
+                f"{node} has no listener, and its monitor runs every "
+                f"{duration(interval_s, exact=True)}"
             )
             yield Finding(f"guest {guest.id}", text)
 
