@@ -140,7 +140,7 @@ def parse(text: str) -> Observed:
     except etree.XMLSyntaxError as error:
         raise Unreachable(f"the answer of crm_mon is not XML: {error}") from error
     dc = root.find("summary/current_dc")
-    said = dict(dc.attrib) if dc is not None else {}
+    said = dict(dc.items()) if dc is not None else {}
     nodes = [_node(e) for e in root.iterfind("nodes/node") if _is(e, "type", "member")]
     resources = [_resource(e) for e in root.iterfind("resources//resource")]
     return Observed(

@@ -18,6 +18,7 @@ from vmha.heartbeat.render import chains
 from vmha.heartbeat.render.chains import Chains
 from vmha.heartbeat.render.model import ClusterFile, Spread, Together
 from vmha.heartbeat.render.placement import placement
+from vmha.heartbeat.text.sizes import of_mib
 
 LARGEST = 2**31 - 1
 
@@ -108,7 +109,7 @@ def _of_groups(file: ClusterFile, rules: list[Placed]) -> Iterator[Problem]:
         if max(cpu, memory_mib) > LARGEST:
             placed = groups.bound_by[members[0]]
             sentence = (
-                f"together they need {cpu} processors and {memory_mib} MiB, and "
+                f"together they need {cpu} processors and {of_mib(memory_mib)}, and "
                 f"Pacemaker's maximum is {LARGEST}; give less"
             )
             yield Problem(placed.line, f"rules[{placed.at}]", sentence)

@@ -109,7 +109,7 @@ def contents(found: Overview) -> Contents:
         )
         for node in found.nodes
     ]
-    margin = found.margin
+    margin = found.margin if found.margin and found.margin.is_current else None
     return Contents(
         0.0,
         found.cluster,

@@ -25,7 +25,7 @@ from vmha.heartbeat.doctor.restarts import why_restarted
 from vmha.heartbeat.doctor.unchecked import UncheckedStart
 from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
-from vmha.heartbeat.forecast.guests import CPU, memory_name
+from vmha.heartbeat.forecast.guests import CPU
 from vmha.heartbeat.records.protection import Protection
 from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
 from vmha.heartbeat.render.scores import is_former_scale, written_priority
@@ -220,7 +220,7 @@ def of(
 
 def _node(name: str, now: Situation) -> NodeRow:
     offered = now.cib.configuration.capacity(name)
-    memory = memory_name(now.cib.configuration)
+    memory = now.rules.memory_name
     guests = [g for g in now.cib.guests if now.observed.where(g.id) == name]
     state = now.observed.nodes[name]
     # What a node has published stays for a while after it is lost.

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from functools import cached_property
+from functools import cache, cached_property
 from typing import NamedTuple
 
 from vmha.agents.cib import INFINITY, number
@@ -19,6 +19,7 @@ from vmha.agents.cib.constraints import (
     colocations,
     locations,
 )
+from vmha.heartbeat.forecast.guests import memory_name
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -48,6 +49,12 @@ class Rules:
 
     def __init__(self, cib: Configuration) -> None:
         self.cib = cib
+        self.capacity = cache(cib.capacity)
+
+    @cached_property
+    def memory_name(self) -> str:
+        """The utilization that counts memory."""
+        return memory_name(self.cib)
 
     @cached_property
     def locations(self) -> dict[str, list[Location]]:
@@ -138,9 +145,7 @@ class Situation:
 
     def free(self, node: str, name: str) -> int:
         """Return how much of a capacity is left on a node."""
-        return number(self.rules.cib.capacity(node).get(name, "0")) - self.used(
-            node, name
-        )
+        return number(self.rules.capacity(node).get(name, "0")) - self.used(node, name)
 
     def obstacles(self, resource: str, node: str) -> list[Obstacle]:
         """Return what keeps a primitive from a node, gravest first; empty: nothing."""

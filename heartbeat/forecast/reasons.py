@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import is_true, number
 from vmha.heartbeat.forecast import fencing
-from vmha.heartbeat.forecast.guests import CPU, memory_name
+from vmha.heartbeat.forecast.guests import CPU
 from vmha.heartbeat.forecast.obstacles import CAPACITY as OF_CAPACITY
 from vmha.heartbeat.forecast.outcome import NOT_HA
 from vmha.heartbeat.text.sizes import of_mib
@@ -115,7 +115,7 @@ def why_down(name: str, decision: Decision, then: Situation) -> Reason:
 def _capacity(name: str, allowed: list[str], then: Situation) -> str:
     """Say what a guest needs, and the most that is free where it may run."""
     needs = then.rules.utilization[name]
-    memory = memory_name(then.rules.cib)
+    memory = then.rules.memory_name
     for key in (memory, CPU, *needs):
         free = {node: max(0, then.free(node, key)) for node in allowed}
         if needs.get(key, 0) > max(free.values()):

@@ -82,7 +82,10 @@ def setting(ill: Patient, name: str, value: str) -> None:
 
 BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     "backup-age": [
-        (old_and_failing, "72 h old, and 48 h are allowed; the last try on n2 failed"),
+        (
+            old_and_failing,
+            "3 days old, and 2 days are allowed; the last try on n2 failed",
+        ),
         (lambda ill: copies(ill, at_s=0.0), "it has no verified backup"),
         (lambda ill: copies(ill, at_s=0.0, foreign=1), "of another guest or cluster"),
         (lambda ill: copies(ill, at_s=0.0, is_unknown=True), "read its definition"),
@@ -104,6 +107,6 @@ BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
         (lambda ill: copies(ill, offsite_at_s=1.0), "its newest off-site copy is"),
         (lambda ill: copies(ill, offsite_at_s=0.0), "it has no off-site copy"),
         (no_settings, f"node n2: {FILE} cannot be read"),
-        (lambda ill: copies(ill, sending_s=80 * HOUR_S), "takes 27 h on each node"),
+        (lambda ill: copies(ill, sending_s=80 * HOUR_S), "takes 26.7 h on each node"),
     ],
 }
