@@ -52,6 +52,14 @@ class Deadline:
         """Sleep, but never past the end."""
         self._sleep(min(seconds, self.remaining_s()))
 
+    def until(self, holds: Callable[[], object], every_s: float) -> bool:
+        """Return whether something comes to hold in time; it is asked at least once."""
+        while not holds():
+            if self.expired():
+                return False
+            self.sleep(every_s)
+        return True
+
     def part(self, seconds: float) -> Deadline:
         """Return a deadline ``seconds`` from now that ends no later than this one."""
         return Deadline(min(seconds, self.remaining_s()), self._clock, self._sleep)

@@ -1,4 +1,4 @@
-"""Keeps a signal from ending a step half-way.
+"""How signals end a run, and what keeps them from ending a step half-way.
 
 Called around what must be complete: a change with its repair, a claim that is given
 back.
@@ -13,8 +13,30 @@ import signal
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from typing import NoReturn
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+
+class Terminated(KeyboardInterrupt):
+    """SIGTERM: what is on disk only for the time of a run must go, as with Ctrl-C."""
+
+
+def terminate(*_: object) -> NoReturn:
+    """Handle a signal like Ctrl-C."""
+    raise Terminated
+
+
+@contextlib.contextmanager
+def ended_by_hangup() -> Iterator[None]:
+    """Let a closed terminal end the work like Ctrl-C, unless nohup(1) forbids it."""
+    before = signal.getsignal(signal.SIGHUP)
+    if before != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, terminate)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGHUP, before)
 
 
 @contextlib.contextmanager

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

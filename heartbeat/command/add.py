@@ -6,7 +6,7 @@ import argparse
 import os
 
 from vmha.heartbeat.command import apply, consent, difference
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False

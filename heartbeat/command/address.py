@@ -5,14 +5,14 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import amounts, consent
-from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import MINUTE, duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.cluster.refusal import Refusal
     from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.operation.refusal import Refusal
     from vmha.heartbeat.operations.address import Exchange, Seen
     from vmha.heartbeat.operations.inside import Inside
 
@@ -87,8 +87,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.agents import pacemaker
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.protocol.errors import Refused
-    from vmha.heartbeat.cluster import claim
     from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation import claim
     from vmha.heartbeat.operations import address, reboot
     from vmha.heartbeat.operations.inside import Inside
 
@@ -136,7 +136,7 @@ def _release(
     streams: Streams,
 ) -> int:
     """Remove the old address before its time is over."""
-    from vmha.heartbeat.cluster import claim
+    from vmha.heartbeat.operation import claim
     from vmha.heartbeat.operations import address
 
     guest, old, new = arguments.guest, arguments.old, arguments.new
@@ -230,7 +230,7 @@ def _refused(
     against: list[Refusal], arguments: argparse.Namespace, streams: Streams
 ) -> int:
     if arguments.json:
-        reasons = [one._asdict() for one in against]
+        reasons = [one.as_json() for one in against]
         streams.json({"guest": arguments.guest, "done": False, "refused": reasons})
         return NO
     for one in against:

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import amounts, consent, difference
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False

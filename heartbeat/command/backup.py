@@ -7,7 +7,7 @@ import os
 import shlex
 
 from vmha.heartbeat.command import clone, consent, trial
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

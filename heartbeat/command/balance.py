@@ -6,7 +6,7 @@ import argparse
 import os
 
 from vmha.heartbeat.command import amounts, consent
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False

@@ -11,8 +11,8 @@ from __future__ import annotations
 import argparse
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 DESCRIPTION = """\
 Find faults in a cluster before they affect a guest: fencing, quorum, capacity, rules,

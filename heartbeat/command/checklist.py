@@ -7,7 +7,7 @@ import time
 from contextlib import contextmanager
 
 from vmha.heartbeat.command import consent
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -16,9 +16,10 @@ from typing import NoReturn
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster.interruption import Terminated
 from vmha.heartbeat.command import consent
-from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
 from vmha.heartbeat.command.resize import count, mib
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.text.sizes import of_mib
 from vmha.heartbeat.text.times import both
 

@@ -6,7 +6,7 @@ import argparse
 import os
 import sys
 
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

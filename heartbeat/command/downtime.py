@@ -11,11 +11,11 @@ from contextlib import ExitStack, contextmanager
 from vmha.agents import pacemaker
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.cluster import claim
 from vmha.heartbeat.cluster.downtime import ANSWERS_S, Downtime
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.forecast.dependents import dependents
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.records import event
 
 TYPE_CHECKING = False

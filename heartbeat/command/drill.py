@@ -7,9 +7,10 @@ import signal
 import time
 from typing import NoReturn
 
+from vmha.heartbeat.cluster.interruption import Terminated
 from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import amounts, consent
-from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -17,13 +18,13 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.refusal import Refusal
     from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.drill.course import Stage
     from vmha.heartbeat.drill.fault import Fault
     from vmha.heartbeat.drill.record import Record
     from vmha.heartbeat.drill.situation import Known
+    from vmha.heartbeat.operation.refusal import Refusal
 
 DESCRIPTION = """\
 Cause a failure on purpose. vmha first shows the forecast: which guests start again
@@ -196,7 +197,7 @@ def _refused(
     """Say why nothing is done; also the end of a dry run."""
     if arguments.json:
         forecast = known.prediction._asdict()
-        reasons = [one._asdict() for one in against]
+        reasons = [one.as_json() for one in against]
         streams.json({"done": False, "refused": reasons, "forecast": forecast})
         return NO if against else 0
     for one in against:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import signal
 from typing import NoReturn
 
-from vmha.heartbeat.command.errors import CannotDo, Terminated
+from vmha.heartbeat.cluster.interruption import Terminated
+from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import MIB, of_mib, size
 

@@ -6,8 +6,8 @@ import argparse
 import os
 
 from vmha.heartbeat.command import amounts, difference
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

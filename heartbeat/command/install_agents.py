@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from vmha.agents.protocol import events, files
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 DESCRIPTION = """\
 Install vmha's resource agents and fence agents where Pacemaker finds them. This is

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from vmha.heartbeat.command import accounts, checklist, consent
-from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.operation.errors import BadUsage
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

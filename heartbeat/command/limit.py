@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import consent, hardware
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 def _wanted(file: ClusterFile, names: list[str]) -> dict[str, Limits]:
     """Return the limits by guest; raises Refused for a guest that has none."""
     from vmha.agents.protocol.errors import Refused
-    from vmha.heartbeat.cluster.refusal import unknown
+    from vmha.heartbeat.operation.refusal import unknown
 
     found = {}
     known = [guest.name for guest in file.guests]

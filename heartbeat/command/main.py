@@ -18,11 +18,12 @@ from typing import NoReturn
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.version import VERSION
+from vmha.heartbeat.cluster.interruption import Terminated, terminate
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.errors import lines as lines_of
-from vmha.heartbeat.command import offline, table
-from vmha.heartbeat.command.errors import BadUsage, CannotDo, Terminated
+from vmha.heartbeat.command import json_lines, offline, table
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.text import times
 
@@ -59,7 +60,7 @@ class _Formatter(argparse.RawDescriptionHelpFormatter):
 def main() -> int:
     """Run the command of this process and return its exit code."""
     streams = Streams(sys.stdout, sys.stderr, dict(os.environ))
-    signal.signal(signal.SIGTERM, _terminate)
+    signal.signal(signal.SIGTERM, terminate)
     try:
         code = run(sys.argv[1:], streams)
         sys.stdout.flush()
@@ -71,12 +72,18 @@ def main() -> int:
     return code
 
 
-def _terminate(*_: object) -> NoReturn:
-    raise Terminated
-
-
 def run(words: Sequence[str], streams: Streams) -> int:
-    """Run one command line and return its exit code; the one broad catch."""
+    """Run one command line and return its exit code."""
+    own, _ = _separated(words[1:], takes_command=True)
+    if json_lines.FLAG not in own or {"-h", "--help"} & {*own}:
+        return _caught(words, streams)
+    rest = [word for word in own if word != json_lines.FLAG]
+    events = json_lines.EventStreams(streams, words[0])
+    return events.end(_caught([words[0], *rest, *words[1 + len(own) :]], events))
+
+
+def _caught(words: Sequence[str], streams: Streams) -> int:
+    """Run the subcommand, and turn what it raises into an exit code."""
     try:
         return _dispatch(words, streams)
     except BadClusterFile as error:
@@ -135,6 +142,8 @@ def _dispatch(words: Sequence[str], streams: Streams) -> int:
     except SystemExit as done:  # --help has been printed
         return int(done.code or 0)
     arguments.command = command
+    if streams.has_events:
+        arguments.json = True
     action = getattr(arguments, "action", None) or ""
     streams.environ = offline.admitted(known[first], action, streams.environ)
     code: int = module.run(arguments, streams)
@@ -174,6 +183,7 @@ def help_text() -> str:
             rows = [f"  {one.name:{NAME_WIDTH}}{one.summary}" for one in group]
             parts += [f"{title}:", *rows, ""]
     own = [
+        f"  {json_lines.FLAG:{NAME_WIDTH}}after any subcommand: events for programs",
         f"  {'--help':{NAME_WIDTH}}this text",
         f"  {'--version':{NAME_WIDTH}}vmha's version",
     ]
@@ -198,7 +208,7 @@ def _refuse(
 ) -> int:
     """Tell every problem, to a person or to a program."""
     streams.end_progress()
-    if "--json" in words:
+    if "--json" in words or streams.has_events:
         streams.json({"errors": [_fields(problem) for problem in problems]})
         return BAD_INPUT
     for line in shown:

@@ -7,16 +7,16 @@ import shlex
 
 from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import amounts, consent
-from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from vmha.heartbeat.cluster.refusal import Refusal
     from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.operation.refusal import Refusal
     from vmha.heartbeat.operations.maintenance.conduct import End, Maintenance, Stage
     from vmha.heartbeat.operations.maintenance.record import Record
     from vmha.heartbeat.operations.maintenance.situation import Situation
@@ -260,7 +260,7 @@ def _refused(
     unique = list(dict.fromkeys(against))
     if arguments.json:
         forecast = {now.node: now.prediction._asdict() for now in found}
-        reasons = [one._asdict() for one in unique]
+        reasons = [one.as_json() for one in unique]
         streams.json({"done": False, "refused": reasons, "forecast": forecast})
         return NO if unique else 0
     for one in unique:

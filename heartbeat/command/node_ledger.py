@@ -9,8 +9,8 @@ import argparse
 import sys
 import time
 
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 DESCRIPTION = """\
 Take lines of the ledger from standard input, and print all lines that this node has.

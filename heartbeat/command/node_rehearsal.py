@@ -9,7 +9,7 @@ import argparse
 import sys
 
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.operation.errors import BadUsage
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 
 from vmha.heartbeat.command import table
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

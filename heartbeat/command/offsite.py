@@ -10,7 +10,7 @@ import argparse
 import os
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

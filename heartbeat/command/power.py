@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import consent
-from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -222,8 +222,8 @@ def _do(
     answer: Answer, known: Known, seen: Seen, nodes: Nodes, streams: Streams
 ) -> None:
     """Do what was decided."""
-    from vmha.heartbeat.cluster import claim
     from vmha.heartbeat.command.powered import sentence
+    from vmha.heartbeat.operation import claim
     from vmha.heartbeat.operations.power import boot, decision, shutdown
 
     streams.line(sentence(answer))
@@ -249,7 +249,7 @@ def _done(
     do: Callable[[], None], text: str, arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Do something, and say how it ended; another operation only delays the timer."""
-    from vmha.heartbeat.cluster.claim import Claimed
+    from vmha.heartbeat.operation.claim import Claimed
     from vmha.heartbeat.operations.moves import Halted, Unfit
 
     problem = ""

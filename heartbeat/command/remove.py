@@ -6,7 +6,7 @@ import argparse
 
 from vmha.heartbeat.command import add as adding
 from vmha.heartbeat.command import apply
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ import time
 from typing import TYPE_CHECKING
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.sla import days, percent
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -6,7 +6,7 @@ import argparse
 import re
 
 from vmha.heartbeat.command import amounts, consent, hardware
-from vmha.heartbeat.command.errors import BadUsage
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.sizes import MEANT_AS_GIB, MIB
 
 TYPE_CHECKING = False
@@ -229,7 +229,7 @@ def _describe(known: Known, streams: Streams) -> None:
 
 def _refused(known: Known, arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
-        reasons = [one._asdict() for one in known.refusals]
+        reasons = [one.as_json() for one in known.refusals]
         answer = hardware.as_json(known.change)
         streams.json({**answer, "done": False, "refused": reasons})
         return NO

@@ -18,7 +18,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.command import consent
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.text import times
 from vmha.heartbeat.text.durations import duration
 

@@ -15,7 +15,7 @@ from vmha.heartbeat.command import (
     undoing,
     witness,
 )
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import of_mib
 

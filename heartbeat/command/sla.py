@@ -7,8 +7,8 @@ import time
 from typing import TYPE_CHECKING
 
 from vmha.heartbeat.command import amounts
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.durations import DAY, duration
 from vmha.heartbeat.text.times import moment
 

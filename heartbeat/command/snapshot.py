@@ -10,7 +10,7 @@ import time
 from functools import partial
 
 from vmha.heartbeat.command import consent
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.times import moment, stamp

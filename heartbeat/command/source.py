@@ -8,8 +8,8 @@ from __future__ import annotations
 import argparse
 from typing import NamedTuple
 
-from vmha.heartbeat.command.errors import BadUsage
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import BadUsage
 
 READ_S = 60.0
 MOST_TOLERATED = 8

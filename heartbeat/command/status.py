@@ -11,8 +11,8 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
+from vmha.heartbeat.cluster.interruption import Terminated
 from vmha.heartbeat.command.amounts import timeout
-from vmha.heartbeat.command.errors import Terminated
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.text.durations import duration

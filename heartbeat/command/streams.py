@@ -10,10 +10,15 @@ from __future__ import annotations
 
 import json
 import shutil
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TextIO
 
 from vmha.agents.protocol.text import printable
+from vmha.heartbeat.operation import events
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.operation.context import Context
 
 NARROWEST = 40
 PIPED_WIDTH = 100
@@ -25,9 +30,21 @@ def harmless(text: str) -> str:
 
 
 class Streams:
-    """Standard output, standard error and the environment, as one argument."""
+    """Standard output, standard error and the environment, as one argument.
 
-    def __init__(self, out: TextIO, err: TextIO, environ: Mapping[str, str]) -> None:
+    ``make_context`` replaces ``Context``, for a run on another than the real cluster.
+    """
+
+    has_events = False
+
+    def __init__(
+        self,
+        out: TextIO,
+        err: TextIO,
+        environ: Mapping[str, str],
+        make_context: Callable[..., Context] | None = None,
+    ) -> None:
+        self.make_context = make_context
         self.out = out
         self.err = err
         self.environ = environ
@@ -44,6 +61,12 @@ class Streams:
     def has_colour(self) -> bool:
         """Return whether colours may be used (NO_COLOR, see no-color.org)."""
         return self.out.isatty() and not self.environ.get("NO_COLOR")
+
+    def event(self, event: events.Event) -> None:
+        """Show progress; a subcommand prints its own plan, refusals and result."""
+        if event.kind == events.PROGRESS:
+            shown = {events.WORKING: self.progress, events.NOTICE: self.say}
+            shown.get(event.code, self.line)(event.text)
 
     def line(self, text: str = "") -> None:
         """Write one line of the answer."""

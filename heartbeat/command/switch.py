@@ -13,7 +13,7 @@ import argparse
 import signal
 from xml.etree import ElementTree
 
-from vmha.heartbeat.command.errors import CannotDo, Terminated
+from vmha.heartbeat.cluster.interruption import Terminated
 from vmha.heartbeat.command.retyping import (
     Afterwards,
     Failure,
@@ -24,6 +24,7 @@ from vmha.heartbeat.command.retyping import (
     tool,
 )
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

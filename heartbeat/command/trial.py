@@ -13,7 +13,7 @@ from pathlib import Path
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.command import amounts
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.trials import FAILED, POSTPONED, Trial
 from vmha.heartbeat.text.sizes import of_mib

@@ -6,7 +6,7 @@ import os
 from itertools import count
 
 from vmha.heartbeat.command import accounts, checklist
-from vmha.heartbeat.command.errors import CannotDo
+from vmha.heartbeat.operation.errors import CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from vmha.heartbeat.command import plan as planning
 from vmha.heartbeat.command import source
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from vmha.heartbeat.command import accounts, checklist
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -12,7 +12,6 @@ from vmha.agents.cib import number
 from vmha.agents.health.node.findings import LEAVE, NO_NEW_GUESTS
 from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.cluster.observed import Fencing, Observed
-from vmha.heartbeat.cluster.refusal import ONLINE
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
 from vmha.heartbeat.doctor import devices, frozen, unchecked, verdict
 from vmha.heartbeat.doctor.cib import Cib, Resource
@@ -26,6 +25,7 @@ from vmha.heartbeat.doctor.unchecked import UncheckedStart
 from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
 from vmha.heartbeat.forecast.guests import CPU
+from vmha.heartbeat.operation.refusal import ONLINE
 from vmha.heartbeat.records.protection import Protection
 from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
 from vmha.heartbeat.render.scores import is_former_scale, written_priority

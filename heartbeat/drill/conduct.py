@@ -16,7 +16,7 @@ from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.cluster import arming, claim, fence_agent, observed, unchanged
+from vmha.heartbeat.cluster import arming, fence_agent, observed, unchanged
 from vmha.heartbeat.cluster.failures import refresh
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Cluster
@@ -27,6 +27,7 @@ from vmha.heartbeat.drill.fault import POWER
 from vmha.heartbeat.drill.record import Record
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.records import event
 
 TYPE_CHECKING = False

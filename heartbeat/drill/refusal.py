@@ -11,7 +11,6 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from vmha.heartbeat.cluster.refusal import Refusal, of_cluster
 from vmha.heartbeat.cluster.shares import UNTIL_BOOT, Share
 from vmha.heartbeat.cluster.site import BUSY, CEPH, CLUSTERED, NETWORKED, Site
 from vmha.heartbeat.clusterfile.guesses import listed
@@ -27,6 +26,7 @@ from vmha.heartbeat.drill.fault import (
     STORAGE,
     Fault,
 )
+from vmha.heartbeat.operation.refusal import Refusal, of_cluster
 
 VIRTUAL_DOMAIN = "VirtualDomain"
 
@@ -113,7 +113,7 @@ def _of_guests(now: Situation) -> Iterator[Refusal]:
                 f"{listed(guests)} may stay down, because {share.cause}: mount "
                 f"{shlex.quote(share.directory)} with vers=4.2 first"
             )
-            yield Refusal("locks-kept", text, can_force=True)
+            yield Refusal("locks-kept", text, "--force")
     if now.fault.loses_node and now.site.is_silent:
         text = f"libvirt does not say which guests run on {now.node}: restart it first"
         yield Refusal("silent", text)
@@ -156,7 +156,7 @@ def _of_fencing(now: Situation) -> Iterator[Refusal]:
             "with two nodes and no quorum device, either of them may be fenced, this "
             "one as well; --force accepts that"
         )
-        yield Refusal("two-nodes", text, can_force=True)
+        yield Refusal("two-nodes", text, "--force")
 
 
 def _of_address(now: Situation) -> Iterator[Refusal]:
@@ -168,7 +168,7 @@ def _of_address(now: Situation) -> Iterator[Refusal]:
             "wrong one switches another server off: check the address, then prove it "
             f"once with vmha drill power {now.node} --force"
         )
-        yield Refusal("unproven-address", text, can_force=True)
+        yield Refusal("unproven-address", text, "--force")
 
 
 def _of_fault(now: Situation) -> Iterator[Refusal]:

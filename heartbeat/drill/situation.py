@@ -18,7 +18,6 @@ from vmha.fence.protocol import hosts
 from vmha.heartbeat.cluster import disks, fence_agent, observed, site, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.refusal import unknown
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.controllers import OF_ONE_SERVER
@@ -30,6 +29,7 @@ from vmha.heartbeat.drill.refusal import Situation
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.records import unproven
 
 SITE_S = 20.0

@@ -24,8 +24,8 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations.inside import Failed
 from vmha.heartbeat.text.durations import duration
 

@@ -19,10 +19,11 @@ from vmha.agents.domainxml import document
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import claim, observed, site
+from vmha.heartbeat.cluster import observed, site
 from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.cluster.refusal import unknown
 from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.records import event
 
 TYPE_CHECKING = False

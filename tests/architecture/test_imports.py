@@ -35,11 +35,15 @@ CAPABILITIES = (
     "drill",
     "backup",
     "operations",
+    "guests",
+    "nodes",
+    "switch",
     "timing",
 )
 
 # What they stand on: each imports only those that are named after it.
 FOUNDATIONS = (
+    "operation",
     "forecast",
     "records",
     "cluster",
@@ -68,16 +72,24 @@ def test_no_floor_imports_what_stands_above_it() -> None:
     assert _names(offenders) == []
 
 
-def test_only_the_command_imports_a_capability() -> None:
+def test_only_api_and_command_import_a_capability() -> None:
     """What two capabilities need moves one floor down, where both may import it."""
     offenders = []
     for module in MODULES:
         floor, room = module.path.split("/")[:2]
-        if floor == "heartbeat" and room not in ("command", "bin"):
+        if floor == "heartbeat" and room not in ("command", "api", "bin"):
             others = [f"vmha.heartbeat.{c}" for c in CAPABILITIES if c != room]
-            if module.imports_any("vmha.heartbeat.command", *others):
+            if module.imports_any(
+                "vmha.heartbeat.command", "vmha.heartbeat.api", *others
+            ):
                 offenders.append(module.path)
     assert offenders == []
+
+
+def test_the_api_knows_no_command_line() -> None:
+    api = [m for m in MODULES if m.path.startswith("heartbeat/api/")]
+    above = ("vmha.heartbeat.command", "argparse", "rich")
+    assert _names([m for m in api if m.imports_any(*above)]) == []
 
 
 def test_what_capabilities_stand_on_has_no_circle() -> None:

@@ -17,9 +17,10 @@ import time
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import claim, observed, unchanged
+from vmha.heartbeat.cluster import observed, unchanged
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves
 from vmha.heartbeat.operations.balance.proposal import INTERRUPTED, longest_s
 from vmha.heartbeat.records.event import BALANCE, BALANCED, OK

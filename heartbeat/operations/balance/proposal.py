@@ -14,13 +14,14 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, is_true
 from vmha.agents.cib.times import seconds
-from vmha.heartbeat.cluster import observed, refusal, sleepers
+from vmha.heartbeat.cluster import observed, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import Guest, meant_to_run
+from vmha.heartbeat.operation import refusal
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations import moves
 from vmha.heartbeat.operations.balance import decision, fitness, load, rounds, trial
 from vmha.heartbeat.operations.balance.decision import Answer, Limits, Move, Past

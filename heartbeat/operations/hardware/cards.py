@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations.hardware import layout
 
 BRIDGE, NETWORK = "bridge", "network"

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations.hardware import cards, limits
 from vmha.heartbeat.operations.hardware.cards import Card
 from vmha.heartbeat.operations.hardware.definition import KIB, Hardware

@@ -13,9 +13,10 @@ import shlex
 from vmha.agents import pacemaker
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import claim, observed, remote
+from vmha.heartbeat.cluster import observed, remote
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations.hardware import asking, journal, utilization
 from vmha.heartbeat.operations.hardware.asking import Declined, Nodes, Request
 from vmha.heartbeat.operations.hardware.journal import Change, Resized

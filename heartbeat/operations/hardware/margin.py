@@ -5,8 +5,8 @@ Called before anybody is asked for consent. The administrator may accept each.
 
 from __future__ import annotations
 
-from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.operation.refusal import Refusal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -30,11 +30,11 @@ def objections(
     ]
     if moved:
         text = "the guests no longer fit where they are: Pacemaker would move {}"
-        yield Refusal("moves", text.format(listed(moved)), can_force=True)
+        yield Refusal("moves", text.format(listed(moved)), "--force")
     down = sorted({*at_once.down()} - {*already.down()})
     if down:
         text = f"Pacemaker could no longer run {listed(down)}"
-        yield Refusal("stops", text, can_force=True)
+        yield Refusal("stops", text, "--force")
     if tolerate < 1 or down:
         return
     later = then.settled().plan(tolerate, progress)
@@ -46,5 +46,5 @@ def objections(
             text = (
                 f"if {' and '.join(one.lost)} failed, {listed(names)} would stay down"
             )
-            yield Refusal("margin", text, can_force=True)
+            yield Refusal("margin", text, "--force")
             return

@@ -18,7 +18,7 @@ from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.vm import configuration
 from vmha.agents.vm.presence import identity as identities
-from vmha.heartbeat.cluster.claim import try_lock
+from vmha.heartbeat.operation.claim import try_lock
 from vmha.heartbeat.operations.hardware import cards, slots
 from vmha.heartbeat.operations.hardware.cards import BRIDGE, NETWORK, Networks
 from vmha.heartbeat.operations.hardware.change import Definition, Running

@@ -20,10 +20,10 @@ from vmha.heartbeat.cluster import observed, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.cluster.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.operations.hardware import (
     asking,
     cards,
@@ -258,4 +258,4 @@ def _reasons(
     if 0 <= running.free_kib < more_kib:
         free_mib = running.free_kib // KIB
         text = f"{node} has only {of_mib(free_mib)} of memory available"
-        yield Refusal("host-memory", text, can_force=True)
+        yield Refusal("host-memory", text, "--force")

@@ -16,11 +16,12 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import claim, observed, site, sleepers
+from vmha.heartbeat.cluster import observed, site, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.obstacles import Rules
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves, rehearsal
 from vmha.heartbeat.operations.maintenance import (
     job,

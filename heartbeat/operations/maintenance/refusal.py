@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.refusal import ONLINE, Refusal, of_cluster
 from vmha.heartbeat.cluster.site import BUSY
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.corosync.quorum import Quorum
+from vmha.heartbeat.operation.refusal import ONLINE, Refusal, of_cluster
 from vmha.heartbeat.operations.maintenance.situation import Situation
 
 NOT_LIVE, UNCOVERED = "not-live", "uncovered"
@@ -109,7 +109,7 @@ def _of_guests(now: Situation) -> Iterator[Refusal]:
         yield Refusal("stuck", text)
     for guest, why in sorted(now.unable().items()):
         text = f"{guest} cannot move live: {why.rstrip('.')}"
-        yield Refusal(NOT_LIVE, text, can_force=True)
+        yield Refusal(NOT_LIVE, text, ACCEPTED_BY[NOT_LIVE])
 
 
 def uncovered(now: Situation) -> Iterator[str]:
@@ -125,7 +125,7 @@ def uncovered(now: Situation) -> Iterator[str]:
 
 def _of_cover(now: Situation) -> Iterator[Refusal]:
     for text in uncovered(now):
-        yield Refusal(UNCOVERED, text, can_force=True)
+        yield Refusal(UNCOVERED, text, ACCEPTED_BY[UNCOVERED])
 
 
 _LOOKS: tuple[Callable[[Situation], Iterator[Refusal]], ...] = (

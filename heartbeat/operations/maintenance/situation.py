@@ -14,12 +14,12 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import observed, site, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.refusal import unknown
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.site import Site
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.operations import moves, rehearsal
 from vmha.heartbeat.operations.maintenance import prediction
 from vmha.heartbeat.operations.maintenance.prediction import Prediction

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from vmha.heartbeat.cluster.refusal import ONLINE
 from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, Rest
+from vmha.heartbeat.operation.refusal import ONLINE
 from vmha.heartbeat.operations.balance.load import Load, Pair
 
 HOUR_S = 3600.0

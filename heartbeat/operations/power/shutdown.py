@@ -15,8 +15,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import claim, fence_agent, observed
-from vmha.heartbeat.cluster.claim import Claimed
+from vmha.heartbeat.cluster import fence_agent, observed
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.sleepers import (
     ASLEEP,
@@ -31,6 +30,8 @@ from vmha.heartbeat.cluster.sleepers import (
 )
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.claim import Claimed
 from vmha.heartbeat.operations.maintenance import record, refusal
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
 from vmha.heartbeat.operations.moves import Halted, Unfit

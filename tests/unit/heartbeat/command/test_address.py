@@ -11,10 +11,10 @@ from typing import Any, Callable
 import pytest
 
 from vmha.agents import pacemaker
-from vmha.heartbeat.cluster import claim
 from vmha.heartbeat.command import address as command
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import address, reboot
 from vmha.heartbeat.operations.inside import Inside
 

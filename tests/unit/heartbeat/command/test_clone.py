@@ -9,7 +9,7 @@ from unit.heartbeat.backup.copies import copy
 
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.command import backup, clone
-from vmha.heartbeat.command.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 
 FOREIGN = copy(1000.0, cluster="other")
 STORE = SimpleNamespace(

@@ -15,8 +15,8 @@ from lxml import etree
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.command import hardware, main
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operations.hardware import situation
 from vmha.heartbeat.operations.hardware.change import Asked
 from vmha.heartbeat.operations.hardware.definition import Hardware

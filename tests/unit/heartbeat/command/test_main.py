@@ -17,8 +17,8 @@ import pytest
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.command import main, table
-from vmha.heartbeat.command.errors import CannotDo
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import CannotDo
 
 
 class Ran:

@@ -17,7 +17,7 @@ from vmha.agents.cib import parse
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import claim, observed, unchanged
+from vmha.heartbeat.cluster import observed, unchanged
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.observed import Fencing, NodeState, Observed, Start
 from vmha.heartbeat.cluster.remote import Nodes
@@ -25,6 +25,7 @@ from vmha.heartbeat.drill import conduct, record
 from vmha.heartbeat.drill.conduct import Drill
 from vmha.heartbeat.drill.fault import CUT, POWER
 from vmha.heartbeat.drill.situation import Known
+from vmha.heartbeat.operation import claim
 
 EMPTY = parse("<cib><configuration><resources/></configuration></cib>")
 LOST = with_node(BEFORE, NodeState("n2", False, is_unclean=True))

@@ -11,9 +11,9 @@ from unit.heartbeat.operations.test_balance_decision import CROWDED, even, loade
 
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster.observed import NodeState, Observed
-from vmha.heartbeat.cluster.refusal import Refusal
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations.balance import decision, load, moving, proposal, rounds
 from vmha.heartbeat.operations.balance.decision import Move
 from vmha.heartbeat.operations.balance.load import Load

@@ -14,9 +14,10 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import claim, observed, unchanged
+from vmha.heartbeat.cluster import observed, unchanged
 from vmha.heartbeat.cluster.observed import Observed, ResourceState
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves
 from vmha.heartbeat.operations.balance import moving, proposal
 from vmha.heartbeat.operations.balance.decision import Move, Past

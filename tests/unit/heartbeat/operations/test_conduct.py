@@ -11,8 +11,9 @@ from unit.heartbeat.operations.town import HOMES, Killed, Town
 
 from vmha.agents.protocol import events
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import claim, observed
+from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.forecast import scheduler
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves, rehearsal
 from vmha.heartbeat.operations.maintenance import conduct, record, situation, work
 from vmha.heartbeat.operations.maintenance.conduct import (

@@ -19,10 +19,11 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.process import Result
-from vmha.heartbeat.cluster import claim, fence_agent, observed, sleepers
+from vmha.heartbeat.cluster import fence_agent, observed, sleepers
 from vmha.heartbeat.cluster.fence_agent import Answer
 from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, WAKING, Rest
 from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations.maintenance import record
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
 from vmha.heartbeat.operations.moves import Halted

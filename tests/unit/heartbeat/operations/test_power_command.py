@@ -11,13 +11,14 @@ from lab.clusters.examples import live
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
-from vmha.heartbeat.cluster import claim, observed, sleepers
-from vmha.heartbeat.cluster.claim import Claimed
+from vmha.heartbeat.cluster import observed, sleepers
 from vmha.heartbeat.cluster.observed import NodeState, Observed
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.corosync import reading
 from vmha.heartbeat.corosync.reading import Section
+from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.claim import Claimed
 from vmha.heartbeat.operations.balance import proposal, rounds
 from vmha.heartbeat.operations.balance.proposal import Known
 from vmha.heartbeat.operations.maintenance import record

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import claim
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import reboot
 from vmha.heartbeat.operations.reboot import Guest, Restart
 

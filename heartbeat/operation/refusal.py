@@ -7,7 +7,7 @@ Each is one sentence that also says what to do.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import NamedTuple
+from dataclasses import dataclass, field
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.sleepers import ASLEEP
@@ -16,12 +16,23 @@ from vmha.heartbeat.clusterfile.guesses import Guesser, listed
 ONLINE = "online"
 
 
-class Refusal(NamedTuple):
-    """A reason against an operation; ``can_force``: the administrator may accept it."""
+@dataclass(frozen=True)
+class Refusal:
+    """A reason against an operation; ``override`` is the flag that accepts it."""
 
     code: str
     text: str
-    can_force: bool = False
+    override: str = ""
+    facts: Mapping[str, object] = field(default_factory=dict, compare=False)
+
+    @property
+    def can_force(self) -> bool:
+        """Return whether the administrator may accept it."""
+        return bool(self.override)
+
+    def as_json(self) -> dict[str, object]:
+        """Return it as ``--json`` lists it."""
+        return {"code": self.code, "text": self.text, "can_force": self.can_force}
 
 
 def of_cluster(
@@ -45,7 +56,8 @@ def of_cluster(
     away = {n: word for n, word in nodes.items() if word not in (ONLINE, ASLEEP)}
     if away:
         said = ", ".join(f"{name} is {word}" for name, word in sorted(away.items()))
-        yield Refusal("not-whole", f"{said}: {what} needs all nodes in service")
+        text = f"{said}: {what} needs all nodes in service"
+        yield Refusal("not-whole", text, facts={"nodes": away})
     if not is_idle:
         text = "Pacemaker has an operation under way: wait until it has finished"
         yield Refusal("not-idle", text)

@@ -17,6 +17,7 @@ import contextlib
 import fcntl
 import os
 import time
+from typing import NamedTuple
 
 from vmha.agents import pacemaker
 from vmha.agents.protocol.deadline import Deadline
@@ -41,6 +42,15 @@ RELEASE = f"flock --nonblock {LOCK} attrd_updater --name {ATTRIBUTE} --delete"
 RELEASE_S = 8.0
 GUARD_S = 3.0  # that guard has the lock for a moment, which is no reason to refuse
 POLL_S = 0.1
+
+
+class Terms(NamedTuple):
+    """How long an operation needs the claim, and what follows a kill: see ``held``."""
+
+    longest_s: float
+    ident: str = ""
+    begun: tuple[str, ...] = ()
+    ending: str = ""
 
 
 class Claimed(Refused):

@@ -9,8 +9,8 @@ import pytest
 from unit.agents.world import Clock
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.cluster import claim
-from vmha.heartbeat.cluster.claim import Claim, Claimed, rivals
+from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.claim import Claim, Claimed, rivals
 
 NOW_S = 1_700_000_000.0
 

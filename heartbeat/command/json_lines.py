@@ -1,0 +1,79 @@
+"""``--json-lines``: a run as events of one shape, the last of which is its result.
+
+Used by ``main`` for every subcommand. docs/scripting.md is the contract.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import time
+from typing import Any
+
+from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation import events
+from vmha.heartbeat.operation.events import Event
+
+FLAG = "--json-lines"
+VERSION = 1
+REFUSED = "refused"
+EXIT_CODES = {
+    "ok": 0,
+    "problems": 1,
+    REFUSED: 1,
+    "error": 2,
+    "defect": 3,
+    "interrupted": 130,
+    "terminated": 143,
+}
+
+
+class EventStreams(Streams):
+    """Streams on which all that a subcommand writes becomes an event."""
+
+    has_events = True
+
+    def __init__(self, streams: Streams, command: str) -> None:
+        self._text = io.StringIO()
+        super().__init__(self._text, streams.err, streams.environ, streams.make_context)
+        self._lines = streams.out
+        self._command = command
+        self._answer: Any = None
+        self._is_refused = False
+
+    def event(self, event: Event) -> None:
+        """Write one event at once."""
+        self._is_refused |= event.kind == events.REFUSAL
+        line = {
+            "version": VERSION,
+            "command": self._command,
+            "at_s": round(time.time(), 3),
+            "event": event.kind,
+            "code": event.code,
+            "text": event.text,
+            "facts": dict(event.facts),
+        }
+        self._lines.write(json.dumps(line) + "\n")
+        self._lines.flush()
+
+    def json(self, answer: object) -> None:
+        """Keep the answer for the result."""
+        self._answer = answer
+
+    def say(self, sentence: str) -> None:
+        """Write a notice."""
+        self.event(Event(events.PROGRESS, events.NOTICE, sentence))
+
+    def progress(self, sentence: str) -> None:
+        """Write what is being done now."""
+        self.event(Event(events.PROGRESS, events.WORKING, sentence))
+
+    def end(self, exit_code: int) -> int:
+        """Write the result, and return the exit code that the table has for it."""
+        names = (name for name, number in EXIT_CODES.items() if number == exit_code)
+        code = next(names, "error")
+        if self._is_refused and code in ("problems", "error"):
+            code = REFUSED
+        facts = {"exit_code": EXIT_CODES[code], "answer": self._answer}
+        self.event(Event(events.RESULT, code, self._text.getvalue(), facts))
+        return EXIT_CODES[code]

@@ -1,0 +1,12 @@
+"""What every request stands on, whoever makes it.
+
+- ``context``   the cluster, this node, the clock and the caller, as one argument
+- ``view``      the cluster at one moment
+- ``events``    what the caller hears meanwhile
+- ``refusal``   a reason against an operation
+- ``errors``    a request that cannot be carried out as it is given
+- ``runner``    ``Operation``, and the one way in which it is carried out
+- ``claim``     one operation at a time in the whole cluster
+
+Nothing here prints, or knows a capability.
+"""

@@ -1,0 +1,112 @@
+"""Everything that a request may touch: the cluster, its nodes, the clock, the caller.
+
+The command makes one for each run. A test gives a subclass whose cluster is a fake.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from functools import cached_property
+
+from vmha.agents import pacemaker
+from vmha.agents.cib import Configuration
+from vmha.agents.protocol import events as history
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import observed, sleepers
+from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.corosync import qdevice
+from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.events import NOTICE, PROGRESS, STAGE, WORKING, Event
+from vmha.heartbeat.operation.view import ClusterView
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from contextlib import AbstractContextManager
+    from typing import Any, NamedTuple
+
+    from vmha.heartbeat.cluster.observed import Observed
+    from vmha.heartbeat.corosync.quorum import Quorum
+
+ANSWERS_S = 30.0
+
+
+class Context:
+    """The running cluster, or the saved one that CIB_file names in ``environ``.
+
+    ``report`` gets each event. Whatever asks the cluster raises AgentError.
+    """
+
+    def __init__(
+        self,
+        environ: Mapping[str, str],
+        report: Callable[[Event], None] = lambda _: None,
+    ) -> None:
+        self.environ = environ
+        self.report = report
+        self.is_saved = "CIB_file" in environ
+        self.is_root = os.geteuid() == 0
+        self.cluster = Cluster(environ)
+        self.tools = pacemaker.Cluster(environ)
+
+    @cached_property
+    def nodes(self) -> Nodes:
+        """Return the way to work on nodes; ``nodes.own`` is the name of this one."""
+        return Nodes(self.tools.node_name(self.deadline()), self.environ)
+
+    def deadline(self, limit_s: float = ANSWERS_S) -> Deadline:
+        """Return a deadline that begins now."""
+        return Deadline(limit_s)
+
+    def now_s(self) -> float:
+        """Return the time of day, in seconds since 1970."""
+        return time.time()
+
+    def state(self, deadline: Deadline) -> Observed:
+        """Return Pacemaker's state alone, for a caller that waits for a change."""
+        return observed.look(deadline, self.environ)
+
+    def votes(self, cib: Configuration, deadline: Deadline) -> Quorum:
+        """Return Corosync's votes for this cluster."""
+        return qdevice.own_quorum(deadline, {*cib.members} if self.is_saved else None)
+
+    def view(self, limit_s: float = ANSWERS_S) -> ClusterView:
+        """Read the cluster anew; the limit includes the view's forecasts."""
+        deadline = self.deadline(limit_s)
+        document = self.cluster.read(deadline)
+        cib = Configuration(document)
+        state = sleepers.marked(self.state(deadline), cib)
+        return ClusterView(
+            document, cib, state, deadline, lambda: self.votes(cib, deadline)
+        )
+
+    def require_unchanged(self, view: ClusterView, limit_s: float = ANSWERS_S) -> None:
+        """Raise Refused if a forecast from this view is outdated."""
+        if self.view(limit_s).basis != view.basis:
+            raise Refused("the cluster has changed since the forecast: try again")
+        if not self.cluster.is_idle(self.deadline(limit_s)):
+            raise Refused("Pacemaker has an operation under way: try again later")
+
+    def claim(self, name: str, terms: claim.Terms) -> AbstractContextManager[None]:
+        """Keep all other operations out of the cluster; raises Claimed."""
+        return claim.held(name, self.nodes, *terms)
+
+    def record(self, kind: str, subject: str, **facts: Any) -> None:
+        """Write an event for ``vmha history``."""
+        history.add(kind, subject, **facts)
+
+    def progress(self, text: str, **facts: object) -> None:
+        """Report what is being done now."""
+        self.report(Event(PROGRESS, WORKING, text, facts))
+
+    def stage(self, text: str, stage: NamedTuple | None = None) -> None:
+        """Report a step that has ended; the fields of ``stage`` are its facts."""
+        facts = {} if stage is None else stage._asdict()
+        self.report(Event(PROGRESS, STAGE, text, facts, stage))
+
+    def notice(self, text: str) -> None:
+        """Report something that the caller should know beside the answer."""
+        self.report(Event(PROGRESS, NOTICE, text))
