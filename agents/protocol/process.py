@@ -16,11 +16,12 @@ from vmha.agents.protocol.errors import NotInstalled, Unreachable
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     import subprocess
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from vmha.agents.protocol.deadline import Deadline
 
 KILLED_S = 0.2  # a killed program has ended by then, unless it hangs in the kernel
+HEARS_EVERY_S = 0.2
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -40,18 +41,23 @@ def run(
     deadline: Deadline,
     environ: Mapping[str, str] | None = None,
     stdin: str = "",
+    hear: Callable[[str], None] | None = None,
 ) -> Result:
     """Run a program in its own process group and return its Result.
 
     Raises NotInstalled if it cannot be started, Unreachable if it has not ended at the
     deadline. Its whole group is then killed, as it is if our own process is ended
-    meanwhile.
+    meanwhile. ``hear`` gets each line of standard error at once;
+    it excludes ``stdin``.
     """
     import subprocess
 
     child = _begun(argv, {"PATH": PATH, "LC_ALL": "C", **(environ or {})})
     try:
-        out, err = child.communicate(stdin.encode(), timeout=deadline.remaining_s())
+        if hear is None:
+            out, err = child.communicate(stdin.encode(), deadline.remaining_s())
+        else:
+            out, err = _overheard(child, deadline, hear)
     except subprocess.TimeoutExpired as error:
         _end(child)
         raise Unreachable(
@@ -62,6 +68,25 @@ def run(
             _end(child)
         raise
     return Result(child.returncode, out.decode(errors="surrogateescape"), _text(err))
+
+
+def _overheard(
+    child: subprocess.Popen[bytes], deadline: Deadline, hear: Callable[[str], None]
+) -> tuple[bytes, bytes]:
+    import subprocess
+
+    out, heard = None, 0
+    while out is None:
+        try:
+            out, err = child.communicate(timeout=HEARS_EVERY_S)
+        except subprocess.TimeoutExpired as running:
+            if deadline.expired():
+                raise
+            err = (running.stderr or b"").rpartition(b"\n")[0]
+        for line in err.splitlines()[heard:]:
+            hear(line.decode(errors="replace"))
+            heard += 1
+    return out, err
 
 
 def _begun(argv: Sequence[str], environ: Mapping[str, str]) -> subprocess.Popen[bytes]:

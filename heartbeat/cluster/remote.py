@@ -5,14 +5,15 @@ Called where nodes are asked or measured. There is no daemon of ours on the othe
 
 from __future__ import annotations
 
+import re
 import shlex
 
 from vmha.agents.protocol import process
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import Refused, Unreachable
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.protocol.process import Result
@@ -23,12 +24,33 @@ OPTIONS = (
     "StrictHostKeyChecking=yes",
     "ConnectTimeout=4",
     "ConnectionAttempts=1",
+    "ServerAliveInterval=15",
+    "ServerAliveCountMax=4",
     "LogLevel=ERROR",
 )
 # sshd gives programs a path without the sbin folders.
 THERE = "PATH=/usr/sbin:/usr/bin:/sbin:/bin; export PATH; exec "
 _NOT_FOUND = 127
 _OF_SSH = 255
+_BAD_USAGE = 2
+RELAYED_S = 7 * 86400.0
+"""For a command that takes as long as its disks need; the keepalive notices a loss."""
+# ssh has one exit code for all its failures, and every release one for all bad usage.
+_NO_LOGIN = re.compile(
+    r"Permission denied \(|Host key verification|exchange|Unable to negotiate"
+    r"|authentication failures|Bad owner|bad configuration|invalid characters"
+)
+_LACKING = re.compile(
+    r"(?:has no subcommand|invalid choice:|unrecognized arguments:) '?([\w-]+)"
+)
+
+
+class Lost(Refused):
+    """The connection has ended before the answer: the work may have been done."""
+
+
+class TooOld(Refused):
+    """The other node's vmha lacks a subcommand or an option, and has done nothing."""
 
 
 def words(node: str, command: str) -> list[str]:
@@ -85,7 +107,7 @@ def relayed(node: str, subcommand: str, environ: Mapping[str, str]) -> tuple[int
 
 
 class Nodes:
-    """Shell scripts on the nodes of the cluster, on ``own`` without ssh.
+    """vmha on other nodes, and shell scripts on all: on ``own`` without ssh.
 
     A script is an argument there, which other users of the node can read: a secret is
     passed in ``stdin``.
@@ -95,6 +117,38 @@ class Nodes:
         self.own = own
         self.environ = passed(environ)
         self._caller = environ
+
+    def call(
+        self,
+        node: str,
+        command: Sequence[str],
+        deadline: Deadline,
+        stdin: str = "",
+        progress: Callable[[str], None] | None = None,
+    ) -> Result:
+        """Run ``vmha COMMAND`` on another node; its answer is the result's ``stdout``.
+
+        A request has its versioned record in ``stdin``, and must end with 0. With
+        ``progress`` a command line is relayed instead: that gets each line said beside
+        the answer, and the caller judges vmha's exit code.
+
+        Raises Refused (Lost, TooOld), and Unreachable at the deadline. Only for a
+        relayed command does the sentence begin with the node.
+        """
+        _refuse_if_saved(node, self._caller)
+        ssh = words(node, shlex.join(["vmha", *command]))
+        try:
+            result = process.run(ssh, deadline, self.environ, stdin, progress)
+            _check_login(result)
+            _check_version(result)
+        except (Refused, Unreachable) as error:
+            if progress is None:
+                raise
+            rest = "; the outcome is unknown" * isinstance(error, Unreachable)
+            raise type(error)(f"{node}: {error}{rest}") from error
+        if result.exit_code != 0 and progress is None:
+            raise Refused(f"vmha {command[0]} failed there: {_reason(result)}")
+        return result
 
     def words(self, node: str, script: str) -> list[str]:
         """Return the program and its arguments that run a script on a node."""
@@ -124,11 +178,23 @@ def _refuse_if_saved(node: str, environ: Mapping[str, str]) -> None:
 
 
 def _check_login(result: Result) -> None:
-    if result.exit_code == _OF_SSH:
-        said = " ".join(result.stderr.split())
-        if said.startswith("ssh: "):  # no name, or no connection
-            raise Refused(f"ssh cannot reach it: {said.rpartition(': ')[2]}")
-        raise Refused(f"ssh cannot log in as root: {said or 'it gave no reason'}")
+    if 0 <= result.exit_code < _OF_SSH:
+        return
+    last = result.stderr.rpartition("\n")[2]
+    if last.startswith("ssh: "):  # no name, or no connection
+        raise Refused(f"ssh cannot reach it: {last.rpartition(': ')[2]}")
+    if _NO_LOGIN.search(result.stderr):
+        raise Refused(f"ssh cannot log in as root: {_reason(result)}")
+    text = "the ssh connection was lost or the command was killed"
+    raise Lost(f"{text}, so the outcome is unknown" + (f" ({last})" if last else ""))
+
+
+def _check_version(result: Result) -> None:
+    if result.exit_code == _NOT_FOUND:
+        raise Refused("vmha is not installed there")
+    said = result.stderr + result.stdout if result.exit_code == _BAD_USAGE else ""
+    if lacking := _LACKING.search(said):
+        raise TooOld(f"its vmha does not know {lacking[1]}: upgrade that node")
 
 
 def _reason(result: Result) -> str:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.heartbeat.cluster import remote
 
 
@@ -35,3 +35,62 @@ def test_a_script_does_not_run_in_the_language_of_the_node(tmp_path, monkeypatch
     ssh.chmod(0o755)
     monkeypatch.setattr(remote, "SSH", str(ssh))
     assert remote.Nodes("n1", {}).run("n2", "echo $LC_ALL", Deadline(60)) == "C\n"
+
+
+@pytest.fixture
+def call(tmp_path, monkeypatch):
+    """Return ``Nodes.call`` to a node whose vmha is a shell script."""
+
+    def called(script, command=("node-facts",), limit_s=60, **more):
+        ssh = tmp_path / "ssh"
+        ssh.write_text(
+            f"#!/bin/sh\ncd {tmp_path}\nvmha() {{ {script}; }}\n"
+            'for last; do :; done\neval "${last#*exec }"\n'
+        )
+        ssh.chmod(0o755)
+        monkeypatch.setattr(remote, "SSH", str(ssh))
+        return remote.Nodes("n1", {}).call("n2", command, Deadline(limit_s), **more)
+
+    return called
+
+
+def test_a_request_arrives_with_its_words_and_input(call):
+    answer = call('printf "%s|" "$@"; cat', ["x", "a b", "$c'"], stdin="{}")
+    assert answer.stdout == "x|a b|$c'|{}"
+    with pytest.raises(Refused, match="vmha node-facts failed there: no"):
+        call("echo no >&2; exit 1")
+
+
+def test_a_relayed_command_is_heard_while_it_runs(call, tmp_path):
+    heard = []
+    result = call(
+        "printf 'a\\nb' >&2; until [ -e a ]; do sleep .05; done; "
+        "printf c >&2; echo answer; exit 1",
+        progress=lambda line: (heard.append(line), (tmp_path / line).touch()),
+    )
+    assert (heard, result.exit_code, result.stdout) == (["a", "bc"], 1, "answer\n")
+
+
+@pytest.mark.parametrize("script", ["exit 255", "echo copying >&2; kill $$"])
+def test_after_a_lost_connection_the_outcome_is_unknown(call, script):
+    with pytest.raises(remote.Lost, match=r"^n2: .*outcome is unknown"):
+        call(script, progress=print)
+
+
+def test_a_relayed_command_ends_at_the_deadline(call):
+    with pytest.raises(Unreachable, match="outcome is unknown"):
+        call("sleep 600", limit_s=0.1, progress=print)
+
+
+@pytest.mark.parametrize("stream", [1, 2])
+@pytest.mark.parametrize(
+    ("said", "lacking"),
+    [
+        ("vmha has no subcommand 'node-tasks' (known: plan)", "node-tasks"),
+        ("unrecognized arguments: --dry-run; see vmha backup --help", "--dry-run"),
+        ("argument ACTION: invalid choice: 'new' (choose from 'list')", "new"),
+    ],
+)
+def test_what_an_older_node_lacks_is_named(call, said, lacking, stream):
+    with pytest.raises(remote.TooOld, match=f"does not know {lacking}: upgrade"):
+        call(f'echo "vmha: {said}" >&{stream}; exit 2')
