@@ -78,7 +78,7 @@ class Context:
         deadline = self.deadline(limit_s)
         document = self.cluster.read(deadline)
         cib = Configuration(document)
-        state = sleepers.marked(self.state(deadline), cib)
+        state = sleepers.marked(self.state(deadline), cib, self.now_s())
         return ClusterView(
             document, cib, state, deadline, lambda: self.votes(cib, deadline)
         )
@@ -94,9 +94,9 @@ class Context:
         """Keep all other operations out of the cluster; raises Claimed."""
         return claim.held(name, self.nodes, *terms)
 
-    def record(self, kind: str, subject: str, **facts: Any) -> None:
-        """Write an event for ``vmha history``."""
-        history.add(kind, subject, **facts)
+    def record(self, kind: str, subject: str, **facts: Any) -> bool:
+        """Write an event for ``vmha history``; return whether it is written."""
+        return history.add(kind, subject, **facts)
 
     def progress(self, text: str, **facts: object) -> None:
         """Report what is being done now."""

@@ -101,7 +101,7 @@ def run(
 
     Raises Refused if it is not admitted, another one runs, or its plan is outdated.
     """
-    _admit(operation, context)
+    admit(operation, context)
     _require_finished(operation, context)
     plan = operation.plan(context)
     context.report(Event(PLAN, operation.name, plan.question, plan.facts, plan))
@@ -133,12 +133,13 @@ def finish(
     way: Callable[[Context], Ending],
 ) -> Ending:
     """Resume or undo what is in an operation's journal, which has had its consent."""
-    _admit(operation, context)
+    admit(operation, context)
     with _alone(operation, context, claim):
         return way(context)
 
 
-def _admit(operation: Operation[Details, Result], context: Context) -> None:
+def admit(operation: Operation[Details, Result], context: Context) -> None:
+    """Raise Refused without root or the running cluster, if it needs them."""
     name = f"vmha {operation.name}"
     if context.is_saved and not operation.accepts_saved:
         text = f"{name} works on the running cluster, not on a saved CIB"

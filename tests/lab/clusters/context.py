@@ -56,6 +56,7 @@ class FakeContext(Context):
 
     def record(self, kind, subject, **facts):
         self.records.append((kind, subject, facts))
+        return True
 
     @contextmanager
     def claim(self, name, terms):
