@@ -6,6 +6,7 @@ decides about a guest.
 - ``connection``    opens a connection; leaves a hung libvirt behind
 - ``errors``        libvirt's error numbers → vmha's exceptions
 - ``uri``           connection URIs, for this node and for a migration's target
+- ``virsh``         command lines and scripts, where the library cannot be used
 - ``capabilities``  what each of libvirt's drivers supports
 - ``domains``       look up, state, start, shut down, destroy
 - ``state``         the states of a guest; ``reasons`` maps libvirt's to them

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from vmha.agents.protocol.errors import BadParameter
 
+SYSTEM = "qemu:///system"  # unless a resource has the parameter hypervisor
 QEMU, LXC = "qemu", "lxc"  # the drivers whose guests are processes of the node
 DRIVERS = (QEMU, LXC, "xen", "test", "openvz", "vbox", "esx", "gsx", "vpx", "ch")
 # To another node; and further ones that a complete URI may have.

@@ -11,6 +11,7 @@ import shlex
 from functools import partial
 from typing import NamedTuple
 
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
 
@@ -40,8 +41,6 @@ if [ -e "$new" ] && ! cmp -s "$new" {path}; then
 fi
 """
 REMOVE = "if cmp -s - {path}; then rm -f {path}; fi"
-DEFINE = "virsh -q -c {uri} define /dev/stdin >&2"
-UNDEFINE = "cat >&2; virsh -q -c {uri} undefine {uuid} --nvram >&2 || :"
 
 
 class File(NamedTuple):
@@ -67,11 +66,11 @@ class Persistent(NamedTuple):
 
     def made(self) -> str:
         """Return the script that makes it from standard input."""
-        return DEFINE.format(uri=shlex.quote(self.uri))
+        return virsh.define(self.uri)
 
     def removed(self) -> str:
         """Return the script that removes it."""
-        return UNDEFINE.format(uri=shlex.quote(self.uri), uuid=self.uuid)
+        return virsh.undefine(self.uri, self.uuid)
 
 
 def spread(

@@ -9,12 +9,13 @@ from __future__ import annotations
 import os
 
 from vmha.agents.domainxml.identity import canonical_uuid
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster import shares
 from vmha.heartbeat.cluster.shares import Mounts, Share
-from vmha.heartbeat.cluster.site import QEMU
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
 
-REALPATH, VIRSH = "/usr/bin/realpath", "/usr/bin/virsh"
+REALPATH = "/usr/bin/realpath"
 ONE_S, ALL_S = 3.0, 15.0
 UNREAD = Share("", "", shares.UNKNOWN)
 """Stands for the shares of a guest whose disks could not be looked at."""
@@ -67,13 +68,13 @@ def of_guests(
 def _of_resource(
     given: Mapping[str, str], known: Mounts, deadline: Deadline
 ) -> list[Share]:
-    uri = given.get("hypervisor") or QEMU
+    uri = given.get("hypervisor") or SYSTEM
     try:
         if given.get("config"):
             xml = read_text(given["config"], deadline.part(ONE_S))
         else:
             uuid = _uuid(given.get("domain", ""), uri, deadline)
-            xml = _virsh(uri, deadline, "dumpxml", "--domain", uuid)
+            xml = _output(virsh.definition(uri, uuid), deadline)
     except AgentError:
         return [UNREAD]
     return of_definition(xml, uri, known, deadline)
@@ -103,8 +104,8 @@ def _locked(xml: str, uri: str, deadline: Deadline) -> list[str]:
             paths.append(disk.path)
             pools = element.attributes("source", "pool")
             for pool, name in zip(pools, element.attributes("source", "volume")):
-                words = ("vol-path", "--pool", pool, "--vol", name)
-                paths.append(_virsh(uri, deadline, *words).strip())
+                words = virsh.volume_path(uri, pool, name)
+                paths.append(_output(words, deadline).strip())
     return [path for path in paths if path.startswith("/")]
 
 
@@ -115,14 +116,8 @@ def _resolved(paths: list[str], deadline: Deadline) -> list[str]:
 
 def _uuid(domain: str, uri: str, deadline: Deadline) -> str:
     """Return a guest's UUID, "" for none: virsh takes the name "100" for an ID."""
-    listing = _virsh(uri, deadline, "list", "--all", "--uuid", "--name")
-    rows = (line.partition(" ") for line in listing.split("\n"))
-    uuids = {name: uuid for uuid, _, name in rows}
+    uuids = virsh.uuids(_output(virsh.listing(uri), deadline))
     return canonical_uuid(domain) or uuids.get(domain, "")
-
-
-def _virsh(uri: str, deadline: Deadline, *words: str) -> str:
-    return _output([VIRSH, "--quiet", "--readonly", "--connect", uri, *words], deadline)
 
 
 def _output(words: list[str], deadline: Deadline) -> str:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.domainxml.identity import canonical_uuid
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import output_text
 
@@ -26,48 +27,10 @@ CLUSTERED = ("gfs2", "ocfs2")
 MAPPED = "/dev/mapper/"
 QEMU = "qemu:///system"
 
-# Needs $virsh, with timeout(1). A guest that does not answer in time may have a job.
-HAS_JOB = """\
-has_job() {
-    case $($virsh domjobinfo "$1" </dev/null; echo "code=$?") in
-        *Operation:* | *code=124) ;;
-        *) return 1 ;;
-    esac
-}
-"""
-# virsh takes the name "100" for the ID of another guest, and "-x" for an option, so it
-# only gets UUIDs. This prints "UUID NAME" for either of the two, or fails.
-LISTED = """\
-listed() {
-    $virsh list --all --uuid --name | {
-        while IFS= read -r line; do
-            [ "${line%% *}" = "$1" ] || [ "${line#* }" = "$1" ] || continue
-            printf '%s\\n' "$line"
-            exit 0
-        done
-        printf 'libvirt does not list the guest %s\\n' "$1" >&2
-        exit 1
-    }
-}
-"""
 BUSY = "is being migrated or backed up, or does not answer: wait and try again"
-# driver.pid is that of libvirt's daemon.
 GENERAL = """\
 if command -v nft >/dev/null; then echo nft=yes; fi
 ss -Huanp | grep '"corosync"' | sed 's/^/socket=/'
-virsh="timeout 3 virsh --quiet --connect qemu:///system"
-names=$($virsh list --uuid --name) ||
-    ! find /run/libvirt/qemu -maxdepth 1 -name '*.pid' |
-    grep -qv '/driver\\.pid$' || echo silent=yes
-printf '%s\\n' "$names" | while IFS= read -r line; do
-    [ -n "$line" ] || continue
-    name=${line#* }
-    printf 'runs=%s\\n' "$name"
-    ! has_job "${line%% *}" || printf 'busy=%s\\n' "$name"
-done
-for record in /run/libvirt/lxc/*.xml /run/libvirt/lxc/.*.xml; do
-    [ ! -e "$record" ] || printf 'runs=%s\\n' "$(basename "$record" .xml)"
-done
 """
 # The mount options of GlusterFS do not name its servers.
 CONNECTIONS = """\
@@ -103,12 +66,8 @@ def question(parameters: Mapping[str, str], directory: str) -> str:
     ``parameters`` are those of the guest that is to fail, ``directory`` is the mount
     point that a StorageGuard watches; both may be empty.
     """
-    parts = [HAS_JOB, LISTED, GENERAL]
-    if parameters.get("domain"):
-        named = shlex.quote(
-            canonical_uuid(parameters["domain"]) or parameters["domain"]
-        )
-        parts.append(f"listed {named} | sed 's/^[^ ]* /domain=/'\n")
+    domain = parameters.get("domain", "")
+    parts = [GENERAL, virsh.running(canonical_uuid(domain) or domain)]
     if directory:
         words = "findmnt --noheadings --raw --output FSTYPE,SOURCE,OPTIONS --mountpoint"
         parts.append(f"{words} {shlex.quote(directory)} | sed 's/^/storage=/'\n")

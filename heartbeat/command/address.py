@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import amounts, consent
+from vmha.heartbeat.command import amounts, consent, terminal
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import MINUTE, duration
 
@@ -12,9 +12,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.guests.address import Exchange, Seen
+    from vmha.heartbeat.guests.guest_agent import Inside
     from vmha.heartbeat.operation.refusal import Refusal
-    from vmha.heartbeat.operations.address import Exchange, Seen
-    from vmha.heartbeat.operations.inside import Inside
 
 DESCRIPTION = """\
 Replace an IPv4 address of a running Linux guest by another one of the same network. The
@@ -88,16 +88,18 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.protocol.errors import Refused
     from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.guests import address
+    from vmha.heartbeat.guests import running as reboot
+    from vmha.heartbeat.guests.guest_agent import Inside
     from vmha.heartbeat.operation import claim
-    from vmha.heartbeat.operations import address, reboot
-    from vmha.heartbeat.operations.inside import Inside
 
     if arguments.old == arguments.new:
         raise BadUsage("OLD and NEW are the same address", "NEW")
     consent.require_root("another address")
     deadline = Deadline(ASKS_S)
     nodes = Nodes(pacemaker.Cluster({}).node_name(deadline), streams.environ)
-    guest = reboot.find(arguments.guest, nodes)
+    context = terminal.context(arguments, streams)
+    guest = reboot.find(context, arguments.guest)
     if guest.is_busy or not guest.answers:
         why = "is being migrated or backed up" if guest.is_busy else "has no agent"
         raise Refused(f"{guest.name} {why}: qemu-guest-agent does not answer there")
@@ -120,7 +122,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.say("nothing was changed")
         return NO
     with claim.held("address", nodes, arguments.wait + MARGIN_S):
-        reboot.confirm(guest, nodes)
+        reboot.require_unchanged(context, guest)
         seen = address.look(arguments.old, arguments.new, inside)
         against = list(address.obstacles(guest.name, wanted.old, wanted.new, seen))
         if against:  # somebody else has been faster than the answer
@@ -136,8 +138,8 @@ def _release(
     streams: Streams,
 ) -> int:
     """Remove the old address before its time is over."""
+    from vmha.heartbeat.guests import address
     from vmha.heartbeat.operation import claim
-    from vmha.heartbeat.operations import address
 
     guest, old, new = arguments.guest, arguments.old, arguments.new
     against = list(address.needed(guest, old, new, seen))
@@ -165,7 +167,7 @@ def _conduct(
     arguments: argparse.Namespace,
     streams: Streams,
 ) -> int:
-    from vmha.heartbeat.operations import address
+    from vmha.heartbeat.guests import address
 
     names = _members()
 

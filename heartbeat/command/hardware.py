@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.hardware.asking import Nodes
-    from vmha.heartbeat.operations.hardware.journal import Change
-    from vmha.heartbeat.operations.hardware.situation import Known
+    from vmha.heartbeat.guests.resize.asking import Nodes
+    from vmha.heartbeat.guests.resize.journal import Change
+    from vmha.heartbeat.guests.resize.situation import Known
 
     Failed = Callable[[str, list[str]], None]
 
@@ -37,7 +37,7 @@ def nodes_of(streams: Streams) -> Nodes:
     """Return the nodes of this cluster."""
     from vmha.agents import pacemaker
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.operations.hardware.asking import Nodes
+    from vmha.heartbeat.guests.resize.asking import Nodes
 
     own = pacemaker.Cluster({}).node_name(Deadline(ASKS_S))
     return Nodes(own, streams.environ)
@@ -45,7 +45,7 @@ def nodes_of(streams: Streams) -> Nodes:
 
 def refuse_unfinished() -> None:
     """Raise CannotDo if an earlier change has not ended."""
-    from vmha.heartbeat.operations.hardware.conduct import Pacemaker
+    from vmha.heartbeat.guests.resize.conduct import Pacemaker
 
     left = Pacemaker().kept()
     if left is not None:
@@ -121,7 +121,7 @@ def conduct(
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.protocol.errors import AgentError
     from vmha.heartbeat.cluster import unchanged
-    from vmha.heartbeat.operations.hardware.conduct import Pacemaker, Resize, held
+    from vmha.heartbeat.guests.resize.conduct import Pacemaker, Resize, held
     from vmha.heartbeat.records.event import COMMAND
 
     # A closed terminal ends the change like Ctrl-C, unless nohup(1) forbids it.

@@ -12,9 +12,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.hardware.asking import Nodes
-    from vmha.heartbeat.operations.hardware.journal import Change
-    from vmha.heartbeat.operations.hardware.situation import Known
+    from vmha.heartbeat.guests.resize.asking import Nodes
+    from vmha.heartbeat.guests.resize.journal import Change
+    from vmha.heartbeat.guests.resize.situation import Known
     from vmha.heartbeat.render.model import ClusterFile, Limits
 
 DESCRIPTION = """\
@@ -112,8 +112,8 @@ class Limiting:
         """Find out what has to change; None if nothing has, or nothing can."""
         from vmha.agents.protocol.deadline import Deadline
         from vmha.agents.protocol.errors import AgentError
-        from vmha.heartbeat.operations.hardware import situation
-        from vmha.heartbeat.operations.hardware.change import Asked
+        from vmha.heartbeat.guests.resize import situation
+        from vmha.heartbeat.guests.resize.change import Asked
 
         self._streams.progress(f"asking about {guest}")
         self.open.pop(guest, None)

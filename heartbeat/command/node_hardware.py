@@ -24,7 +24,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do it; 0 also for a step that was refused, for that is an answer."""
-    from vmha.heartbeat.operations.hardware.asking import answered
+    from vmha.heartbeat.guests.resize.asking import answered
 
     del arguments
     streams.json(answered(sys.stdin.read()))

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import amounts, consent
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.command import amounts, consent, terminal
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.agents.hypervisor.virsh import Restart
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.reboot import Restart
+    from vmha.heartbeat.guests.running import Guest
+    from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\
 Restart the operating system of a guest. The guest stays on its node, Pacemaker does not
@@ -22,7 +25,6 @@ does not answer."""
 EXAMPLES = """\
   vmha reboot web1
   vmha reboot web1 --yes --force --wait 60   # reset it if it does not react"""
-NO = 1
 WAIT_S = 300
 
 
@@ -48,51 +50,46 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Restart the guest."""
-    from vmha.agents import pacemaker
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.operations import reboot
+    from vmha.heartbeat.api.reboot import reboot
 
-    own = pacemaker.Cluster({}).node_name(Deadline(reboot.ASKS_S))
-    nodes = Nodes(own, streams.environ)
-    guest = reboot.find(arguments.guest, nodes)
-    reboot.check(guest)
-    if not arguments.json:
-        limit = f"vmha waits up to {duration(arguments.wait, exact=True)}"
-        streams.say(f"It takes as long as the guest's shutdown and boot; {limit}.")
-    if arguments.dry_run:
-        answer = {"guest": guest.name, "node": guest.node, "done": False}
-        text = f"{guest.name} can restart in place on {guest.node}."
-        streams.json(answer) if arguments.json else streams.line(text)
-        return 0
-    question = f"Restart {guest.name} on {guest.node}?"
-    if not consent.is_given(question, arguments, streams):
-        streams.say("nothing was done")
-        return NO
-    streams.progress(f"waiting until {guest.name} has restarted")
-    found = reboot.conduct(guest, nodes, arguments.wait, arguments.force)
+    def show(plan: Plan[Guest]) -> None:
+        if not plan.refusals:
+            limit = f"vmha waits up to {duration(arguments.wait, exact=True)}"
+            streams.say(f"It takes as long as the guest's shutdown and boot; {limit}.")
+
+    context = terminal.context(arguments, streams, show)
+    allowed = terminal.consent(arguments, streams)
+    outcome = reboot(context, arguments.guest, arguments.wait, arguments.force, allowed)
+    plan, guest, restart = outcome.plan, outcome.plan.details, outcome.result
+    if plan.refusals:  # scripts rely on exit code 2; a new subcommand leaves this out
+        raise Refused(plan.refusals[0].text)
+    if outcome.refusals:
+        return terminal.refused(outcome.refusals, streams)
     if arguments.json:
-        streams.json({"guest": guest.name, "node": guest.node, **found._asdict()})
+        ending = restart._asdict() if restart else {"done": False}
+        streams.json({**plan.facts, **ending})
+    elif restart:
+        streams.line(f"{guest.name} {_result(restart, arguments.wait, guest.answers)}")
     else:
-        streams.line(f"{guest.name} {said(found, arguments.wait, guest.answers)}")
-    return NO if found.restarted_s is None else 0
+        streams.line(f"{guest.name} can restart in place on {guest.node}.")
+    return terminal.NO if restart and restart.restarted_s is None else 0
 
 
-def said(found: Restart, limit_s: int, has_agent: bool) -> str:
+def _result(restart: Restart, limit_s: int, has_agent: bool) -> str:
     """Return how a restart went, as the end of a sentence."""
-    if found.restarted_s is None:
+    if restart.restarted_s is None:
         return (
             f"has not restarted within {duration(limit_s, exact=True)}, and runs on. "
             "It may ignore the request: --force resets it."
         )
-    if found.answered_s is not None:
-        return f"restarted, and answers after {duration(round(found.answered_s))}."
+    if restart.answered_s is not None:
+        return f"restarted, and answers after {duration(round(restart.answered_s))}."
     if has_agent:
         return (
-            f"restarted after {duration(round(found.restarted_s))}, but its agent "
+            f"restarted after {duration(round(restart.restarted_s))}, but its agent "
             "does not answer yet: look at its console."
         )
     return (
-        f"restarted after {duration(round(found.restarted_s))}. It has no guest agent "
-        "that could say when it has booted."
+        f"restarted after {duration(round(restart.restarted_s))}. It has no guest "
+        "agent that could say when it has booted."
     )

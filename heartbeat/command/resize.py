@@ -12,10 +12,10 @@ from vmha.heartbeat.text.sizes import MEANT_AS_GIB, MIB
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.hardware.asking import Nodes
-    from vmha.heartbeat.operations.hardware.change import Asked
-    from vmha.heartbeat.operations.hardware.journal import Change
-    from vmha.heartbeat.operations.hardware.situation import Known
+    from vmha.heartbeat.guests.resize.asking import Nodes
+    from vmha.heartbeat.guests.resize.change import Asked
+    from vmha.heartbeat.guests.resize.journal import Change
+    from vmha.heartbeat.guests.resize.situation import Known
 
 DESCRIPTION = """\
 Give a running guest more or fewer processors, more or less memory, larger disks, or
@@ -140,7 +140,7 @@ def _mac(text: str) -> str:
 
 def _card(text: str) -> tuple[str, str, str, str]:
     """Return the fields of ``cards.Wanted``."""
-    from vmha.heartbeat.operations.hardware.cards import KINDS, MODELS
+    from vmha.heartbeat.guests.resize.cards import KINDS, MODELS
 
     given = dict(part.partition("=")[::2] for part in text.split(","))
     kinds = [kind for kind in KINDS if given.get(kind)]
@@ -163,8 +163,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the change, ask, and make it."""
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.command.plan import shown
-    from vmha.heartbeat.operations.hardware import situation
-    from vmha.heartbeat.operations.hardware.cards import Wanted
+    from vmha.heartbeat.guests.resize import situation
+    from vmha.heartbeat.guests.resize.cards import Wanted
 
     if arguments.undo and arguments.dry_run:
         raise BadUsage("--undo has no dry run: leave out one of them", "--dry-run")
@@ -203,7 +203,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 
 def _asked(arguments: argparse.Namespace) -> Asked:
-    from vmha.heartbeat.operations.hardware.change import Asked
+    from vmha.heartbeat.guests.resize.change import Asked
 
     size = arguments.cpu is not None or arguments.memory is not None
     if not (size or arguments.disk or arguments.add_card or arguments.remove_card):
@@ -251,7 +251,7 @@ def _failed(
 
 
 def _undo(arguments: argparse.Namespace, nodes: Nodes, streams: Streams) -> int:
-    from vmha.heartbeat.operations.hardware.conduct import undo_last
+    from vmha.heartbeat.guests.resize.conduct import undo_last
 
     guest = arguments.guest
     left = undo_last(guest, nodes.own, streams.environ)

@@ -137,7 +137,7 @@ def test_add_and_plan_say_how_long_a_guest_on_nfs_waits(tmp_path, monkeypatch):
     vmha("plan")
     assert "/srv/guests" not in vmha.said, "these are not the mounts of a saved CIB"
     monkeypatch.setattr(Cluster, "read", lambda *_: vmha.configured())
-    monkeypatch.setattr(disks, "VIRSH", "/bin/false")
+    monkeypatch.setattr(disks.virsh, "PROGRAM", "/bin/false")
     out = io.StringIO()
     run(["plan", "--json"], Streams(out, out, {}))
     warnings = json.loads(out.getvalue())["warnings"]

@@ -17,9 +17,10 @@ from lab.waiting import until
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.operations import address, reboot
-from vmha.heartbeat.operations.address import Exchange
-from vmha.heartbeat.operations.inside import Inside
+from vmha.heartbeat.guests import address
+from vmha.heartbeat.guests import running as reboot
+from vmha.heartbeat.guests.address import Exchange
+from vmha.heartbeat.guests.guest_agent import Inside
 
 BRIDGE, NODE = "lan6", "192.0.2.1"
 OLD, NEW = "192.0.2.5", "192.0.2.50"

@@ -14,11 +14,13 @@ from lab.hosts.command import vmha, words
 from lab.hosts.operation import Resource
 from lab.waiting import until
 
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.cluster import site
 from vmha.heartbeat.drill import steps
-from vmha.heartbeat.operations import reboot
+from vmha.heartbeat.guests import running
+from vmha.heartbeat.guests.resize.asking import LOOK, REQUEST, Request
 from vmha.heartbeat.operations.balance import counters
-from vmha.heartbeat.operations.hardware.asking import LOOK, REQUEST, Request
 
 AWKWARD = "Büro 10,a;id 'b' \"$c\" \\n"
 
@@ -35,8 +37,8 @@ def named(guest, name):
 
 def for_reboot(host, **parameters):
     name = site.read(shell(host, site.question(parameters, ""))).domain
-    answer = shell(host, reboot.question(parameters, name))
-    return reboot.read("guest", host.name, parameters, answer)
+    answer = shell(host, virsh.describe(parameters.get("hypervisor", SYSTEM), name))
+    return running.read("guest", host.name, parameters, answer)
 
 
 @pytest.mark.parametrize("name", ["the ID of another", "-x", AWKWARD])
@@ -57,7 +59,8 @@ def test_a_remedy_and_a_reboot_reach_the_right_guest(alpha, agent, fresh, name):
         assert name in site.read(shell(alpha, site.question({}, ""))).domains
         found = for_reboot(alpha, domain=name, hypervisor="qemu:///system?mode=auto")
         assert found.domain == guest.uuid
-        assert "restarted=" in shell(alpha, reboot.order(found, 60, reboot.RESET))
+        reset = virsh.restart(found.uri, found.domain, "", found.answers, 60, True)
+        assert "restarted=" in shell(alpha, reset)
         assert resource.but(force_stop="true").call(alpha, "stop").code == 0
         assert not alpha.emulators(guest.uuid)
     finally:
@@ -79,7 +82,7 @@ def test_a_guest_with_any_name_is_copied_measured_and_drilled(alpha, agent, fres
     assert back_up(alpha, guest)["name"] == back_up(alpha, guest)["parent"]
     vmha(alpha, "snapshot", "create", guest.name, "before")
     assert "before" in vmha(alpha, "snapshot", "list", guest.name).stdout
-    request = REQUEST.text(Request(LOOK, config, site.QEMU, guest.name))
+    request = REQUEST.text(Request(LOOK, config, SYSTEM, guest.name))
     command = alpha.inside(words("node-hardware"))
     hardware = subprocess.check_output(command, input=request.encode(), timeout=120)
     assert json.loads(hardware)["running"]

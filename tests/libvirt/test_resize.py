@@ -20,8 +20,8 @@ from lab.images.agent import CHANNEL, shell
 from lab.images.cache import CACHE
 from lab.images.guest import Guest, Image
 
-from vmha.heartbeat.operations.hardware import cards, limits
-from vmha.heartbeat.operations.hardware.asking import (
+from vmha.heartbeat.guests.resize import cards, limits
+from vmha.heartbeat.guests.resize.asking import (
     DEFINE,
     GROW,
     LOOK,
@@ -31,9 +31,9 @@ from vmha.heartbeat.operations.hardware.asking import (
     RUN,
     Request,
 )
-from vmha.heartbeat.operations.hardware.cards import Wanted
-from vmha.heartbeat.operations.hardware.change import Asked
-from vmha.heartbeat.operations.hardware.definition import KIB, Hardware
+from vmha.heartbeat.guests.resize.cards import Wanted
+from vmha.heartbeat.guests.resize.change import Asked
+from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.render.model import Limits
 
 SECRET = "<graphics type='vnc' passwd='s3cret'/>"

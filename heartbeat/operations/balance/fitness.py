@@ -8,11 +8,9 @@ changes its memory faster than a link can carry it (virsh domdirtyrate-calc).
 
 from __future__ import annotations
 
-import shlex
-
 from vmha.agents.domainxml.features import HOST_CPU
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster.site import HAS_JOB, LISTED, QEMU
 from vmha.heartbeat.operations import rehearsal
 from vmha.heartbeat.operations.balance.trial import Objection
 from vmha.heartbeat.render.timeouts import LINK_MIB_PER_S
@@ -23,18 +21,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.operations.balance.decision import Move
 
-QUESTION = """\
-virsh="timeout 5 virsh --quiet --connect {uri}"
-guest=$(listed {domain}) || exit 1
-uuid=${{guest%% *}}
-! has_job "$uuid" || echo job=
-if $virsh domdirtyrate-calc "$uuid" --seconds 1 >/dev/null 2>&1; then
-    sleep 2
-    $virsh domstats --dirtyrate "$uuid" |
-        sed -n 's/^ *dirtyrate.megabytes_per_second=/changes=/p'
-fi
-:
-"""
 PROCESSOR = "grep -m 3 -E '^(model name|microcode|flags)' /proc/cpuinfo"
 
 UNFIT, JOB, CHANGES = "unfit", "job", "changes"
@@ -56,7 +42,7 @@ def objection(
     found = rehearsal.ask(places, nodes, deadline)[move.guest]
     if found.problem:
         return Objection(move, UNFIT, found.problem)
-    question = HAS_JOB + LISTED + QUESTION.format(uri=QEMU, domain=shlex.quote(domain))
+    question = virsh.activity(domain)
     try:
         for problem in found.unconfirmed:
             if problem != HOST_CPU or not _are_alike(move, nodes, deadline):

@@ -5,7 +5,7 @@ import pytest
 
 from vmha.heartbeat.cluster.site import domain_name
 from vmha.heartbeat.clusterfile import sizes
-from vmha.heartbeat.operations.hardware import definition
+from vmha.heartbeat.guests.resize import definition
 
 MEMORY = "<memory unit='MiB'>512</memory>"
 CELLS = (

@@ -109,7 +109,7 @@ def test_libvirt_is_asked_where_a_volume_is(share, tmp_path, monkeypatch):
     virsh = tmp_path / "virsh"
     virsh.write_text(f'#!/bin/sh\n[ "$7" = images ] && echo "{share}/$9"\n')
     virsh.chmod(0o755)
-    monkeypatch.setattr(disks, "VIRSH", str(virsh))
+    monkeypatch.setattr(disks.virsh, "PROGRAM", str(virsh))
     xml = "<devices><disk type='volume'><source pool='{}' volume='a'/></disk></devices>"
     found = waiting(tmp_path, {"web": xml.format("images"), "db": xml.format("gone")})
     assert found == {LEASE: ["web"], UNKNOWN: ["db"]}

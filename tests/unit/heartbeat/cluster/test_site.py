@@ -6,9 +6,12 @@ import subprocess
 
 import pytest
 
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import remote, site
-from vmha.heartbeat.operations import reboot, rehearsal
+from vmha.heartbeat.guests import running
+from vmha.heartbeat.operations import rehearsal
 from vmha.heartbeat.operations.balance import fitness
 from vmha.heartbeat.operations.balance.decision import Move
 
@@ -39,8 +42,8 @@ def answer(script, job=IDLE, names="echo 12ab web"):
 )
 def test_a_guest_is_busy_with_a_job_or_without_an_answer(monkeypatch, job, is_busy):
     assert site.read(answer(site.question({}, ""), job)).busy == ("web",) * is_busy
-    said = answer(reboot.question({}, "web"), job)
-    assert reboot.read("web", "n1", {}, said).is_busy == is_busy
+    said = answer(virsh.describe(SYSTEM, "web"), job)
+    assert running.read("web", "n1", {}, said).is_busy == is_busy
 
     fit = {"web": rehearsal.Rehearsed("", ())}
     monkeypatch.setattr(rehearsal, "ask", lambda *_: fit)

@@ -14,9 +14,10 @@ from vmha.agents import pacemaker
 from vmha.heartbeat.command import address as command
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.guests import address
+from vmha.heartbeat.guests import running as reboot
+from vmha.heartbeat.guests.guest_agent import Inside
 from vmha.heartbeat.operation import claim
-from vmha.heartbeat.operations import address, reboot
-from vmha.heartbeat.operations.inside import Inside
 
 OLD, NEW = "10.0.0.5", "10.0.0.9"
 SEEN = f"""\
@@ -54,7 +55,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(pacemaker.Cluster, "node_name", lambda *_: "n1")
     monkeypatch.setattr(reboot, "find", lambda *_: guest)
-    monkeypatch.setattr(reboot, "confirm", lambda *_: None)
+    monkeypatch.setattr(reboot, "require_unchanged", lambda *_: None)
     monkeypatch.setattr(claim, "held", lambda *_: contextlib.nullcontext())
     monkeypatch.setattr(command, "_members", lambda: ["n1", "n2"])
     monkeypatch.setattr(Inside, "run", lambda _, *words: one.run(*words))
@@ -88,7 +89,9 @@ def test_an_address_that_no_node_reaches_goes_again(
 def test_an_exchange_that_another_has_made_meanwhile_is_left_alone(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(reboot, "confirm", lambda *_: setattr(world, "seen", KEPT))
+    monkeypatch.setattr(
+        reboot, "require_unchanged", lambda *_: setattr(world, "seen", KEPT)
+    )
     assert exchange(NEW, "--yes")[0] == 1
     assert {*world.ran} == {"look"}
 

@@ -16,12 +16,12 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.command import hardware, main
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.guests.resize import situation
+from vmha.heartbeat.guests.resize.change import Asked
+from vmha.heartbeat.guests.resize.definition import Hardware
+from vmha.heartbeat.guests.resize.journal import Change, Resized
+from vmha.heartbeat.guests.resize.situation import Known
 from vmha.heartbeat.operation.errors import CannotDo
-from vmha.heartbeat.operations.hardware import situation
-from vmha.heartbeat.operations.hardware.change import Asked
-from vmha.heartbeat.operations.hardware.definition import Hardware
-from vmha.heartbeat.operations.hardware.journal import Change, Resized
-from vmha.heartbeat.operations.hardware.situation import Known
 
 FILE = """\
 cluster: {name: demo}

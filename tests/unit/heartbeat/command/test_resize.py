@@ -10,9 +10,9 @@ from unit.heartbeat.command.test_limit import NOW, Cluster, cluster
 
 from vmha.heartbeat.command import hardware, main, resize
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operations.hardware import situation
-from vmha.heartbeat.operations.hardware.change import Asked, running_after
-from vmha.heartbeat.operations.hardware.journal import Resized
+from vmha.heartbeat.guests.resize import situation
+from vmha.heartbeat.guests.resize.change import Asked, running_after
+from vmha.heartbeat.guests.resize.journal import Resized
 
 __all__ = ["cluster"]
 pytestmark = pytest.mark.usefixtures("cluster")

@@ -16,10 +16,10 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import observed, remote
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.guests.resize import asking, journal, utilization
+from vmha.heartbeat.guests.resize.asking import Declined, Nodes, Request
+from vmha.heartbeat.guests.resize.journal import Change, Resized
 from vmha.heartbeat.operation import claim
-from vmha.heartbeat.operations.hardware import asking, journal, utilization
-from vmha.heartbeat.operations.hardware.asking import Declined, Nodes, Request
-from vmha.heartbeat.operations.hardware.journal import Change, Resized
 from vmha.heartbeat.render.marks import RESIZE
 
 TYPE_CHECKING = False
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from lxml import etree
 
-    from vmha.heartbeat.operations.hardware.utilization import Value
+    from vmha.heartbeat.guests.resize.utilization import Value
 
     Tell = Callable[[str], None]
 

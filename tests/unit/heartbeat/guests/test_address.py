@@ -11,9 +11,9 @@ import pytest
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.heartbeat.operations import address
-from vmha.heartbeat.operations.address import Exchange, Held
-from vmha.heartbeat.operations.inside import Failed, Inside
+from vmha.heartbeat.guests import address
+from vmha.heartbeat.guests.address import Exchange, Held
+from vmha.heartbeat.guests.guest_agent import Failed, Inside
 
 OLD, NEW = "10.0.0.5", "10.0.0.9"
 HAS = "1: lo    inet 127.0.0.1/8 scope host lo\\       valid_lft forever preferred_lft"

@@ -18,17 +18,17 @@ from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.vm import configuration
 from vmha.agents.vm.presence import identity as identities
-from vmha.heartbeat.operation.claim import try_lock
-from vmha.heartbeat.operations.hardware import cards, slots
-from vmha.heartbeat.operations.hardware.cards import BRIDGE, NETWORK, Networks
-from vmha.heartbeat.operations.hardware.change import Definition, Running
-from vmha.heartbeat.operations.hardware.definition import (
+from vmha.heartbeat.guests.resize import cards, slots
+from vmha.heartbeat.guests.resize.cards import BRIDGE, NETWORK, Networks
+from vmha.heartbeat.guests.resize.change import Definition, Running
+from vmha.heartbeat.guests.resize.definition import (
     Hardware,
     changed,
     hardware,
     parse,
 )
-from vmha.heartbeat.operations.hardware.live import Live, disks
+from vmha.heartbeat.guests.resize.live import Live, disks
+from vmha.heartbeat.operation.claim import try_lock
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from lxml import etree
 
 from vmha.agents.domainxml.document import text_of
-from vmha.heartbeat.operations.hardware import cards, layout
+from vmha.heartbeat.guests.resize import cards, layout
 from vmha.heartbeat.render.model import Limits as Wanted
 
 Limits = Mapping[str, Mapping[str, int]]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from vmha.heartbeat.operations.hardware.utilization import (
+from vmha.heartbeat.guests.resize.utilization import (
     Value,
     back,
     changed,

@@ -13,10 +13,10 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.cib import Configuration
-from vmha.heartbeat.operations.hardware import limits
-from vmha.heartbeat.operations.hardware.cards import Card
-from vmha.heartbeat.operations.hardware.definition import Hardware
-from vmha.heartbeat.operations.hardware.utilization import Value
+from vmha.heartbeat.guests.resize import limits
+from vmha.heartbeat.guests.resize.cards import Card
+from vmha.heartbeat.guests.resize.definition import Hardware
+from vmha.heartbeat.guests.resize.utilization import Value
 from vmha.heartbeat.render.marks import RESIZE
 from vmha.heartbeat.text.record import Record
 

@@ -10,9 +10,9 @@ from vmha.agents.hypervisor import domains, resizing, suitability, volumes
 from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import checkpoints
-from vmha.heartbeat.operations.hardware import cards, definition, limits, slots
-from vmha.heartbeat.operations.hardware.change import Disk, Running
-from vmha.heartbeat.operations.hardware.definition import KIB, Hardware, module
+from vmha.heartbeat.guests.resize import cards, definition, limits, slots
+from vmha.heartbeat.guests.resize.change import Disk, Running
+from vmha.heartbeat.guests.resize.definition import KIB, Hardware, module
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from vmha.heartbeat.operations.hardware import cards, slots
-from vmha.heartbeat.operations.hardware.cards import Card, Networks, Wanted
-from vmha.heartbeat.operations.hardware.change import Asked
-from vmha.heartbeat.operations.hardware.definition import changed, hardware, parse
-from vmha.heartbeat.operations.hardware.journal import Resized
+from vmha.heartbeat.guests.resize import cards, slots
+from vmha.heartbeat.guests.resize.cards import Card, Networks, Wanted
+from vmha.heartbeat.guests.resize.change import Asked
+from vmha.heartbeat.guests.resize.definition import changed, hardware, parse
+from vmha.heartbeat.guests.resize.journal import Resized
 
 FIRST, SECOND, NEW = (f"52:54:00:00:00:0{n}" for n in (1, 2, 3))
 TEXT = f"""\

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.operations.hardware.definition import (
+from vmha.heartbeat.guests.resize.definition import (
     Hardware,
     changed,
     hardware,

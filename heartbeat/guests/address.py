@@ -25,8 +25,8 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.guests.guest_agent import Failed
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.operations.inside import Failed
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.operations.inside import Inside
+    from vmha.heartbeat.guests.guest_agent import Inside
 
 STEP_S = 30.0
 FOREVER_S = 2**32 - 1  # as the kernel has it

@@ -6,14 +6,14 @@ import pytest
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.operations.hardware import asking, conduct, journal
-from vmha.heartbeat.operations.hardware.asking import Declined, Nodes, Request
-from vmha.heartbeat.operations.hardware.change import Disk, Running
-from vmha.heartbeat.operations.hardware.conduct import Pacemaker, Resize, undo
-from vmha.heartbeat.operations.hardware.definition import Hardware
-from vmha.heartbeat.operations.hardware.journal import Change, Resized
-from vmha.heartbeat.operations.hardware.node import Seen
-from vmha.heartbeat.operations.hardware.utilization import Value
+from vmha.heartbeat.guests.resize import asking, conduct, journal
+from vmha.heartbeat.guests.resize.asking import Declined, Nodes, Request
+from vmha.heartbeat.guests.resize.change import Disk, Running
+from vmha.heartbeat.guests.resize.conduct import Pacemaker, Resize, undo
+from vmha.heartbeat.guests.resize.definition import Hardware
+from vmha.heartbeat.guests.resize.journal import Change, Resized
+from vmha.heartbeat.guests.resize.node import Seen
+from vmha.heartbeat.guests.resize.utilization import Value
 
 SMALL = Hardware(2, 4, 2048, 2048)
 LARGE = SMALL._replace(cpu=4)

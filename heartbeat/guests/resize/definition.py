@@ -15,8 +15,8 @@ from lxml import etree
 from vmha.agents.domainxml import allocation
 from vmha.agents.domainxml.document import Document, text_of
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.operations.hardware import cards, layout, limits
-from vmha.heartbeat.operations.hardware.cards import Card
+from vmha.heartbeat.guests.resize import cards, layout, limits
+from vmha.heartbeat.guests.resize.cards import Card
 
 KIB, MIB = 1024, 1024 * 1024
 _DIMM = "devices/memory[@model='dimm']"

@@ -23,26 +23,26 @@ from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
-from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
-from vmha.heartbeat.operations.hardware import (
+from vmha.heartbeat.guests.resize import (
     asking,
     cards,
     change,
     margin,
     utilization,
 )
-from vmha.heartbeat.operations.hardware.cards import Card, Networks, Wanted
-from vmha.heartbeat.operations.hardware.change import Asked, Definition, Running
-from vmha.heartbeat.operations.hardware.definition import KIB
-from vmha.heartbeat.operations.hardware.journal import Change, Resized
+from vmha.heartbeat.guests.resize.cards import Card, Networks, Wanted
+from vmha.heartbeat.guests.resize.change import Asked, Definition, Running
+from vmha.heartbeat.guests.resize.definition import KIB
+from vmha.heartbeat.guests.resize.journal import Change, Resized
+from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.forecast.failures import Progress
-    from vmha.heartbeat.operations.hardware.asking import Nodes
-    from vmha.heartbeat.operations.hardware.node import Seen
+    from vmha.heartbeat.guests.resize.asking import Nodes
+    from vmha.heartbeat.guests.resize.node import Seen
 
 Answer = TypeVar("Answer")
 USUAL = "qemu:///system"

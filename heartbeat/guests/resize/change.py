@@ -9,10 +9,10 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.guests.resize import cards, limits
+from vmha.heartbeat.guests.resize.cards import Card
+from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.operations.hardware import cards, limits
-from vmha.heartbeat.operations.hardware.cards import Card
-from vmha.heartbeat.operations.hardware.definition import KIB, Hardware
 from vmha.heartbeat.render.model import Limits
 from vmha.heartbeat.text.sizes import of_mib
 

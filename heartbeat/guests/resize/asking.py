@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import remote
-from vmha.heartbeat.operations.hardware import node as local
-from vmha.heartbeat.operations.hardware.cards import Card, Networks
-from vmha.heartbeat.operations.hardware.change import Definition, Disk, Running
-from vmha.heartbeat.operations.hardware.definition import Hardware
-from vmha.heartbeat.operations.hardware.node import Seen
+from vmha.heartbeat.guests.resize import node as local
+from vmha.heartbeat.guests.resize.cards import Card, Networks
+from vmha.heartbeat.guests.resize.change import Definition, Disk, Running
+from vmha.heartbeat.guests.resize.definition import Hardware
+from vmha.heartbeat.guests.resize.node import Seen
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 LOOK, NETWORKS = "look", "networks"

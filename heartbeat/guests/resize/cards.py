@@ -12,8 +12,8 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.guests.resize import layout
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.operations.hardware import layout
 
 BRIDGE, NETWORK = "bridge", "network"
 KINDS = (BRIDGE, NETWORK)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from vmha.heartbeat.operations.hardware.change import (
+from vmha.heartbeat.guests.resize.change import (
     Asked,
     Definition,
     Disk,
@@ -15,7 +15,7 @@ from vmha.heartbeat.operations.hardware.change import (
     running_after,
     small_devices,
 )
-from vmha.heartbeat.operations.hardware.definition import Hardware
+from vmha.heartbeat.guests.resize.definition import Hardware
 
 MIB = 1024
 GIB = 1024 * MIB

@@ -10,18 +10,18 @@ from lxml import etree
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
-from vmha.heartbeat.operations.hardware import (
+from vmha.heartbeat.guests.resize import (
     asking,
     journal,
     node,
     situation,
     slots,
 )
-from vmha.heartbeat.operations.hardware.asking import Nodes, Request
-from vmha.heartbeat.operations.hardware.cards import Card, Networks, Wanted
-from vmha.heartbeat.operations.hardware.change import Asked, Definition, Disk, Running
-from vmha.heartbeat.operations.hardware.definition import Hardware
-from vmha.heartbeat.operations.hardware.node import Seen
+from vmha.heartbeat.guests.resize.asking import Nodes, Request
+from vmha.heartbeat.guests.resize.cards import Card, Networks, Wanted
+from vmha.heartbeat.guests.resize.change import Asked, Definition, Disk, Running
+from vmha.heartbeat.guests.resize.definition import Hardware
+from vmha.heartbeat.guests.resize.node import Seen
 
 NAMES = ("n1", "n2", "n3")
 FILE = "/etc/guests/web1.xml"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from vmha.heartbeat.operations.hardware import limits
-from vmha.heartbeat.operations.hardware.change import Asked, running_after
-from vmha.heartbeat.operations.hardware.definition import (
+from vmha.heartbeat.guests.resize import limits
+from vmha.heartbeat.guests.resize.change import Asked, running_after
+from vmha.heartbeat.guests.resize.definition import (
     Hardware,
     changed,
     hardware,

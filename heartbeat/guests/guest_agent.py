@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import base64
 import contextlib
-import json
-import shlex
 
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused, Unreachable
 
 TYPE_CHECKING = False
@@ -19,11 +18,10 @@ if TYPE_CHECKING:
 
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.operations.reboot import Guest
+    from vmha.heartbeat.guests.running import Guest
 
 SHELL = "/bin/sh"
 POLL_S = 0.3
-ANSWERS_S = 5
 # Services often have a path without the sbin folders.
 PATH = "PATH=/usr/sbin:/usr/bin:/sbin:/bin; export PATH; LC_ALL=C; export LC_ALL\n"
 
@@ -47,30 +45,27 @@ class Inside:
         """
         words = {"path": SHELL, "arg": ["-c", PATH + script], "capture-output": True}
         process = self._ask("guest-exec", words, deadline)["pid"]
-        found = self._ended(process, deadline)
-        if found.get("exitcode") != 0:
-            said = " ".join(_text(found, "err-data").split())
+        status = self._ended(process, deadline)
+        if status.get("exitcode") != 0:
+            said = " ".join(_text(status, "err-data").split())
             raise Failed(f"{self._guest.name}: {said or 'it failed without a reason'}")
-        return _text(found, "out-data")
+        return _text(status, "out-data")
 
     def _ended(self, process: int, deadline: Deadline) -> dict[str, Any]:
         """Wait for the end of a program; an agent may be silent in between."""
         while not deadline.expired():
             with contextlib.suppress(Refused):
-                found = self._ask("guest-exec-status", {"pid": process}, deadline)
-                if found["exited"]:
-                    return dict(found)
+                status = self._ask("guest-exec-status", {"pid": process}, deadline)
+                if status["exited"]:
+                    return dict(status)
             deadline.sleep(POLL_S)
         raise Unreachable(f"{self._guest.name} does not say whether it has finished")
 
     def _ask(self, what: str, words: dict[str, Any], deadline: Deadline) -> Any:
-        command = json.dumps({"execute": what, "arguments": words})
         guest = self._guest
-        virsh = f"virsh --quiet --connect {shlex.quote(guest.uri)} qemu-agent-command"
-        script = f"{virsh} --timeout {ANSWERS_S} {shlex.quote(guest.domain)}"
-        said = self._nodes.run(guest.node, f"{script} {shlex.quote(command)}", deadline)
-        return json.loads(said)["return"]
+        script = virsh.agent_command(guest.uri, guest.domain, what, words)
+        return virsh.agent_reply(self._nodes.run(guest.node, script, deadline))
 
 
-def _text(found: dict[str, Any], name: str) -> str:
-    return base64.b64decode(found.get(name, "")).decode(errors="replace")
+def _text(status: dict[str, Any], name: str) -> str:
+    return base64.b64decode(status.get(name, "")).decode(errors="replace")

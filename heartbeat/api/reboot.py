@@ -1,0 +1,98 @@
+"""Restarts a guest in place: its operating system restarts, its emulator runs on.
+
+Pacemaker notices nothing, so nothing counts as a failure. The restart is over when
+libvirt has reported it and, if an agent in the guest answered before, when that answers
+again. It is recorded as a planned outage.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.virsh import Restart
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.guests import running
+from vmha.heartbeat.guests.running import Guest
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.claim import Terms
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.records import event
+
+MARGIN_S = 10.0
+
+
+def reboot(
+    context: Context, guest: str, limit_s: int, may_reset: bool, consent: Consent
+) -> Outcome[Guest, Restart]:
+    """Restart a guest; ``may_reset`` resets it if it has not reacted in the limit."""
+    return runner.run(Reboot(guest, limit_s, may_reset), context, consent)
+
+
+@dataclass
+class Reboot(Operation[Guest, Restart]):
+    """It needs no journal: a killed command leaves nothing to repair."""
+
+    name = "reboot"
+
+    guest: str
+    limit_s: int
+    may_reset: bool
+
+    @property
+    def attempt_s(self) -> float:
+        """Return the time for one attempt: shutdown and boot each have the limit."""
+        return 2 * self.limit_s + MARGIN_S
+
+    def plan(self, context: Context) -> Plan[Guest]:
+        """Find the guest, and what speaks against its restart."""
+        guest = running.find(context, self.guest)
+        return Plan(
+            details=guest,
+            question=f"Restart {guest.name} on {guest.node}?",
+            claim=Terms(longest_s=2 * self.attempt_s),
+            refusals=list(running.against_reboot(guest)),
+            facts={"guest": guest.name, "node": guest.node},
+        )
+
+    def look_again(self, context: Context, plan: Plan[Guest]) -> list[Refusal]:
+        """Raise Refused if the guest has moved or become busy since the plan."""
+        running.require_unchanged(context, plan.details)
+        return []
+
+    def execute(self, context: Context, plan: Plan[Guest]) -> Restart:
+        """Restart the guest and wait for it; raises Refused if libvirt declines."""
+        guest = plan.details
+        context.progress(f"waiting until {guest.name} has restarted")
+        restart = self._attempt(context, guest, is_reset=False)
+        if restart.restarted_s is None and self.may_reset:
+            # A script of its own, because one on another node outlives Ctrl-C.
+            running.require_unchanged(context, guest)
+            restart = self._attempt(context, guest, is_reset=True)
+        return restart
+
+    def _attempt(self, context: Context, guest: Guest, is_reset: bool) -> Restart:
+        script = virsh.restart(
+            guest.uri, guest.domain, guest.mode, guest.answers, self.limit_s, is_reset
+        )
+        began_s, limit = context.now_s(), context.deadline(self.limit_s)
+        output = context.nodes.run(guest.node, script, context.deadline(self.attempt_s))
+        restart = virsh.restart_times(output)
+        if restart.restarted_s is not None:
+            took_s = restart.answered_s or restart.restarted_s
+            context.record(
+                event.REBOOT,
+                guest.name,
+                node=guest.node,
+                at_s=round(began_s + took_s, 3),
+                took_s=took_s,
+                text=event.ANSWERED if restart.answered_s else "",
+            )
+        elif not limit.expired():
+            raise Refused(
+                f"{guest.name} was asked to restart, but libvirt on {guest.node} has "
+                "stopped reporting on it: look at its console"
+            )
+        return restart
