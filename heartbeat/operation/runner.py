@@ -46,7 +46,7 @@ class Plan(Generic[Details]):
 
     ``details`` are for ``execute`` and for printers, ``facts`` for JSON. Without a
     ``question`` no consent is needed. ``claim`` is None only for an operation that may
-    run beside any other. ``is_empty``: there is nothing to do.
+    run beside any other, or uses ``claimed``. ``is_empty``: there is nothing to do.
     """
 
     details: Details
@@ -144,8 +144,14 @@ def admit(operation: Operation[Details, Result], context: Context) -> None:
     if context.is_saved and not operation.accepts_saved:
         text = f"{name} works on the running cluster, not on a saved CIB"
         raise _refusing(context, Refusal("saved-cib", f"{text}: unset CIB_file"))
-    if operation.needs_root and not (context.is_root or context.is_saved):
-        text = f"{name} needs root: it changes the cluster and its nodes"
+    if operation.needs_root and not context.is_saved:
+        require_root(context, operation.name)
+
+
+def require_root(context: Context, subcommand: str) -> None:
+    """Raise Refused without root."""
+    if not context.is_root:
+        text = f"vmha {subcommand} needs root: it changes the cluster and its nodes"
         raise _refusing(context, Refusal("not-root", text))
 
 
@@ -158,10 +164,17 @@ def _require_finished(operation: Operation[Details, Result], context: Context) -
 def _alone(
     operation: Operation[Details, Result], context: Context, claim: Terms | None
 ) -> Iterator[None]:
-    with ended_by_hangup(), ExitStack() as held:
+    with ended_by_hangup(), claimed(context, operation.name, claim):
+        yield
+
+
+@contextmanager
+def claimed(context: Context, name: str, claim: Terms | None) -> Iterator[None]:
+    """Hold the claim; also for an operation that needs it for one step only."""
+    with ExitStack() as held:
         if claim is not None and not context.is_saved:
             try:
-                held.enter_context(context.claim(operation.name, claim))
+                held.enter_context(context.claim(name, claim))
             except Claimed as error:
                 facts = {"node": error.node, "operation": error.what}
                 _report(context, Refusal("claimed", str(error), facts=facts))
