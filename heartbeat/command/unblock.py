@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import consent, terminal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.operation.runner import Plan
     from vmha.heartbeat.operations.unblock import Blocked
 
 DESCRIPTION = """\
@@ -25,7 +26,6 @@ cluster does not answer."""
 EXAMPLES = """\
   vmha unblock
   vmha unblock --off node2   # somebody has seen node2 without power"""
-NO = 1
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -44,50 +44,26 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Ask for the power of the absent nodes, and go on without them."""
-    from vmha.heartbeat.forecast.notes import listed
-    from vmha.heartbeat.operations import unblock
+    from vmha.heartbeat.api.unblock import unblock
 
-    consent.require_root("vmha unblock")
-    streams.progress("asking the fence devices of the absent nodes")
-    now = unblock.look()
-    against = unblock.refusal(now, arguments.off)
-    if against or arguments.dry_run:
-        return _answer(now, against, arguments, streams, False)
-    names = listed([one.name for one in now.absent])
-    if not arguments.json:
-        for one in now.absent:
-            by = "you have seen it" if one.power == unblock.UNKNOWN else "read just now"
-            streams.line(f"{one.name}: off ({by})")
-    if not consent.is_given(f"Go on without {names}?", arguments, streams):
-        streams.say("nothing was done")
-        return NO
-    if not arguments.yes:  # the power may have returned during the question
-        now = unblock.look()
-        against = unblock.refusal(now, arguments.off)
-        if against:
-            return _answer(now, against, arguments, streams, False)
-    streams.progress(f"waiting until {names} counts as off")
-    is_done = unblock.conduct(now)
-    left = "" if is_done else f"{names} is not yet proven off: see vmha status"
-    return _answer(now, left, arguments, streams, True)
+    def show(plan: Plan[Blocked]) -> None:
+        for node in () if plan.refusals or arguments.dry_run else plan.details.absent:
+            by = "read just now" if node.power == "off" else "you have seen it"
+            streams.line(f"{node.name}: off ({by})")
 
-
-def _answer(
-    now: Blocked,
-    against: str,
-    arguments: argparse.Namespace,
-    streams: Streams,
-    is_done: bool,
-) -> int:
-    """Say what was done, or why nothing was."""
+    context = terminal.context(arguments, streams, show)
+    outcome = unblock(context, arguments.off, terminal.consent(arguments, streams))
+    problem = outcome.refusals[0].text if outcome.refusals else outcome.result or ""
+    is_done = outcome.result == ""
     if arguments.json:
-        absent = [one._asdict() for one in now.absent]
-        result = {"refused": against, "done": is_done and not against}
-        streams.json({"absent": absent, **result})
-    elif against:
-        streams.say(against if is_done else f"refused: {against}")
+        absent = [node._asdict() for node in outcome.plan.details.absent]
+        streams.json({"absent": absent, "refused": problem, "done": is_done})
+    elif outcome.refusals:
+        terminal.refused(outcome.refusals, streams)
+    elif problem:
+        streams.say(problem)
     elif is_done:
         streams.line("The cluster has quorum and starts its guests: vmha status.")
     else:
         streams.line("The absent nodes are off: vmha unblock would go on without them.")
-    return NO if against else 0
+    return terminal.NO if problem else 0

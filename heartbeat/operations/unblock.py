@@ -18,11 +18,12 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import fence_agent, observed
-from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.cluster import fence_agent
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.forecast import fencing, proof
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -65,16 +66,16 @@ class Blocked(NamedTuple):
     absent: tuple[Absent, ...]
 
 
-def look() -> Blocked:
+def look(context: Context) -> Blocked:
     """Ask Corosync who is there, and the fence devices for the power of the others."""
-    deadline = Deadline(ASKS_S)
+    deadline = context.deadline(ASKS_S)
     settings = running.settings(deadline)
-    seen = observed.look(deadline, {})
+    seen = context.state(deadline)
     present = members(settings)
     away = sorted(set(running.names(settings).values()) - set(present))
     found: tuple[Absent, ...] = ()
     if not seen.has_quorum:
-        cib = Configuration(Cluster({}).read(deadline))
+        cib = Configuration(context.cluster.read(deadline))
         found = tuple(_power(cib, name, deadline) for name in away)
     return Blocked(seen.has_quorum, settings.get(WAITS) == "1", present, found)
 
@@ -136,75 +137,71 @@ def judged(ways: Sequence[Sequence[str]], powers: Mapping[str, str]) -> str:
     return UNKNOWN
 
 
-def refusal(now: Blocked, seen_off: Collection[str]) -> str:
-    """Return why the cluster must not go on yet, "" if it may.
+def refusals(blocked: Blocked, seen_off: Collection[str]) -> list[Refusal]:
+    """Return the gravest reason why the cluster must not go on yet, if there is one.
 
     ``seen_off`` are the nodes that a person has seen without power.
     """
-    if now.has_quorum:
-        return "the cluster has quorum: nothing keeps it from starting guests"
-    absent = {one.name: one for one in now.absent}
-    strange = sorted(set(seen_off) - set(absent))
-    if strange:
-        return f"{strange[0]} is not one of the absent nodes ({', '.join(absent)})"
-    for one in now.absent:
-        if one.power == ON:
-            return (
-                f"{one.name} is on. Wait until it has booted and joins the cluster. If "
-                "it does not, switch it off at its power button or its controller, and "
-                "run vmha unblock again. If it has no power for certain, correct the "
-                "address of its fence device first (pcs stonith update)"
+    if blocked.has_quorum:
+        text = "the cluster has quorum: nothing keeps it from starting guests"
+        return [Refusal("has-quorum", text)]
+    absent = [node.name for node in blocked.absent]
+    if strange := sorted(set(seen_off) - set(absent)):
+        text = f"{strange[0]} is not one of the absent nodes ({', '.join(absent)})"
+        return [Refusal("not-absent", text, facts={"node": strange[0]})]
+    for node in blocked.absent:
+        if node.power == ON:
+            text = (
+                f"{node.name} is on. Wait until it has booted and joins the cluster. "
+                "If it does not, switch it off at its power button or its controller, "
+                "and run vmha unblock again. If it has no power for certain, correct "
+                "the address of its fence device first (pcs stonith update)"
             )
-    unknown = [
-        one for one in now.absent if one.power == UNKNOWN and one.name not in seen_off
-    ]
-    return _how_to_confirm(unknown[0]) if unknown else ""
+            return [Refusal("node-on", text, facts={"node": node.name})]
+    return [
+        Refusal("power-unknown", _how_to_confirm(node), facts={"node": node.name})
+        for node in blocked.absent
+        if node.power == UNKNOWN and node.name not in seen_off
+    ][:1]
 
 
-def _how_to_confirm(one: Absent) -> str:
+def _how_to_confirm(node: Absent) -> str:
     look = "Go there and pull all its power cables; a dark screen proves nothing"
     later = ""
-    if one.lacks_proof:
+    if node.lacks_proof:
         look = (
-            f"Make sure that this device switches {one.name} and no other server, or "
+            f"Make sure that this device switches {node.name} and no other server, or "
             "go there and pull all its power cables"
         )
-        later = f". When it is back, vmha drill power {one.name} proves the address"
+        later = f". When it is back, vmha drill power {node.name} proves the address"
     return (
-        f"nobody knows whether {one.name} is off ({one.said}). {look}. Then run vmha "
-        f"unblock --off {one.name}{later}"
+        f"nobody knows whether {node.name} is off ({node.said}). {look}. Then run vmha "
+        f"unblock --off {node.name}{later}"
     )
 
 
-def conduct(now: Blocked) -> bool:
+def execute(context: Context, blocked: Blocked) -> bool:
     """Let the cluster go on; return whether every absent node is proven off then.
 
     Raises Refused and Unreachable.
     """
-    deadline = Deadline(STEP_S)
-    if now.waits:
+    deadline = context.deadline(STEP_S)
+    if blocked.waits:
         _run([running.CMAPCTL, *CANCEL], deadline)
     else:
-        _run([QUORUMTOOL, "-e", str(len(now.present))], deadline)
-    while not observed.look(deadline, {}).has_quorum:
-        if deadline.expired():
-            raise Refused("Corosync does not give this node quorum")
-        deadline.sleep(PAUSE_S)
-    for one in now.absent:
-        if one.power == UNKNOWN:
-            _run([ADMIN, "--confirm", one.name], deadline)
-    return _wait_fenced({one.name for one in now.absent}, Deadline(FENCES_S))
+        _run([QUORUMTOOL, "-e", str(len(blocked.present))], deadline)
+    if not deadline.until(lambda: context.state(deadline).has_quorum, PAUSE_S):
+        raise Refused("Corosync does not give this node quorum")
+    for node in blocked.absent:
+        if node.power == UNKNOWN:
+            _run([ADMIN, "--confirm", node.name], deadline)
 
+    def is_fenced_or_back() -> bool:
+        state = context.state(context.deadline(ASKS_S))
+        unclean = {name for name, node in state.nodes.items() if node.is_unclean}
+        return bool(state.dc) and unclean.isdisjoint(n.name for n in blocked.absent)
 
-def _wait_fenced(names: set[str], deadline: Deadline) -> bool:
-    """Wait until Pacemaker has proven each of these nodes off, or has it back."""
-    while not deadline.expired():
-        seen = observed.look(deadline, {})
-        nodes = [state for name, state in seen.nodes.items() if name in names]
-        if seen.dc and not any(state.is_unclean for state in nodes):
-            return True
-        deadline.sleep(PAUSE_S)
-    return False
+    return context.deadline(FENCES_S).until(is_fenced_or_back, PAUSE_S)
 
 
 def _run(words: Sequence[str], deadline: Deadline) -> None:

@@ -91,7 +91,8 @@ def test_unblock_believes_off_only_of_a_proven_address(
     answer = fence_agent.Answer(exit_code, "", 0.0)
     monkeypatch.setattr(fence_agent, "switch", lambda *_: answer)
     absent = unblock._power(parse(text()), "node2", Deadline(60))
-    said = unblock.refusal(unblock.Blocked(False, True, (), (absent,)), seen_off)
+    blocked = unblock.Blocked(False, True, (), (absent,))
+    said = "".join(refusal.text for refusal in unblock.refusals(blocked, seen_off))
     assert refused in said
     assert bool(said) == bool(refused)
 

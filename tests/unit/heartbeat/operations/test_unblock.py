@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import io
 import json
 
 import pytest
+from lab.operations.unblock import alone, device
 
-from vmha.heartbeat.command import consent
-from vmha.heartbeat.command.main import run
-from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.api import unblock as api
+from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 from vmha.heartbeat.operations import unblock
 from vmha.heartbeat.operations.unblock import OFF, ON, UNKNOWN, Absent, Blocked
 
@@ -34,13 +33,13 @@ def blocked(*absent: Absent, has_quorum: bool = False) -> Blocked:
 def test_every_absent_node_must_be_off(
     absent: list[Absent], seen_off: list[str], refused: str
 ) -> None:
-    found = unblock.refusal(blocked(*absent), seen_off)
+    found = "".join(r.text for r in unblock.refusals(blocked(*absent), seen_off))
     assert refused in found
     assert bool(found) == bool(refused)
 
 
 def test_a_cluster_with_quorum_is_left_alone() -> None:
-    assert "has quorum" in unblock.refusal(blocked(has_quorum=True), [])
+    assert "has quorum" in unblock.refusals(blocked(has_quorum=True), [])[0].text
 
 
 @pytest.mark.parametrize(
@@ -75,27 +74,30 @@ def test_members_are_those_that_corosync_has_joined() -> None:
     assert unblock.members(settings) == ("node1",)
 
 
-@pytest.mark.parametrize(
-    "later", [blocked(Absent("node2", ON)), blocked(has_quorum=True)]
-)
+@pytest.mark.parametrize("code", ["node-on", "has-quorum"])
 def test_a_node_that_returns_during_the_question_is_not_confirmed_as_off(
-    later: Blocked, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    looks = iter([blocked(Absent("node2", UNKNOWN)), later])
-    done: list[Blocked] = []
-    monkeypatch.setattr(unblock, "look", lambda: next(looks))
-    monkeypatch.setattr(unblock, "conduct", done.append)
-    monkeypatch.setattr(consent, "require_root", lambda *_: None)
-    monkeypatch.setattr(consent, "is_given", lambda *_: True)
-    out = io.StringIO()
-    assert run(["unblock", "--off", "node2"], Streams(out, out, {})) == 1
-    assert done == []
+    code, monkeypatch
+):
+    context = alone(monkeypatch, is_off=False)
+
+    def agrees(_):
+        context.sleep(1)
+        device(monkeypatch, unblock.STATUS_IS_ON)
+        context.observed = context.observed._replace(has_quorum=code == "has-quorum")
+        return True
+
+    outcome = api.unblock(context, ["n2"], Consent(agrees))
+    assert ([r.code for r in outcome.refusals], context.effects) == ([code], [])
+
+
+def test_a_node_that_a_person_has_seen_off_is_confirmed_to_pacemaker(monkeypatch):
+    context = alone(monkeypatch, is_off=False)
+    assert api.unblock(context, ["n2"], UNATTENDED).result == ""
+    assert context.effects[1:] == [unblock.ADMIN]
 
 
 def test_json_is_not_done_while_a_node_is_not_proven_off(monkeypatch):
-    monkeypatch.setattr(unblock, "look", lambda: blocked(Absent("node2", OFF)))
-    monkeypatch.setattr(unblock, "conduct", lambda _: False)
-    monkeypatch.setattr("os.geteuid", lambda: 0)
-    out = io.StringIO()
-    assert run(["unblock", "--yes", "--json"], Streams(out, io.StringIO(), {})) == 1
-    assert json.loads(out.getvalue())["done"] is False
+    context = alone(monkeypatch, is_off=False)
+    device(monkeypatch, unblock.STATUS_IS_OFF)
+    code, out, _ = context.vmha("unblock", "--yes", "--json")
+    assert (code, json.loads(out)["done"], len(context.effects)) == (1, False, 1)

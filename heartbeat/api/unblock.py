@@ -1,0 +1,60 @@
+"""``vmha unblock``: lets the cluster go on without nodes that do not come back."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.operations.unblock import Blocked, execute, look, refusals
+
+FRESH_S = 0.2  # consent that comes so soon was given in advance
+
+
+def unblock(
+    context: Context, seen_off: Collection[str], consent: Consent
+) -> Outcome[Blocked, str]:
+    """Go on without the absent nodes; a person has seen ``seen_off`` without power.
+
+    The result says what is still missing, "" for nothing.
+    """
+    operation = Unblock(seen_off)
+    outcome = runner.run(operation, context, consent)
+    return replace(outcome, plan=replace(outcome.plan, details=operation.blocked))
+
+
+class Unblock(Operation[Blocked, str]):
+    """It takes no claim: an operation that waits for quorum may be holding it."""
+
+    name = "unblock"
+
+    def __init__(self, seen_off: Collection[str]) -> None:
+        self._seen_off = seen_off
+
+    def plan(self, context: Context) -> Plan[Blocked]:
+        """Ask for the power of the absent nodes."""
+        context.progress("asking the fence devices of the absent nodes")
+        self.blocked = blocked = look(context)
+        self._fresh = context.deadline(FRESH_S)
+        against = refusals(blocked, self._seen_off)
+        question = "" if against else f"Go on without {self._absent()}?"
+        facts = {"absent": [node._asdict() for node in blocked.absent]}
+        return Plan(blocked, question, None, against, facts)
+
+    def look_again(self, context: Context, plan: Plan[Blocked]) -> Sequence[Refusal]:
+        """Ask again after a question only: guests are down, and devices are slow."""
+        return self.plan(context).refusals if self._fresh.expired() else ()
+
+    def execute(self, context: Context, plan: Plan[Blocked]) -> str:
+        """Act on the latest answers of the devices."""
+        context.progress(f"waiting until {self._absent()} counts as off")
+        if execute(context, self.blocked):
+            return ""
+        return f"{self._absent()} is not yet proven off: see vmha status"
+
+    def _absent(self) -> str:
+        return listed([node.name for node in self.blocked.absent])
