@@ -7,6 +7,7 @@ from typing import NamedTuple
 from vmha.agents.health.node import published
 from vmha.agents.health.node.findings import GOOD
 from vmha.agents.health.node.verdict import WAITS
+from vmha.agents.protocol.formats import BadRecord
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,3 +36,13 @@ def of(attributes: Mapping[str, str]) -> Verdict:
     reasons = tuple(str(one.text) for one in findings if one.verdict != GOOD)
     stays = WAITS.get(str(health.waits), "")
     return Verdict(health.verdict, reasons, tuple(map(str, health.unknown)), stays)
+
+
+def unreadable(attributes: Mapping[str, str]) -> str:
+    """Return why the health that a node has published cannot be read, else ""."""
+    try:
+        if text := attributes.get(published.REASONS):
+            published.parsed(text)
+    except BadRecord as error:
+        return str(error)
+    return ""

@@ -17,6 +17,7 @@ from vmha.agents.health.node.findings import (
     VERDICTS,
     Finding,
 )
+from vmha.agents.protocol.formats import BadRecord, Format
 from vmha.agents.protocol.text import fitting, one_line
 
 TYPE_CHECKING = False
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.parameters import Values
 
 SCORE, REASONS = "#health-vmha", "vmha-health"
+FORMAT = Format("node health")
 MOST_FINDINGS = 8
 MOST_TEXT = 160  # bytes
 
@@ -108,14 +110,24 @@ def shortened(findings: Iterable[Finding]) -> list[Finding]:
 def read(text: str) -> Health | None:
     """Return the health that a node has published, None for anything else."""
     try:
-        record = json.loads(text)
+        return parsed(text)
+    except BadRecord:  # vmha check names it
+        return None
+
+
+def parsed(text: str) -> Health:
+    """Return the health that a node has published; raises BadRecord."""
+    where = f"the attribute {REASONS}"
+    record = FORMAT.pairs(text, where)
+    try:
+        fields = ("code", "subject", "verdict", "text")
         findings = [
-            Finding(one["code"], one["subject"], one["verdict"], one["text"])
-            for one in record["findings"]
+            Finding(*(str(one[n]) for n in fields)) for one in record["findings"]
         ]
         words, waits = (record["verdict"], record["wants"]), record.get("waits", "")
-        health = Health(*words, findings, record["unknown"], waits)
-    except (ValueError, KeyError, TypeError, RecursionError):
-        return None
-    is_known = health.verdict in VERDICTS and health.wants in VERDICTS
-    return health if is_known else None
+        health = Health(*words, findings, map(str, record["unknown"]), str(waits))
+    except (KeyError, TypeError) as error:
+        raise FORMAT.damaged(where, "a field is missing or has a wrong type") from error
+    if health.verdict not in VERDICTS or health.wants not in VERDICTS:
+        raise FORMAT.damaged(where, "its verdict is unknown")
+    return health

@@ -10,12 +10,14 @@ import json
 import os
 
 from vmha.agents.protocol import files
+from vmha.agents.protocol.formats import BadRecord, Format
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
 FOLDER = "/run/vmha/health"
+FORMAT = Format("health readings")
 BOOT = "/proc/sys/kernel/random/boot_id"
 
 
@@ -33,10 +35,10 @@ class Records:
         """Return a record, empty if there is none of this boot."""
         try:
             with open(self._path(name), encoding="utf-8") as file:
-                record = json.load(file)
-        except (OSError, ValueError):
+                record = FORMAT.pairs(file.read(), name)
+        except (OSError, ValueError, BadRecord):
             return {}
-        is_ours = isinstance(record, dict) and record.pop("boot", "") == self._boot
+        is_ours = record.pop("boot", "") == self._boot
         return record if is_ours else {}
 
     def write(self, name: str, record: dict[str, Any]) -> None:

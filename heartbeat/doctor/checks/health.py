@@ -8,7 +8,7 @@ from vmha.agents.cib import INFINITY, is_true, number
 from vmha.agents.cib.constraints import colocations
 from vmha.agents.health.node.published import SCORE as HEALTH
 from vmha.heartbeat.doctor import verdict
-from vmha.heartbeat.doctor.check import CIB, FACTS, Finding, Severity, check
+from vmha.heartbeat.doctor.check import CIB, FACTS, Finding, Severity, Unknown, check
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.evidence import Evidence
 from vmha.heartbeat.render import health
@@ -174,12 +174,15 @@ def health_restarts_clone(evidence: Evidence) -> Iterator[Finding]:
     "Add the missing agent, driver or program; see docs/health.md.",
     (CIB, FACTS + "health"),
 )
-def health_unwatched(evidence: Evidence) -> Iterator[Finding]:
+def health_unwatched(evidence: Evidence) -> Iterator[Finding | Unknown]:
     """Look for nodes without the agent, a driver or a program, and for silent ones."""
     if evidence.cib.guests and not _judges(evidence.cib):
         text = "without ocf:vmha:NodeHealth guests stay on a node until it fails"
         yield Finding("the cluster", text)
         return
+    for node in evidence.cib.nodes:
+        if reason := verdict.unreadable(evidence.cib.node_attributes(node)):
+            yield Unknown(f"node {node}", reason)
     for node, part in evidence.parts("health"):
         for one in part.objects("unwatched"):
             what, why, remedy = (one.text(key) for key in ("what", "why", "remedy"))

@@ -18,6 +18,7 @@ from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.apply import undo
 from vmha.heartbeat.backup.snapshot import running, snapshot
 from vmha.heartbeat.cluster import sleepers
+from vmha.heartbeat.doctor import verdict
 from vmha.heartbeat.drill import record as drills
 from vmha.heartbeat.history.alerts import delivery, news
 from vmha.heartbeat.history.ledger import Ledger
@@ -190,3 +191,10 @@ def test_a_guest_record_is_never_lost_by_a_write(tmp_path: Path) -> None:
     with pytest.raises(Newer):
         store.write("vm1", GUEST)
     assert store.read("vm1") == RENAMED
+
+
+@each_bad
+def test_unreadable_health_is_named_and_is_no_verdict(bad: str, word: str) -> None:
+    assert verdict.of({"vmha-health": bad}).word == ""
+    assert word in verdict.unreadable({"vmha-health": bad})
+    assert verdict.unreadable({}) == ""
