@@ -32,6 +32,8 @@ class EventStreams(Streams):
     """Streams on which all that a subcommand writes becomes an event."""
 
     has_events = True
+    is_repeating = False  # there are many answers, and each is wanted at once
+    result_code = ""
 
     def __init__(self, streams: Streams, command: str) -> None:
         self._text = io.StringIO()
@@ -47,7 +49,7 @@ class EventStreams(Streams):
         line = {
             "version": VERSION,
             "command": self._command,
-            "at_s": round(time.time(), 3),
+            "at_s": event.at_s or round(time.time(), 3),
             "event": event.kind,
             "code": event.code,
             "text": event.text,
@@ -59,6 +61,8 @@ class EventStreams(Streams):
     def json(self, answer: object) -> None:
         """Keep the answer for the result."""
         self._answer = answer
+        if self.is_repeating:
+            self.event(Event(events.PROGRESS, events.STAGE, facts={"answer": answer}))
 
     def say(self, sentence: str) -> None:
         """Write a notice."""
@@ -74,6 +78,7 @@ class EventStreams(Streams):
         code = next(names, "error")
         if self._is_refused and code in ("problems", "error"):
             code = REFUSED
+        self.result_code = code
         facts = {"exit_code": EXIT_CODES[code], "answer": self._answer}
         self.event(Event(events.RESULT, code, self._text.getvalue(), facts))
         return EXIT_CODES[code]

@@ -14,7 +14,7 @@ import signal
 import sys
 from collections.abc import Mapping, Sequence
 from importlib import import_module
-from typing import NoReturn
+from typing import NoReturn, TextIO
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.version import VERSION
@@ -74,12 +74,35 @@ def main() -> int:
 
 def run(words: Sequence[str], streams: Streams) -> int:
     """Run one command line and return its exit code."""
-    own, _ = _separated(words[1:], takes_command=True)
-    if json_lines.FLAG not in own or {"-h", "--help"} & {*own}:
+    rest = _without(json_lines.FLAG, words)
+    if len(rest) == len(words) or _asks_help(words):
         return _caught(words, streams)
-    rest = [word for word in own if word != json_lines.FLAG]
     events = json_lines.EventStreams(streams, words[0])
-    return events.end(_caught([words[0], *rest, *words[1 + len(own) :]], events))
+    return events.end(_caught(rest, events))
+
+
+def _without(flag: str, words: Sequence[str]) -> list[str]:
+    """Return a command line without a flag; what follows ``--`` is not ours."""
+    own, _ = _separated(words[1:], takes_command=True)
+    return [*words[:1], *(word for word in own if word != flag), *words[1 + len(own) :]]
+
+
+def _asks_help(words: Sequence[str]) -> bool:
+    return len(_without("-h", _without("--help", words))) < len(words)
+
+
+def _as_task(ident: str, streams: Streams) -> int:
+    from vmha.heartbeat.operation import tasks
+
+    def written(words: Sequence[str], lines: TextIO) -> tuple[str, int]:
+        streams.out = lines
+        events = json_lines.EventStreams(streams, words[0])
+        code = _caught(words, events)
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # too late to cancel
+        code = events.end(code)
+        return events.result_code, code
+
+    return tasks.execute(ident, written)
 
 
 def _caught(words: Sequence[str], streams: Streams) -> int:
@@ -122,35 +145,73 @@ def _dispatch(words: Sequence[str], streams: Streams) -> int:
     if first in ("-V", "--version"):
         streams.line(f"vmha {VERSION}")
         return 0
+    if first == table.AS_TASK and words[1:]:
+        return _as_task(words[1], streams)
     known = {command.name: command for command in _every()}
     if first not in known:
         from vmha.heartbeat.command.suggestions import unknown
 
         raise BadUsage(unknown(first), usage="usage: vmha SUBCOMMAND ...")
-    module = import_module(known[first].module)
+    return _run_subcommand(known[first], words, streams)
+
+
+def _run_subcommand(
+    command: table.Subcommand, words: Sequence[str], streams: Streams
+) -> int:
+    module = import_module(command.module)
+    rest = _without(table.DETACH, words) if command.name in table.LONG else words
+    own, foreign = _separated(rest[1:], getattr(module, "TAKES_COMMAND", False))
+    try:
+        arguments = parser_of(command, _asks_help(words)).parse_args(times.joined(own))
+    except SystemExit as done:  # --help has been printed
+        return int(done.code or 0)
+    arguments.command = foreign
+    if isinstance(streams, json_lines.EventStreams):
+        arguments.json = True
+        streams.is_repeating = bool(getattr(arguments, "watch", None))
+    action = getattr(arguments, "action", None) or ""
+    streams.environ = offline.admitted(command, action, streams.environ)
+    if len(rest) < len(words):
+        from vmha.heartbeat.command.tasks import detach
+
+        return detach(rest, arguments, streams)
+    code: int = module.run(arguments, streams)
+    streams.end_progress()
+    if command not in (*table.INTERNAL, *table.INSTALLATION):
+        _warn_of_unproven(streams)
+    return code
+
+
+def parser_of(command: table.Subcommand, is_for_help: bool = True) -> Parser:
+    """Return a subcommand's parser.
+
+    Shared flags are taken from the words before they are parsed, and declared only for
+    help: they would make abbreviations such as ``backup list --js`` ambiguous.
+    """
+    module = import_module(command.module)
     parser = Parser(
-        prog=f"vmha {first}",
+        prog=f"vmha {command.name}",
         description=module.DESCRIPTION,
         epilog=f"examples:\n{module.EXAMPLES}" if module.EXAMPLES else None,
         formatter_class=_Formatter,
         allow_abbrev=False,
     )
     module.add(parser)
-    own, command = _separated(words[1:], getattr(module, "TAKES_COMMAND", False))
-    try:
-        arguments = parser.parse_args(times.joined(own))
-    except SystemExit as done:  # --help has been printed
-        return int(done.code or 0)
-    arguments.command = command
-    if streams.has_events:
-        arguments.json = True
-    action = getattr(arguments, "action", None) or ""
-    streams.environ = offline.admitted(known[first], action, streams.environ)
-    code: int = module.run(arguments, streams)
-    streams.end_progress()
-    if known[first] not in (*table.INTERNAL, *table.INSTALLATION):
-        _warn_of_unproven(streams)
-    return code
+    if is_for_help:
+        _add_shared(parser, command.name in table.LONG)
+    return parser
+
+
+def _add_shared(parser: argparse.ArgumentParser, is_long: bool) -> None:
+    text = "print events as JSON, one per line"
+    parser.add_argument(json_lines.FLAG, action="store_true", help=text)
+    if is_long:
+        text = "run without this terminal; see vmha tasks"
+        parser.add_argument(table.DETACH, action="store_true", help=text)
+    for action in parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            for below in action.choices.values():
+                _add_shared(below, is_long)
 
 
 def _warn_of_unproven(streams: Streams) -> None:
@@ -209,6 +270,8 @@ def _refuse(
     """Tell every problem, to a person or to a program."""
     streams.end_progress()
     if "--json" in words or streams.has_events:
+        if streams.has_events:
+            streams.line("\n".join(shown))
         streams.json({"errors": [_fields(problem) for problem in problems]})
         return BAD_INPUT
     for line in shown:

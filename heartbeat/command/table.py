@@ -31,6 +31,13 @@ _WITH_SAVED = {
     **dict.fromkeys(("import", "install-agents"), ACCEPTS),
     **dict.fromkeys(("backup", "snapshot"), OUTSIDE),
 }
+DETACH, AS_TASK = "--detach", "--task"
+LONG = (
+    *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
+    *("balance", "resize", "address", "limit", "power", "unblock", "drill"),
+    *("backup", "snapshot", "clone", "setup"),
+)
+"""These take DETACH. The task's process is ``vmha --task ID``."""
 
 
 class Subcommand(NamedTuple):
@@ -84,6 +91,7 @@ OPERATION: tuple[Subcommand, ...] = (
     Subcommand("limit", "limit what running guests use, by class"),
     Subcommand("power", "switch hosts off that are not needed, and on in time"),
     Subcommand("unblock", "start the guests although other nodes do not come back"),
+    Subcommand("tasks", "list, follow or cancel operations that run with --detach"),
 )
 
 FAILURES: tuple[Subcommand, ...] = (
@@ -113,6 +121,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-rehearsal", "whether guests of this node could move live now"),
     Subcommand("node-events", "print this node's records for vmha history"),
     Subcommand("node-hardware", "one step of vmha resize on this node"),
+    Subcommand("node-tasks", "print this node's data for vmha tasks"),
     Subcommand("send-alerts", "send messages about failures, as a service"),
 )
 """Those that vmha itself or systemd calls; not in the list that --help shows."""

@@ -18,7 +18,8 @@ NOTICE = "notice"  # a remark or a warning beside the answer
 class Event(NamedTuple):
     """``text`` is for people, and ``facts`` are fit for JSON.
 
-    ``subject`` is the typed plan or stage, for a caller in this process.
+    ``subject`` is the typed plan or stage, for a caller in this process. ``at_s`` is
+    set for an event of the past.
     """
 
     kind: str
@@ -26,3 +27,4 @@ class Event(NamedTuple):
     text: str = ""
     facts: Mapping[str, object] = {}
     subject: Any = None
+    at_s: float | None = None

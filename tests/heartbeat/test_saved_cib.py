@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 from lab.clusters.commanded import Vmha
+from lab.clusters.events import checked
 from lab.clusters.examples import deadline
 
 from vmha.agents.protocol.errors import Refused
@@ -83,10 +84,13 @@ def test_what_acts_on_the_cluster_refuses(words, variable, applied, monkeypatch)
     code, said = run(words, **{variable: "saved"})
     assert code == 2
     assert f"unset {variable}" in said
+    (result,) = checked(*run([*words, "--json-lines"], **{variable: "saved"}))
+    assert f"unset {variable}" in result["text"]
 
 
 @pytest.mark.parametrize("name", ON_THE_FILE)
-def test_the_others_use_only_the_file(name, applied, tmp_path, monkeypatch):
+@pytest.mark.parametrize("flags", [[], ["--json-lines"]])
+def test_the_others_use_only_the_file(name, flags, applied, tmp_path, monkeypatch):
     shutil.copytree(applied.cib.parent, tmp_path, dirs_exist_ok=True)
     cib = str(tmp_path / applied.cib.name)
     (tmp_path / "XML").write_text(GUEST)
@@ -107,9 +111,27 @@ def test_the_others_use_only_the_file(name, applied, tmp_path, monkeypatch):
         raise FileNotFoundError(2, "No such file or directory")
 
     monkeypatch.setattr(subprocess, "Popen", watched)
-    code, said = run([name, *ON_THE_FILE[name]], CIB_file=cib)
+    code, said = run([name, *ON_THE_FILE[name], *flags], CIB_file=cib)
     assert not reached, reached
     assert code in (0, 1) or name == "check", said
+    if flags:
+        result = checked(code, said)[-1]
+        assert result["text"] if name == "render" else result["facts"]["answer"]
+
+
+def test_a_watched_status_writes_each_round_at_once(applied):
+    class Reader(io.StringIO):
+        def write(self, line):
+            super().write(line)
+            if '"stage"' in line and self.getvalue().count('"stage"') == 2:
+                raise KeyboardInterrupt
+
+    out = Reader()
+    streams = Streams(out, out, {"CIB_file": str(applied.cib)})
+    code = main.run(["status", "--watch", "0.5", "--json-lines"], streams)
+    events = checked(code, out.getvalue())
+    answered = [event["code"] for event in events if event["facts"].get("answer")]
+    assert answered == ["stage", "stage", "ok"]
 
 
 def test_a_shadow_is_a_saved_cib(applied, tmp_path):

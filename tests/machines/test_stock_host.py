@@ -63,6 +63,12 @@ def test_the_guest_is_backed_up_and_restored(node, web):
     assert node.denials() == []
 
 
+def test_a_task_runs_as_a_unit_and_is_followed_to_its_result(node, web):
+    task = node.run("vmha snapshot list web --detach").split()[-1]
+    assert node.run(f"vmha tasks {task}").endswith("has ended: ok.")
+    node.until(f"journalctl -q -u vmha-task-{task.split(':')[1]} | grep .")
+
+
 @pytest.mark.long
 def test_the_timers_services_work_under_systemd(node, web):
     before = node.run("ls /srv/backup/web").split()

@@ -10,7 +10,6 @@ import io
 import re
 import shlex
 import shutil
-from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -18,7 +17,7 @@ from lab.clusters.examples import THREE
 
 from vmha.agents.protocol import process
 from vmha.heartbeat.command import table
-from vmha.heartbeat.command.main import Parser, run
+from vmha.heartbeat.command.main import parser_of, run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.forecast import scheduler
 
@@ -69,10 +68,7 @@ def test_plain_commands_are_lines_of_vmha() -> None:
 @pytest.mark.parametrize("line", LINES)
 def test_a_line_of_a_page_is_understood(line: str) -> None:
     name, *words = shlex.split(line)[1:]
-    module = import_module(KNOWN[name].module)
-    parser = Parser(prog=f"vmha {name}", allow_abbrev=False)
-    module.add(parser)
-    assert parser.parse_args(words)
+    assert parser_of(KNOWN[name]).parse_args(words)
 
 
 @pytest.mark.parametrize(
