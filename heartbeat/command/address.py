@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import argparse
+from functools import partial
 
+from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.command import amounts, consent, terminal
-from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import MINUTE, duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.api.address import AddressPlan
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.guests.address import Exchange, Seen
-    from vmha.heartbeat.guests.guest_agent import Inside
-    from vmha.heartbeat.operation.refusal import Refusal
+    from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\
 Replace an IPv4 address of a running Linux guest by another one of the same network. The
@@ -37,11 +36,8 @@ EXAMPLES = """\
   vmha address web1 10.0.0.5 10.0.0.9 --dry-run
   vmha address web1 10.0.0.5 10.0.0.9 --release    # later: remove the old one
   vmha address web1 10.0.0.9 10.0.0.5    # undo"""
-NO = 1
-ASKS_S = 60.0
 WAIT_S = 120
 REST_MIN = 60
-MARGIN_S = 120.0
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -84,182 +80,49 @@ def _address(text: str) -> str:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Check, try the new address, and keep it if that is confirmed."""
-    from vmha.agents import pacemaker
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.agents.protocol.errors import Refused
-    from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.guests import address
-    from vmha.heartbeat.guests import running as reboot
-    from vmha.heartbeat.guests.guest_agent import Inside
-    from vmha.heartbeat.operation import claim
+    from vmha.heartbeat.api.address import AddressRequest, Trial, release, replace
 
-    if arguments.old == arguments.new:
-        raise BadUsage("OLD and NEW are the same address", "NEW")
-    consent.require_root("another address")
-    deadline = Deadline(ASKS_S)
-    nodes = Nodes(pacemaker.Cluster({}).node_name(deadline), streams.environ)
-    context = terminal.context(arguments, streams)
-    guest = reboot.find(context, arguments.guest)
-    if guest.is_busy or not guest.answers:
-        why = "is being migrated or backed up" if guest.is_busy else "has no agent"
-        raise Refused(f"{guest.name} {why}: qemu-guest-agent does not answer there")
-    inside = Inside(guest, nodes)
-    streams.progress(f"asking {guest.name}")
-    seen = address.look(arguments.old, arguments.new, inside)
-    if arguments.release:
-        return _release(seen, inside, nodes, arguments, streams)
-    against = list(address.obstacles(guest.name, arguments.old, arguments.new, seen))
-    if against:
-        return _refused(against, arguments, streams)
-    wanted = address.exchange(
-        arguments.old, arguments.new, seen, arguments.wait, 60 * arguments.keep
+    guest, old, rest_s = arguments.guest, arguments.old, arguments.keep * MINUTE
+    request = AddressRequest(
+        guest, old, arguments.new, arguments.wait, rest_s, not arguments.yes
     )
-    if not arguments.json:
-        _describe(wanted, seen, arguments.guest, streams)
-    if arguments.dry_run:
-        return _ended(wanted, [], arguments, streams, is_done=False)
-    if not consent.is_given("Try the new address?", arguments, streams):
-        streams.say("nothing was changed")
-        return NO
-    with claim.held("address", nodes, arguments.wait + MARGIN_S):
-        reboot.require_unchanged(context, guest)
-        seen = address.look(arguments.old, arguments.new, inside)
-        against = list(address.obstacles(guest.name, wanted.old, wanted.new, seen))
-        if against:  # somebody else has been faster than the answer
-            return _refused(against, arguments, streams)
-        return _conduct(wanted, inside, nodes, arguments, streams)
-
-
-def _release(
-    seen: Seen,
-    inside: Inside,
-    nodes: Nodes,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> int:
-    """Remove the old address before its time is over."""
-    from vmha.heartbeat.guests import address
-    from vmha.heartbeat.operation import claim
-
-    guest, old, new = arguments.guest, arguments.old, arguments.new
-    against = list(address.needed(guest, old, new, seen))
-    if not (against or arguments.dry_run):
-        if not consent.is_given(f"{old} is unused now. Remove it?", arguments, streams):
-            streams.say("nothing was changed")
-            return NO
-        with claim.held("address", nodes, MARGIN_S):
-            against = address.release(guest, old, new, inside)
-    if against:
-        return _refused(against, arguments, streams)
+    context = terminal.context(arguments, streams, partial(_show, arguments, streams))
+    action = release if arguments.release else replace
+    outcome = action(context, request, terminal.consent(arguments, streams))
+    refused = [refusal.as_json() for refusal in outcome.refusals]
+    answer = {"guest": guest, "done": bool(outcome.result), "refused": refused}
+    if not (arguments.release or refused):
+        answer.update(outcome.plan.facts, answers=[])
+    if isinstance(outcome.result, Trial):
+        answer.update(done=outcome.result.is_kept, answers=outcome.result.reached)
     if arguments.json:
-        streams.json({"guest": guest, "done": not arguments.dry_run, "refused": []})
+        streams.json(answer)
+    elif refused:
+        terminal.refused(outcome.refusals, streams)
     elif arguments.dry_run:
-        streams.line(f"{old} is unused now. Nothing was changed (--dry-run).")
-    else:
+        unused = f"{old} is unused now. " if arguments.release else ""
+        streams.line(f"{unused}Nothing was changed (--dry-run).")
+    elif arguments.release:
         streams.line(f"Done. {guest} no longer has {old}.")
-    return 0
-
-
-def _conduct(
-    wanted: Exchange,
-    inside: Inside,
-    nodes: Nodes,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> int:
-    from vmha.heartbeat.guests import address
-
-    names = _members()
-
-    def reach(one: str) -> list[str]:
-        streams.progress(f"asking who reaches {one}")
-        return address.answering(one, nodes, names)
-
-    def is_confirmed(before: list[str], reached: list[str]) -> bool:
-        return _is_confirmed(wanted, before, reached, arguments, streams)
-
-    reached, is_kept = address.conduct(wanted, inside, reach, is_confirmed)
-    return _ended(wanted, reached, arguments, streams, is_kept)
-
-
-def _members() -> list[str]:
-    from vmha.agents.cib import Configuration
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.live import Cluster
-
-    return sorted(Configuration(Cluster({}).read(Deadline(ASKS_S))).members)
-
-
-def _is_confirmed(
-    wanted: Exchange,
-    before: list[str],
-    reached: list[str],
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> bool:
-    """Return whether the new address works, and an administrator says so."""
-    if reached:
-        streams.say(f"{wanted.new} answers {', '.join(reached)}")
-    elif before:
-        names = ", ".join(before)
-        streams.say(f"no node reaches {wanted.new}, but {names} can reach {wanted.old}")
-        return False
-    else:
-        streams.say(f"no node can reach {wanted.old} or {wanted.new}: try it yourself")
-        if arguments.yes:
-            streams.say("without --yes you can confirm it")
-            return False
-    question = (
-        f"Keep {wanted.new}? Otherwise it goes within "
-        f"{duration(wanted.wait_s, exact=True)}."
-    )
-    return consent.is_given(question, arguments, streams)
-
-
-def _describe(wanted: Exchange, seen: Seen, guest: str, streams: Streams) -> None:
-    from vmha.heartbeat.clusterfile.guesses import listed
-
-    device = wanted.place.device
-    streams.line(f"{guest}, {device}: {wanted.old} → {wanted.new}")
-    streams.line(f"  also in {', '.join(wanted.files)}")
-    streams.line("  takes a few seconds until you can confirm it")
-    if seen.ports:
-        ports = listed(map(str, seen.ports))
-        streams.line(f"  {wanted.old} is in use now (ports: {ports})")
-
-
-def _refused(
-    against: list[Refusal], arguments: argparse.Namespace, streams: Streams
-) -> int:
-    if arguments.json:
-        reasons = [one.as_json() for one in against]
-        streams.json({"guest": arguments.guest, "done": False, "refused": reasons})
-        return NO
-    for one in against:
-        streams.say(f"refused: {one.text}")
-    streams.say("nothing was changed")
-    return NO
-
-
-def _ended(
-    wanted: Exchange,
-    reached: list[str],
-    arguments: argparse.Namespace,
-    streams: Streams,
-    is_done: bool,
-) -> int:
-    if arguments.json:
-        found = {**wanted._asdict(), "place": wanted.place._asdict()}
-        answer = {"guest": arguments.guest, "done": is_done, "refused": []}
-        streams.json({**answer, **found, "answers": reached})
-    elif arguments.dry_run:
-        streams.line("Nothing was changed (--dry-run).")
-    elif is_done:
+    elif answer["done"]:
         streams.line(
-            f"Done. {wanted.old} stays for "
-            f"{duration(arguments.keep * MINUTE, exact=True)}. Change it where else "
-            "it is used: in DNS, in /etc/hosts, in the settings of services."
+            f"Done. {old} stays for {duration(rest_s, exact=True)}. Update other "
+            "references to it: in DNS, in /etc/hosts, in the settings of services."
         )
     else:
-        streams.say(f"not confirmed: {arguments.guest} has {wanted.old} as before")
-    return 0 if is_done or arguments.dry_run else NO
+        streams.say(f"not confirmed: {guest} has {old} as before")
+    return 0 if answer["done"] or (arguments.dry_run and not refused) else terminal.NO
+
+
+def _show(
+    arguments: argparse.Namespace, streams: Streams, plan: Plan[AddressPlan]
+) -> None:
+    if plan.refusals or arguments.release:
+        return
+    state, old = plan.details.state, arguments.old
+    device = state.addresses[old].device
+    streams.line(f"{arguments.guest}, {device}: {old} → {arguments.new}")
+    streams.line(f"  also in {', '.join(state.files)}")
+    streams.line("  takes a few seconds until you can confirm it")
+    if state.ports:
+        streams.line(f"  {old} is in use now (ports: {listed(map(str, state.ports))})")

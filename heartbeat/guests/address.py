@@ -1,6 +1,6 @@
 """Another IP address for a running guest: the new one is tried before the old one goes.
 
-Called by ``command.address``. The kernel of the guest removes an address by itself when
+Called by ``api.address``. The kernel of the guest removes an address by itself when
 its lifetime ends (ip-address(8), ``valid_lft``). So the new one is added for two
 minutes. If nobody confirms it, also because the command or its node has died, it goes,
 and the guest's configuration was never touched. With the confirmation it becomes
@@ -20,7 +20,6 @@ import shlex
 from functools import partial
 from typing import NamedTuple
 
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.parallel import together
@@ -33,10 +32,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
-    from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.guests.guest_agent import Inside
+    from vmha.heartbeat.guests.guest_agent import GuestAgent
+    from vmha.heartbeat.operation.context import Context
 
-STEP_S = 30.0
 FOREVER_S = 2**32 - 1  # as the kernel has it
 FOLDERS = (
     "/etc/network",
@@ -109,7 +107,7 @@ PING = "ping -c 2 -W 2 {} >/dev/null 2>&1 && echo yes || :"
 _ADDRESS = re.compile(r"^\d+: (\S+) +inet ([\d.]+)/(\d+) .*valid_lft (forever|\d+)")
 
 
-class Held(NamedTuple):
+class Assignment(NamedTuple):
     """An address that a guest has: where, and for how many seconds."""
 
     device: str
@@ -117,14 +115,14 @@ class Held(NamedTuple):
     valid_s: int = FOREVER_S
 
 
-class Seen(NamedTuple):
+class AddressState(NamedTuple):
     """The addresses in a guest, and the files there that have the old one.
 
     ``is_used``: another machine has the new one. ``ports`` are those of the old one
     that have a connection, or a service that is bound to this address.
     """
 
-    addresses: Mapping[str, Held]
+    addresses: Mapping[str, Assignment]
     files: tuple[str, ...]
     is_used: bool
     ports: tuple[int, ...] = ()
@@ -140,7 +138,7 @@ class Exchange(NamedTuple):
 
     old: str
     new: str
-    place: Held
+    place: Assignment
     files: tuple[str, ...]
     wait_s: int
     rest_s: int
@@ -174,36 +172,40 @@ def _socket(address: str) -> str:
     return f"^ *[0-9]+: [0F]*({packed.hex()}|{packed[::-1].hex()}):".upper()
 
 
-def look(old: str, new: str, inside: Inside) -> Seen:
+def look(old: str, new: str, agent: GuestAgent) -> AddressState:
     """Return what a guest has; raises AgentError if its agent does not say."""
     own, folders = shlex.quote(_pattern(old)), " ".join(FOLDERS)
     socket = shlex.quote(_socket(old))
     script = LOOK.format(own=own, folders=folders, new=new, socket=socket)
-    return read(inside.run(script, Deadline(STEP_S)))
+    return read(agent.run(script))
 
 
-def read(text: str) -> Seen:
+def read(text: str) -> AddressState:
     """Read the answer to LOOK."""
     addresses, files, is_used = {}, [], False
     for line in text.splitlines():
-        found = _ADDRESS.match(line)
-        if found is not None:
-            device, address, prefix, valid = found.groups()
+        match = _ADDRESS.match(line)
+        if match is not None:
+            device, address, prefix, valid = match.groups()
             valid_s = FOREVER_S if valid == "forever" else int(valid)
-            addresses[address] = Held(device.partition("@")[0], int(prefix), valid_s)
+            addresses[address] = Assignment(
+                device.partition("@")[0], int(prefix), valid_s
+            )
         elif line.startswith("file "):
             files.append(line.partition(" ")[2])
         elif line.startswith("neighbour "):
             is_used = " lladdr " in line and "FAILED" not in line
-    ports = {int(one, 16) for one in re.findall(r"(?m)^port ([0-9A-F]+)$", text)}
-    return Seen(addresses, tuple(sorted({*files})), is_used, tuple(sorted(ports)))
+    ports = {int(port, 16) for port in re.findall(r"(?m)^port ([0-9A-F]+)$", text)}
+    return AddressState(
+        addresses, tuple(sorted({*files})), is_used, tuple(sorted(ports))
+    )
 
 
-def obstacles(guest: str, old: str, new: str, seen: Seen) -> Iterator[Refusal]:
+def obstacles(guest: str, old: str, new: str, state: AddressState) -> Iterator[Refusal]:
     """Yield what speaks against the exchange."""
-    place, present = seen.addresses.get(old), seen.addresses.get(new)
+    place, present = state.addresses.get(old), state.addresses.get(new)
     if place is None:
-        text = f"{guest} has no address {old} (it has {listed(seen.addresses)})"
+        text = f"{guest} has no address {old} (it has {listed(state.addresses)})"
         yield Refusal("no-address", text)
         return
     network = ipaddress.ip_interface(f"{old}/{place.prefix}").network
@@ -211,66 +213,62 @@ def obstacles(guest: str, old: str, new: str, seen: Seen) -> Iterator[Refusal]:
     if place.valid_s < FOREVER_S:
         text = f"{old} has a lifetime, so it is from DHCP, or about to be replaced"
         yield Refusal("not-permanent", f"{text}: change it where it comes from")
-    elif not seen.files:
+    elif not state.files:
         text = f"no file in {guest} has {old}, so {new} would be lost at the next start"
         yield Refusal("not-configured", f"{text} (looked in {', '.join(FOLDERS)})")
     if ipaddress.ip_address(new) not in network or ipaddress.ip_address(new) in ends:
         text = f"{new} is no address for a machine in {network}, the network of {old}"
         yield Refusal("other-network", text)
-    elif seen.is_used:
+    elif state.is_used:
         yield Refusal("address-used", f"another machine already has {new}")
     elif present is not None and present.valid_s == FOREVER_S:
         yield Refusal("address-used", f"{guest} already has {new}")
 
 
-def needed(guest: str, old: str, new: str, seen: Seen) -> Iterator[Refusal]:
+def needed(guest: str, old: str, new: str, state: AddressState) -> Iterator[Refusal]:
     """Yield why the old address must stay until its time is over."""
-    place, present = seen.addresses.get(old), seen.addresses.get(new)
+    place, present = state.addresses.get(old), state.addresses.get(new)
     is_kept = present is not None and present.valid_s == FOREVER_S
     if place is None:
         yield Refusal("no-address", f"{guest} has no address {old}")
-    elif place.valid_s == FOREVER_S or seen.files or not is_kept:
+    elif place.valid_s == FOREVER_S or state.files or not is_kept:
         yield Refusal("not-confirmed", f"{new} has not replaced {old} in {guest}")
-    elif seen.ports:
-        text = f"{old} is still in use (ports: {listed(map(str, seen.ports))})"
+    elif state.ports:
+        text = f"{old} is still in use (ports: {listed(map(str, state.ports))})"
         yield Refusal(
             "in-use", f"{text}; it goes by itself in {duration(place.valid_s)}"
         )
 
 
-def release(guest: str, old: str, new: str, inside: Inside) -> list[Refusal]:
-    """Look again, and remove the old address; return what speaks against it instead."""
-    seen = look(old, new, inside)
-    against = list(needed(guest, old, new, seen))
-    if not against:
-        held = seen.addresses[old]
-        script = RELEASE.format(
-            old=old, device=shlex.quote(held.device), prefix=held.prefix
-        )
-        inside.run(script, Deadline(STEP_S))
-    return against
+def release(old: str, place: Assignment, agent: GuestAgent) -> None:
+    """Remove the old address now; the guest refuses one that was not replaced."""
+    device = shlex.quote(place.device)
+    agent.run(RELEASE.format(old=old, device=device, prefix=place.prefix))
 
 
-def exchange(old: str, new: str, seen: Seen, wait_s: int, rest_s: int) -> Exchange:
+def exchange(
+    old: str, new: str, state: AddressState, wait_s: int, rest_s: int
+) -> Exchange:
     """Return the exchange; an address that is about to go does not go sooner for it."""
-    present, place = seen.addresses.get(new), seen.addresses[old]
+    present, place = state.addresses.get(new), state.addresses[old]
     if present is None:
-        return Exchange(old, new, place, seen.files, wait_s, rest_s)
+        return Exchange(old, new, place, state.files, wait_s, rest_s)
     wait_s = max(wait_s, present.valid_s)
-    return Exchange(old, new, place, seen.files, wait_s, rest_s, is_back=True)
+    return Exchange(old, new, place, state.files, wait_s, rest_s, is_back=True)
 
 
-def answering(address: str, nodes: Nodes, names: Sequence[str]) -> list[str]:
+def answering(context: Context, names: Sequence[str], address: str) -> list[str]:
     """Return the nodes that reach an address."""
-    limit, script = Deadline(STEP_S), PING.format(address)
-    asked = {name: partial(nodes.run, name, script, limit) for name in names}
-    found = together(asked, limit)
-    return [n for n in names if isinstance(found[n], str) and "yes" in str(found[n])]
+    context.progress(f"asking who reaches {address}")
+    limit, script = context.deadline(), PING.format(address)
+    pings = {name: partial(context.nodes.run, name, script, limit) for name in names}
+    replies = together(pings, limit)
+    return [n for n in names if isinstance(text := replies[n], str) and "yes" in text]
 
 
-def conduct(
+def execute(
     exchange: Exchange,
-    inside: Inside,
+    agent: GuestAgent,
     reach: Callable[[str], list[str]],
     is_confirmed: Callable[[list[str], list[str]], bool],
 ) -> tuple[list[str], bool]:
@@ -285,29 +283,29 @@ def conduct(
     before = reach(exchange.old)
     is_open = True
     try:
-        inside.run(exchange.script(TRY), Deadline(STEP_S))
+        agent.run(exchange.script(TRY))
         reached = reach(exchange.new)
         if is_confirmed(before, reached):
             is_open = False
-            _keep(exchange, inside)
+            _keep(exchange, agent)
             return reached, True
     finally:
         if is_open:
             with uninterrupted():
-                _drop(exchange, inside)
+                _drop(exchange, agent)
     return reached, False
 
 
-def _keep(exchange: Exchange, inside: Inside) -> None:
+def _keep(exchange: Exchange, agent: GuestAgent) -> None:
     """Make the new address permanent, and the old one temporary.
 
     The new one is taken back only if the guest has certainly not kept it: afterwards it
     is the only one in the guest's configuration.
     """
     try:
-        inside.run(exchange.script(KEEP), Deadline(STEP_S))
+        agent.run(exchange.script(KEEP))
     except Failed:
-        _drop(exchange, inside)
+        _drop(exchange, agent)
         raise
     except AgentError as error:
         raise Unreachable(
@@ -317,9 +315,9 @@ def _keep(exchange: Exchange, inside: Inside) -> None:
         ) from error
 
 
-def _drop(exchange: Exchange, inside: Inside) -> None:
+def _drop(exchange: Exchange, agent: GuestAgent) -> None:
     """Take the new address away now; if the guest does not answer, it goes later."""
     if exchange.is_back:
         return
     with contextlib.suppress(AgentError):
-        inside.run(exchange.script(DROP), Deadline(STEP_S))
+        agent.run(exchange.script(DROP))

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.guests.running import Guest
+    from vmha.heartbeat.operation.context import Context
 
 SHELL = "/bin/sh"
 POLL_S = 0.3
@@ -30,19 +30,20 @@ class Failed(Refused):
     """A program in the guest has ended, and has failed."""
 
 
-class Inside:
-    """The inside of a running guest."""
+class GuestAgent:
+    """The agent in a running guest."""
 
-    def __init__(self, guest: Guest, nodes: Nodes) -> None:
+    def __init__(self, context: Context, guest: Guest) -> None:
+        self._context = context
         self._guest = guest
-        self._nodes = nodes
 
-    def run(self, script: str, deadline: Deadline) -> str:
+    def run(self, script: str) -> str:
         """Return what a shell script prints there.
 
         Raises Failed if it has failed. With any other AgentError it is unknown whether
         it ran: an agent that is slow to answer may have begun.
         """
+        deadline = self._context.deadline()
         words = {"path": SHELL, "arg": ["-c", PATH + script], "capture-output": True}
         process = self._ask("guest-exec", words, deadline)["pid"]
         status = self._ended(process, deadline)
@@ -64,7 +65,7 @@ class Inside:
     def _ask(self, what: str, words: dict[str, Any], deadline: Deadline) -> Any:
         guest = self._guest
         script = virsh.agent_command(guest.uri, guest.domain, what, words)
-        return virsh.agent_reply(self._nodes.run(guest.node, script, deadline))
+        return virsh.agent_reply(self._context.nodes.run(guest.node, script, deadline))
 
 
 def _text(status: dict[str, Any], name: str) -> str:

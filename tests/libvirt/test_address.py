@@ -17,10 +17,10 @@ from lab.waiting import until
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.guests import address
-from vmha.heartbeat.guests import running as reboot
+from vmha.heartbeat.guests import address, running
 from vmha.heartbeat.guests.address import Exchange
-from vmha.heartbeat.guests.guest_agent import Inside
+from vmha.heartbeat.guests.guest_agent import GuestAgent
+from vmha.heartbeat.operation.context import Context
 
 BRIDGE, NODE = "lan6", "192.0.2.1"
 OLD, NEW = "192.0.2.5", "192.0.2.50"
@@ -80,21 +80,22 @@ def reaches(host: Host, *addresses: str) -> bool:
 def test_a_new_address_goes_by_itself_or_is_confirmed_and_kept(
     alpha: Host, administered: Guest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    nodes, name = Alpha(alpha), administered.name
-    inside = Inside(reboot.Guest(name, alpha.name, name), nodes)
+    context, name = Context({}), administered.name
+    context.nodes = Alpha(alpha)
+    agent = GuestAgent(context, running.Guest(name, alpha.name, name))
     until(60, lambda: answers(alpha, name), "its agent does not answer")
     until(30, lambda: reaches(alpha, OLD), "it does not answer pings")
-    used = address.look(OLD, NODE, inside)
+    used = address.look(OLD, NODE, agent)
     found = [one.code for one in address.obstacles(name, OLD, NODE, used)]
     assert found == ["address-used"]
 
     def exchange(wait_s: int, rest_s: int) -> Exchange:
-        seen = address.look(OLD, NEW, inside)
-        assert list(address.obstacles(name, OLD, NEW, seen)) == []
-        return address.exchange(OLD, NEW, seen, wait_s, rest_s)
+        state = address.look(OLD, NEW, agent)
+        assert list(address.obstacles(name, OLD, NEW, state)) == []
+        return address.exchange(OLD, NEW, state, wait_s, rest_s)
 
     def reach(one: str) -> list[str]:
-        return address.answering(one, nodes, [alpha.name])
+        return address.answering(context, [alpha.name], one)
 
     def killed(before: list[str], reached: list[str]) -> bool:
         assert before == [alpha.name]  # on a slow machine the new one is gone again
@@ -103,21 +104,25 @@ def test_a_new_address_goes_by_itself_or_is_confirmed_and_kept(
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
-        address.conduct(exchange(wait_s=8, rest_s=1), inside, reach, killed)
+        address.execute(exchange(wait_s=8, rest_s=1), agent, reach, killed)
     until(60, lambda: not reaches(alpha, NEW), "it does not go by itself")
 
     disk = alpha.path(administered.disk)
     assert NEW.encode() not in disk.read_bytes()
     kept = exchange(wait_s=300, rest_s=4)
-    assert address.conduct(kept, inside, reach, lambda *_: True)[1]
+    assert address.execute(kept, agent, reach, lambda *_: True)[1]
     until(30, lambda: reaches(alpha, NEW), "the new one does not answer")
     until(60, lambda: not reaches(alpha, OLD), "the old one does not go")
     until(30, lambda: reaches(alpha, NEW), "the new one does not answer")
     until(30, lambda: NEW.encode() in disk.read_bytes(), "it is not written down")
 
-    back = address.exchange(NEW, OLD, address.look(NEW, OLD, inside), 300, 3600)
-    assert address.release(name, NEW, OLD, inside), "nothing has replaced it yet"
-    assert address.conduct(back, inside, reach, lambda *_: True)[1]
-    assert address.release(name, NEW, OLD, inside) == []
+    def needed() -> list[object]:
+        return list(address.needed(name, NEW, OLD, address.look(NEW, OLD, agent)))
+
+    back = address.exchange(NEW, OLD, address.look(NEW, OLD, agent), 300, 3600)
+    assert needed(), "nothing has replaced it yet"
+    assert address.execute(back, agent, reach, lambda *_: True)[1]
+    assert needed() == []
+    address.release(NEW, back.place, agent)
     until(30, lambda: reaches(alpha, OLD), "the confirmed one went as well")
     assert not reaches(alpha, NEW)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import base64
+import json
+
 from lxml import etree
 
 from lab.clusters.context import FakeContext
@@ -20,6 +23,15 @@ answers=yes
 definition=
 <domain type='kvm'><name>web 1</name><uuid>12ab</uuid>
 <on_reboot>restart</on_reboot></domain>
+"""
+OLD, NEW = "10.0.0.5", "10.0.0.9"
+SEEN = f"""\
+2: eth0    inet {OLD}/24 scope global eth0\\       valid_lft forever
+file /etc/network/interfaces
+"""
+KEPT = f"""\
+2: eth0    inet {OLD}/24 scope global eth0\\       valid_lft 3000sec
+2: eth0    inet {NEW}/24 scope global eth0\\       valid_lft forever
 """
 
 
@@ -64,4 +76,34 @@ def reboot(*_):
     return Case(context, ["reboot", "web1", "--yes"], lambda: bool(context.records))
 
 
-CASES = {"Reboot": reboot}
+class Network(Cluster):
+    """A guest's agent, and the addresses that n2 reaches."""
+
+    def __init__(self, seen=SEEN):
+        super().__init__()
+        self.reached, self.seen, self.ran = [OLD, NEW], seen, []
+
+    def carry_out(self, node, script):
+        if script.startswith("ping"):
+            return "yes" * (node == "n2" and any(a in script for a in self.reached))
+        if "guest-exec-status" not in script:
+            steps = {"neighbour": "look", "trap": "keep", "delete": "drop", "": "try"}
+            step = next(name for word, name in steps.items() if word in script)
+            if step != "look":
+                self.context.effect(step)
+            self.ran.append(step)
+        output = base64.b64encode(self.seen.encode()).decode()
+        status = {"pid": 1, "exited": True, "exitcode": 0, "out-data": output}
+        return json.dumps({"return": status})
+
+
+def address(seen, last, *flags):
+    network, words = Network(seen), ["address", "web1", OLD, NEW, "--yes", *flags]
+    return Case(network.context, words, lambda: network.ran[-1:] == [last])
+
+
+CASES = {
+    "Reboot": reboot,
+    "ReplaceAddress": lambda *_: address(SEEN, "keep"),
+    "ReleaseAddress": lambda *_: address(KEPT, "drop", "--release"),
+}

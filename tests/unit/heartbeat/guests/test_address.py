@@ -9,11 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.guests import address
-from vmha.heartbeat.guests.address import Exchange, Held
-from vmha.heartbeat.guests.guest_agent import Failed, Inside
+from vmha.heartbeat.guests.address import Assignment, Exchange
+from vmha.heartbeat.guests.guest_agent import Failed, GuestAgent
 
 OLD, NEW = "10.0.0.5", "10.0.0.9"
 HAS = "1: lo    inet 127.0.0.1/8 scope host lo\\       valid_lft forever preferred_lft"
@@ -45,17 +44,17 @@ OWN = f"2: eth0    inet {NEW}/24 scope global secondary eth0\\       valid_lft "
 def test_what_speaks_against_a_new_address_is_found_first(
     text: str, new: str, expected: list[str]
 ) -> None:
-    seen = address.read(text)
-    assert [one.code for one in address.obstacles("web1", OLD, new, seen)] == expected
+    state = address.read(text)
+    assert [one.code for one in address.obstacles("web1", OLD, new, state)] == expected
 
 
 def test_an_address_that_is_about_to_go_does_not_go_sooner() -> None:
-    seen = address.read(FOREVER + FILE + OWN + "3000sec preferred_lft 0sec")
-    found = address.exchange(OLD, NEW, seen, 120, 3600)
-    place = Held("eth0", 24)
-    assert found == Exchange(OLD, NEW, place, seen.files, 3000, 3600, is_back=True)
+    state = address.read(FOREVER + FILE + OWN + "3000sec preferred_lft 0sec")
+    found = address.exchange(OLD, NEW, state, 120, 3600)
+    place = Assignment("eth0", 24)
+    assert found == Exchange(OLD, NEW, place, state.files, 3000, 3600, is_back=True)
     guest = Guest()
-    address.conduct(found, guest, lambda one: [one], lambda *_: False)
+    address.execute(found, guest, lambda one: [one], lambda *_: False)
     assert guest.ran == ["try"]
 
 
@@ -77,14 +76,14 @@ def test_in_a_file_only_this_address_changes(
 ) -> None:
     file = tmp_path / "Wired connection 1"
     file.write_text(before)
-    one = Exchange(OLD, NEW, Held("eth0", 24), (str(file),), 1, 1)
+    one = Exchange(OLD, NEW, Assignment("eth0", 24), (str(file),), 1, 1)
     (edit,) = (x for x in one.script(address.KEEP).splitlines() if "sed -E" in x)
     script = f'file="{file}"; {edit}; mv "$file.vmha-new" "$file"'
     subprocess.run(["sh", "-ec", script], check=True)
     assert file.read_text() == after
 
 
-class Guest(Inside):
+class Guest(GuestAgent):
     """A guest that notes the scripts it gets, and fails one of them."""
 
     def __init__(self, fails: str = "", failure: type[Exception] = Failed) -> None:
@@ -92,8 +91,7 @@ class Guest(Inside):
         self._fails = fails
         self._failure = failure
 
-    def run(self, script: str, deadline: Deadline) -> str:
-        assert not deadline.expired()
+    def run(self, script: str) -> str:
         (name,) = (n for n, word in SCRIPTS.items() if word in script)
         self.ran.append(name)
         if name == self._fails:
@@ -101,7 +99,9 @@ class Guest(Inside):
         return ""
 
 
-WANTED = Exchange(OLD, NEW, Held("eth0", 24), ("/etc/network/interfaces",), 120, 60)
+WANTED = Exchange(
+    OLD, NEW, Assignment("eth0", 24), ("/etc/network/interfaces",), 120, 60
+)
 SCRIPTS = {"try": "preferred_lft 0\nrouter", "keep": "trap", "drop": "delete"}
 
 
@@ -130,17 +130,16 @@ def test_without_a_confirmation_the_new_address_goes(
 
     is_kept = False
     with contextlib.suppress(KeyboardInterrupt, AgentError):
-        _, is_kept = address.conduct(WANTED, guest, lambda one: [one], is_confirmed)
+        _, is_kept = address.execute(WANTED, guest, lambda one: [one], is_confirmed)
     assert guest.ran == ran
     assert is_kept == (ran == ["try", "keep"] and not guest._fails)
 
 
 def test_the_sockets_of_the_old_address_are_found_in_the_kernel() -> None:
     class Here(Guest):
-        def run(self, script: str, deadline: Deadline) -> str:
+        def run(self, script: str) -> str:
             words = ["sh", "-c", f"ip() {{ :; }}; ping() {{ :; }}\n{script}"]
-            limit_s = deadline.remaining_s()
-            return subprocess.check_output(words, text=True, timeout=limit_s)
+            return subprocess.check_output(words, text=True, timeout=30)
 
     with socket.create_server(("127.171.5.9", 0)) as server:
         own, port = server.getsockname()
