@@ -157,6 +157,14 @@ class Cluster:
         words = ["attrd_updater", "--name", name, "--update", value]
         self._run(words, deadline)
 
+    def set_permanent_attribute(
+        self, node: str, name: str, value: str | None, deadline: Deadline
+    ) -> None:
+        """Set an attribute of a node in the configuration; None deletes it."""
+        which = ["--node", node, "--name", name, "--lifetime", "forever"]
+        change = ["--delete"] if value is None else ["--update", value]
+        self._run(["crm_attribute", *which, *change], deadline)
+
     def set_private_attribute(self, name: str, value: str, deadline: Deadline) -> None:
         """Set an attribute of this node that other nodes can read; not in the CIB."""
         words = ["attrd_updater", "--name", name, "--update", value, "--private"]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import sys
 
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -24,8 +25,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do it; 0 also for a step that was refused, for that is an answer."""
-    from vmha.heartbeat.guests.resize.asking import answered
+    from vmha.heartbeat.api.node_hardware import node_hardware
 
-    del arguments
-    streams.json(answered(sys.stdin.read()))
+    streams.json(node_hardware(terminal.context(arguments, streams), sys.stdin.read()))
     return 0

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections.abc import Iterator, Mapping
+from functools import partial
 
-from vmha.heartbeat.command import amounts, consent, hardware
+from vmha.heartbeat.command import amounts, consent, terminal
 from vmha.heartbeat.operation.errors import BadUsage
-from vmha.heartbeat.text.sizes import MEANT_AS_GIB, MIB
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import MEANT_AS_GIB, MIB, of_mib, size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.heartbeat.api.resize import Failure
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.guests.resize.asking import Nodes
-    from vmha.heartbeat.guests.resize.change import Asked
     from vmha.heartbeat.guests.resize.journal import Change
-    from vmha.heartbeat.guests.resize.situation import Known
+    from vmha.heartbeat.guests.resize.plan import ResizePlan
+    from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\
 Give a running guest more or fewer processors, more or less memory, larger disks, or
@@ -37,9 +40,17 @@ EXAMPLES = """\
   vmha resize web1 --remove-card 52:54:00:12:34:56
   vmha resize web1 --undo                   # after an interruption"""
 
-NO = 1
 MOST = 10**8  # MiB, as in a cluster file
 MAC = r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}"  # an odd first byte is for a group
+_WORDS: Mapping[str, tuple[str, float]] = {
+    "quota": ("{:g} % of a processor each", 1000),
+    "shares": ("weight {:g}", 1),
+    "total_bytes_sec": ("{:g} MiB/s", MIB),
+    "total_iops_sec": ("{:g} requests/s", 1),
+    "inbound.average": ("{:g} Mbit/s in", 125),
+    "outbound.average": ("{:g} Mbit/s out", 125),
+}
+"""A limit by libvirt's name, in words, and how many of its units are one of ours."""
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -139,8 +150,8 @@ def _mac(text: str) -> str:
 
 
 def _card(text: str) -> tuple[str, str, str, str]:
-    """Return the fields of ``cards.Wanted``."""
-    from vmha.heartbeat.guests.resize.cards import KINDS, MODELS
+    """Return the fields of ``cards.NewCard``."""
+    from vmha.heartbeat.api.resize import KINDS, MODELS
 
     given = dict(part.partition("=")[::2] for part in text.split(","))
     kinds = [kind for kind in KINDS if given.get(kind)]
@@ -161,118 +172,108 @@ def _card(text: str) -> tuple[str, str, str, str]:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the change, ask, and make it."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.command.plan import shown
-    from vmha.heartbeat.guests.resize import situation
-    from vmha.heartbeat.guests.resize.cards import Wanted
+    from vmha.heartbeat.api.resize import HardwareRequest, NewCard, Resize, resize, undo
 
+    context = terminal.context(arguments, streams, partial(_show, streams))
     if arguments.undo and arguments.dry_run:
         raise BadUsage("--undo has no dry run: leave out one of them", "--dry-run")
-    asked = None if arguments.undo else _asked(arguments)
-    consent.require_root("a resize")
-    nodes = hardware.nodes_of(streams)
-    if asked is None:
-        return _undo(arguments, nodes, streams)
-    hardware.refuse_unfinished()
-    streams.progress("asking the cluster and its nodes")
-    known = situation.look(
-        arguments.guest,
-        asked,
-        nodes,
-        arguments.tolerate,
-        Deadline(hardware.ASKS_S),
-        shown(streams),
-        tuple(Wanted(*one) for one in arguments.add_card),
-    )
-    if not arguments.json and not (known.refusals and known.change.is_empty):
-        _describe(known, streams)
-    if any(not (one.can_force and arguments.force) for one in known.refusals):
-        return _refused(known, arguments, streams)
-    if known.change.is_empty or arguments.dry_run:
-        return _ended(known.change, arguments, streams, is_done=known.change.is_empty)
-    if not consent.is_given("Make this change?", arguments, streams):
-        streams.say("nothing was changed")
-        return NO
-
-    def failed(reason: str, left: list[str]) -> None:
-        _failed(reason, left, arguments, streams)
-
-    if not hardware.conduct(known, nodes, streams, failed, "resize"):
-        return NO
-    return _ended(known.change, arguments, streams, is_done=True)
-
-
-def _asked(arguments: argparse.Namespace) -> Asked:
-    from vmha.heartbeat.guests.resize.change import Asked
-
-    size = arguments.cpu is not None or arguments.memory is not None
-    if not (size or arguments.disk or arguments.add_card or arguments.remove_card):
+    if arguments.undo:
+        return _undone(arguments, streams, undo(context, arguments.guest))
+    disks, removed = dict(arguments.disk), tuple(dict.fromkeys(arguments.remove_card))
+    asked = HardwareRequest(arguments.cpu, arguments.memory, disks, removed=removed)
+    cards = tuple(NewCard(*card) for card in arguments.add_card)
+    if asked == HardwareRequest() and not cards:
         text = "give at least one of --cpu, --memory, --disk, --add-card, --remove-card"
         raise BadUsage(text, "--cpu")
-    return Asked(
-        arguments.cpu,
-        arguments.memory,
-        dict(arguments.disk),
-        removed=tuple(dict.fromkeys(arguments.remove_card)),
-    )
+    failed = partial(_failed, arguments, streams)
+    request = Resize(arguments.guest, asked, arguments.tolerate, cards, failed)
+    outcome = resize(context, request, terminal.consent(arguments, streams))
+    plan, is_refused = outcome.plan, bool(outcome.refusals)
+    is_done = not is_refused and (plan.is_empty or not arguments.dry_run)
+    if outcome.result:
+        failed(outcome.result)
+    elif arguments.json:
+        refused = [refusal.as_json() for refusal in plan.refusals if is_refused]
+        streams.json({**plan.facts, "done": is_done, "refused": refused})
+    elif is_refused:
+        terminal.refused(outcome.refusals, streams)
+    elif not plan.is_empty:
+        done = "Done. If a cluster file describes this guest, change it there too."
+        streams.line(done if is_done else "Nothing was changed (--dry-run).")
+    return terminal.NO if outcome.result or is_refused else 0
 
 
-def _describe(known: Known, streams: Streams) -> None:
-    """Show what would change."""
-    change = known.change
-    streams.line(f"{change.guest} on {change.node}:")
-    for line in list(hardware.lines(change)) or ["nothing to change"]:
-        streams.line(f"  {line}")
-    if known.is_unconfirmed:
-        streams.line("  (it does not report its memory: check there that it has more)")
-
-
-def _refused(known: Known, arguments: argparse.Namespace, streams: Streams) -> int:
+def _failed(arguments: argparse.Namespace, streams: Streams, failure: Failure) -> None:
     if arguments.json:
-        reasons = [one.as_json() for one in known.refusals]
-        answer = hardware.as_json(known.change)
-        streams.json({**answer, "done": False, "refused": reasons})
-        return NO
-    for one in known.refusals:
-        hint = " (--force accepts it)" if one.can_force else ""
-        streams.say(f"refused: {one.text}{hint}")
-    streams.say("nothing was changed")
-    return NO
+        streams.json({"done": False, **failure._asdict()})
+    else:
+        streams.say(f"the change has failed: {failure.error}")
+        _undone(arguments, streams, failure.not_undone)
 
 
-def _failed(
-    reason: str, left: list[str], arguments: argparse.Namespace, streams: Streams
-) -> None:
-    if arguments.json:
-        streams.json({"done": False, "error": reason, "not_undone": left})
-        return
-    streams.say(f"the change has failed: {reason}")
-    hardware.say_left(arguments.guest, left, streams)
-
-
-def _undo(arguments: argparse.Namespace, nodes: Nodes, streams: Streams) -> int:
-    from vmha.heartbeat.guests.resize.conduct import undo_last
-
-    guest = arguments.guest
-    left = undo_last(guest, nodes.own, streams.environ)
+def _undone(
+    arguments: argparse.Namespace, streams: Streams, left: list[str] | None
+) -> int:
     if arguments.json:
         streams.json({"undone": left == [], "not_undone": left or []})
     elif left is None:
-        streams.say(f"no change of {guest} was interrupted")
+        streams.say(f"no change of {arguments.guest} was interrupted")
     else:
-        hardware.say_left(guest, left, streams)
-    return 0 if left == [] else NO
+        kept = "\n".join(f"not undone: {part}" for part in left)
+        streams.say(kept or f"{arguments.guest} is as it was before")
+    return 0 if left == [] else terminal.NO
 
 
-def _ended(
-    change: Change, arguments: argparse.Namespace, streams: Streams, is_done: bool
-) -> int:
-    if arguments.json:
-        streams.json({**hardware.as_json(change), "done": is_done, "refused": []})
-    elif is_done and not change.is_empty:
-        streams.line(
-            "Done. If a cluster file describes this guest, change it there too."
+def _show(streams: Streams, plan: Plan[ResizePlan]) -> None:
+    if not (plan.refusals and plan.is_empty):
+        show_change(plan.details.change, streams)
+    if plan.details.is_unconfirmed:
+        streams.line("  (it does not report its memory: check there that it has more)")
+
+
+def show_change(change: Change, streams: Streams) -> None:
+    """Show what would change; also for ``limit``."""
+    streams.line(f"{change.guest} on {change.node}:")
+    for line in list(_lines(change)) or ["nothing to change"]:
+        streams.line(f"  {line}")
+
+
+def _lines(change: Change) -> Iterator[str]:
+    """Yield what changes, one line each, and how long it takes."""
+    before, after = change.running
+    if after.cpu != before.cpu:
+        yield f"processors: {before.cpu} → {after.cpu}"
+    if after.memory_kib != before.memory_kib:
+        yield (
+            f"memory: {of_mib(before.memory_kib // 1024)} → "
+            f"{of_mib(after.memory_kib // 1024)}"
         )
-    elif not is_done:
-        streams.line("Nothing was changed (--dry-run).")
-    return 0
+        if after.total_kib == before.total_kib:
+            yield (
+                f"(Pacemaker still counts {of_mib(after.total_kib // 1024)}: the "
+                "guest may get it back without a restart)"
+            )
+    yield from (f"network card {mac}: new" for mac in after.macs)
+    yield from (f"network card {mac}: removed" for mac in before.macs)
+    for place, values in after.limits.items():
+        if values != before.limits.get(place, {}):
+            yield f"limit of {place}: {_limits(values)}"
+    for name, (old, new) in change.disks.items():
+        yield (
+            f"disk {name}: {size(old, exact=True)} → {size(new, exact=True)}, which "
+            "cannot be undone"
+        )
+    differing = [n for n, pair in change.definitions.items() if pair.differs]
+    if differing:
+        yield f"its definition on {', '.join(differing)}"
+    if not change.is_empty:
+        yield f"takes about {duration(change.takes_s)}"
+
+
+def _limits(values: Mapping[str, int]) -> str:
+    """Return the limits of one place for people; other people's by libvirt's names."""
+    parts = []
+    for name, value in values.items():
+        words, unit = _WORDS.get(name, (f"{name} {{:g}}", 1))
+        parts.append(words.format(value / unit))
+    return ", ".join(parts) or "none"

@@ -13,7 +13,7 @@ from lab.hosts.command import CIB, words
 from lab.hosts.host import PATH
 from lab.waiting import until
 
-from vmha.heartbeat.guests.resize.asking import REQUEST, Request
+from vmha.heartbeat.guests.resize.calls import REQUEST, Request
 
 FOREIGN = "vmha-by-hand"
 MIB = 1024 * 1024

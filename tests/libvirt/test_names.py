@@ -19,7 +19,7 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.cluster import site
 from vmha.heartbeat.drill import steps
 from vmha.heartbeat.guests import running
-from vmha.heartbeat.guests.resize.asking import LOOK, REQUEST, Request
+from vmha.heartbeat.guests.resize.calls import LOOK, REQUEST, Request
 from vmha.heartbeat.operations.balance import counters
 
 AWKWARD = "Büro 10,a;id 'b' \"$c\" \\n"

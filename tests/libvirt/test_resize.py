@@ -21,7 +21,7 @@ from lab.images.cache import CACHE
 from lab.images.guest import Guest, Image
 
 from vmha.heartbeat.guests.resize import cards, limits
-from vmha.heartbeat.guests.resize.asking import (
+from vmha.heartbeat.guests.resize.calls import (
     DEFINE,
     GROW,
     LOOK,
@@ -31,8 +31,8 @@ from vmha.heartbeat.guests.resize.asking import (
     RUN,
     Request,
 )
-from vmha.heartbeat.guests.resize.cards import Wanted
-from vmha.heartbeat.guests.resize.change import Asked
+from vmha.heartbeat.guests.resize.cards import NewCard
+from vmha.heartbeat.guests.resize.change import HardwareRequest
 from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.render.model import Limits
 
@@ -205,22 +205,22 @@ def bridged(alpha: Host) -> Iterator[str]:
 
 
 def test_a_card_on_a_bridged_network_goes_and_comes_back(bridged, unstarted):
-    card = cards.made(Wanted("network", bridged), MAC, "0:10")
-    fixed = cards.made(Wanted("network", bridged), FIXED_MAC, "0:11").xml
+    card = cards.made(NewCard("network", bridged), MAC, "0:10")
+    fixed = cards.made(NewCard("network", bridged), FIXED_MAC, "0:11").xml
     unstarted.start(
         card.xml
         + fixed.replace("function=", "multifunction='on' function=")
         + SAME_SLOT
     )
     before = unstarted.hardware()
-    after = Asked(removed=(MAC,)).others(before)
+    after = HardwareRequest(removed=(MAC,)).others(before)
     assert unstarted.ask(RUN, before=before, after=after) == {}
     assert unstarted.hardware().macs == (FIXED_MAC,)
     assert unstarted.ask(RUN, before=after, after=before) == {}
     assert unstarted.hardware().macs == before.macs
 
     # libvirt's own refusal is shown; the guest is not to blame.
-    after = Asked(removed=(FIXED_MAC,)).others(before)
+    after = HardwareRequest(removed=(FIXED_MAC,)).others(before)
     assert "multifunction" in unstarted.ask(RUN, before=before, after=after)["refused"]
 
 
@@ -281,7 +281,9 @@ def test_a_guest_keeps_a_new_card_and_its_limits_after_a_start_and_gives_them_ba
     networks = node.ask(NETWORKS, others=("/nowhere.xml", node.config))
     assert f"bridge {lan}" in networks["links"]
     slot = node.ask(LOOK)["running"]["slots"][0]
-    asked = Asked(added=(cards.made(Wanted("bridge", lan), MAC, slot),), limits=LIMITS)
+    asked = HardwareRequest(
+        added=(cards.made(NewCard("bridge", lan), MAC, slot),), limits=LIMITS
+    )
     before, defined = node.hardware(), node.hardware("definition")
     after, written = asked.others(before), asked.others(defined)
     assert len(limits.effective(after.limits)) == 3

@@ -10,10 +10,10 @@
 - ``margin``       what the forecast says against it; pure
 - ``node``         the steps on one node: its definition, its running guest
 - ``live``         the running guest itself
-- ``asking``       has a node carry out a step, over ssh
-- ``situation``    what is known before the first step
+- ``calls``        has a node carry out a step, over ssh
+- ``plan``         what is known before the first step
 - ``journal``      the change that is under way, as the CIB has it; pure
-- ``conduct``      one change from its first step to its last, or back
+- ``execute``      one change from its first step to its last, or back
 
 A definition may contain secrets, so it never leaves its node: each node changes its
 own. Every step names the hardware before and after it. If it finds neither, somebody

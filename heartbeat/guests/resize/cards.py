@@ -36,7 +36,7 @@ class Card(NamedTuple):
     at: int = 0
 
 
-class Wanted(NamedTuple):
+class NewCard(NamedTuple):
     """A card to be added; ``kind`` is one of KINDS, ``mac`` is "" for a new one."""
 
     kind: str
@@ -120,7 +120,7 @@ def after(
     return (*kept, *new)
 
 
-def made(wanted: Wanted, address: str, slot: str) -> Card:
+def made(wanted: NewCard, address: str, slot: str) -> Card:
     """Return a new card with this hardware address, in this slot ("BUS:SLOT").
 
     With the slot in its definition the card has the same name in the guest after a
@@ -146,7 +146,7 @@ def new_mac(used: Collection[str], draw: Callable[[int], bytes]) -> str:
 
 def obstacles(
     guest: str,
-    wanted: tuple[Wanted, ...],
+    wanted: tuple[NewCard, ...],
     slots: Collection[str],
     nodes: Mapping[str, Networks],
     homes: Collection[str],

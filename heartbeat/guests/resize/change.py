@@ -23,7 +23,7 @@ LARGE_MODULE_KIB, LARGE_GUEST_KIB = 2 * KIB**2, 62 * KIB**2
 probe_memory_block_size). QEMU leaves up to 2 GiB of the addresses below that free."""
 
 
-class Asked(NamedTuple):
+class HardwareRequest(NamedTuple):
     """What is asked for: processors, memory in MiB, disks in bytes; None: as it is.
 
     ``added`` are new network cards, ``removed`` the addresses of others. ``limits`` are
@@ -90,7 +90,14 @@ class Definition(NamedTuple):
     slots: tuple[str, ...] = ()
 
 
-def running_after(asked: Asked, now: Hardware) -> Hardware:
+class Presence(NamedTuple):
+    """What a node has of a guest: None for what is not there."""
+
+    definition: Definition | None
+    running: Running | None
+
+
+def running_after(asked: HardwareRequest, now: Hardware) -> Hardware:
     """Return the hardware of the running guest afterwards."""
     now = asked.others(now)
     after = now if asked.cpu is None else now._replace(cpu=asked.cpu)
@@ -103,7 +110,7 @@ def running_after(asked: Asked, now: Hardware) -> Hardware:
     return after._replace(memory_kib=memory_kib)
 
 
-def defined_after(asked: Asked, has: Hardware, running: Hardware) -> Hardware:
+def defined_after(asked: HardwareRequest, has: Hardware, running: Hardware) -> Hardware:
     """Return the hardware in a definition afterwards.
 
     The processors and the memory that are asked for are as in the running guest.
@@ -115,7 +122,7 @@ def defined_after(asked: Asked, has: Hardware, running: Hardware) -> Hardware:
     return after.with_modules(running.modules)._replace(memory_kib=running.memory_kib)
 
 
-def obstacles(guest: str, asked: Asked, now: Running) -> Iterator[Refusal]:
+def obstacles(guest: str, asked: HardwareRequest, now: Running) -> Iterator[Refusal]:
     """Yield what the running guest cannot do."""
     if asked.cpu is not None:
         yield from _of_cpu(guest, asked.cpu, now)
@@ -234,7 +241,10 @@ def _of_disk(
 
 
 def differences(
-    guest: str, asked: Asked, running: Hardware, nodes: Mapping[str, Definition]
+    guest: str,
+    asked: HardwareRequest,
+    running: Hardware,
+    nodes: Mapping[str, Definition],
 ) -> Iterator[Refusal]:
     """Yield why the nodes' definitions cannot all become the same and as it runs.
 
@@ -280,7 +290,7 @@ def differences(
 
 def small_devices(
     guest: str,
-    asked: Asked,
+    asked: HardwareRequest,
     now: Mapping[str, Disk],
     nodes: Mapping[str, Definition],
 ) -> Iterator[Refusal]:

@@ -95,6 +95,20 @@ FORMAT = Record(
 )
 
 
+def as_json(change: Change) -> dict[str, object]:
+    """Return a change for ``--json``."""
+    sizes = {
+        name: {"cpu": has.cpu, "memory_mib": has.memory_kib // 1024}
+        for name, has in change.running._asdict().items()
+    }
+    before, after = change.running
+    cards = {"added": after.macs, "removed": before.macs}
+    disks = {name: {"before": a, "after": b} for name, (a, b) in change.disks.items()}
+    others = {"disks": disks, "cards": cards, "limits": after.limits}
+    head = {"guest": change.guest, "node": change.node, "takes_s": change.takes_s}
+    return {**head, **sizes, **others}
+
+
 def kept(document: etree._Element) -> Change | None:
     """Return the change that has not ended, if any; raises BadRecord."""
     cib = Configuration(document)

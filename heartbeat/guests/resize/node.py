@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-from typing import NamedTuple
 
 from vmha.agents.hypervisor import definitions, domains, inventory
 from vmha.agents.hypervisor.connection import connect
@@ -20,7 +19,7 @@ from vmha.agents.vm import configuration
 from vmha.agents.vm.presence import identity as identities
 from vmha.heartbeat.guests.resize import cards, slots
 from vmha.heartbeat.guests.resize.cards import BRIDGE, NETWORK, Networks
-from vmha.heartbeat.guests.resize.change import Definition, Running
+from vmha.heartbeat.guests.resize.change import Definition, Presence
 from vmha.heartbeat.guests.resize.definition import (
     Hardware,
     changed,
@@ -41,13 +40,6 @@ POLL_S = 0.5
 FILE_S = 5.0
 
 
-class Seen(NamedTuple):
-    """What a node has of a guest: None for what is not there."""
-
-    definition: Definition | None
-    running: Running | None
-
-
 @contextlib.contextmanager
 def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
     """Do one step at a time on this node; raises Refused for one that comes too late.
@@ -58,10 +50,8 @@ def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
     os.makedirs(os.path.dirname(LOCK), mode=0o700, exist_ok=True)
     file = os.open(LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
-        while not try_lock(file):
-            if deadline.expired():
-                raise Refused("an earlier step has not ended yet")
-            deadline.sleep(POLL_S)
+        if not deadline.until(lambda: try_lock(file), POLL_S):
+            raise Refused("an earlier step has not ended yet")
         undone = os.pread(file, 200, 0).decode(errors="replace")
         if undoes:
             os.truncate(file, 0)
@@ -145,7 +135,7 @@ class Guest:
             raise Refused(f"{self._identity} no longer runs here")
         return found
 
-    def look(self) -> Seen:
+    def look(self) -> Presence:
         """Return what is here of the guest."""
         text = self._text()
         root = parse(text, self._source)
@@ -159,7 +149,7 @@ class Guest:
             hardware(root, self._source), devices, slots.taken(root)
         )
         live = self._live()
-        return Seen(definition, live.look() if live is not None else None)
+        return Presence(definition, live.look() if live is not None else None)
 
     def _device_bytes(self, path: str) -> int:
         """Return the size of a block device, 0 for one that this node does not have."""
@@ -168,7 +158,7 @@ class Guest:
         return int(said) if said.isdecimal() else 0
 
 
-def look(source: str, uri: str, deadline: Deadline) -> Seen:
+def look(source: str, uri: str, deadline: Deadline) -> Presence:
     """Return what this node has of a guest; raises AgentError if that is unknown."""
     try:
         return Guest(source, uri, deadline).look()
@@ -178,7 +168,7 @@ def look(source: str, uri: str, deadline: Deadline) -> Seen:
             errno.ENOENT
         ):
             raise
-        return Seen(None, None)
+        return Presence(None, None)
 
 
 def networks(sources: Sequence[str], uri: str, deadline: Deadline) -> Networks:

@@ -6,8 +6,8 @@ import pytest
 from lxml import etree
 
 from vmha.heartbeat.guests.resize import cards, slots
-from vmha.heartbeat.guests.resize.cards import Card, Networks, Wanted
-from vmha.heartbeat.guests.resize.change import Asked
+from vmha.heartbeat.guests.resize.cards import Card, Networks, NewCard
+from vmha.heartbeat.guests.resize.change import HardwareRequest
 from vmha.heartbeat.guests.resize.definition import changed, hardware, parse
 from vmha.heartbeat.guests.resize.journal import Resized
 
@@ -72,7 +72,7 @@ def test_a_removed_card_comes_back_to_its_place_with_all_its_settings(
 
 def test_a_new_card_is_the_last_one_and_nothing_else_changes() -> None:
     before = hardware(parse(TEXT, "web1"), "web1")
-    new = cards.made(Wanted("bridge", "lan1"), NEW, "0:10")
+    new = cards.made(NewCard("bridge", "lan1"), NEW, "0:10")
     after = before._replace(cards=cards.after(before.cards, (new,), ()))
     resized = Resized.of(before, after)
     made = change(TEXT, resized)
@@ -94,7 +94,7 @@ def test_what_libvirt_chose_for_this_run_is_not_kept() -> None:
 def test_a_definition_that_was_saved_from_a_running_guest_gets_its_card_back():
     text = TEXT.replace("bridge='lan1'", "network='lan' portid='7' bridge='lan1'")
     before = hardware(parse(text, "web1"), "web1")
-    resized = Resized.of(before, Asked(removed=(FIRST,)).others(before))
+    resized = Resized.of(before, HardwareRequest(removed=(FIRST,)).others(before))
     assert change(change(text, resized), resized.back()) == text.replace("'", '"')
 
 
@@ -114,16 +114,16 @@ def test_a_slot_is_free_if_no_device_has_it_and_it_can_take_one(
 @pytest.mark.parametrize(
     ("wanted", "free", "expected"),
     [
-        (Wanted("bridge", "lan1"), ["0:5"], []),
-        (Wanted("network", "default", mac=NEW), ["0:5"], []),
-        (Wanted("bridge", "lan1"), [], ["card-needs-restart"]),
-        (Wanted("bridge", "default"), ["0:5"], ["no-network"]),
-        (Wanted("bridge", "lan2"), ["0:5"], ["no-network"]),  # on one node only
-        (Wanted("bridge", "lan1", mac=FIRST), ["0:5"], ["address-used"]),
+        (NewCard("bridge", "lan1"), ["0:5"], []),
+        (NewCard("network", "default", mac=NEW), ["0:5"], []),
+        (NewCard("bridge", "lan1"), [], ["card-needs-restart"]),
+        (NewCard("bridge", "default"), ["0:5"], ["no-network"]),
+        (NewCard("bridge", "lan2"), ["0:5"], ["no-network"]),  # on one node only
+        (NewCard("bridge", "lan1", mac=FIRST), ["0:5"], ["address-used"]),
     ],
 )
 def test_a_card_needs_its_network_on_every_node_and_an_address_of_its_own(
-    wanted: Wanted, free: list[str], expected: list[str]
+    wanted: NewCard, free: list[str], expected: list[str]
 ) -> None:
     nodes = {
         "n1": BOTH._replace(macs=()),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from vmha.heartbeat.guests.resize import limits
-from vmha.heartbeat.guests.resize.change import Asked, running_after
+from vmha.heartbeat.guests.resize.change import HardwareRequest, running_after
 from vmha.heartbeat.guests.resize.definition import (
     Hardware,
     changed,
@@ -69,7 +69,7 @@ def test_limits_are_read_as_libvirt_has_them() -> None:
 @pytest.mark.parametrize("text", [PLAIN, LIMITED])
 def test_a_guest_gets_the_limits_of_its_class_and_no_others_and_back(text: str) -> None:
     before = read(text)
-    after = running_after(Asked(limits=HALF), before)
+    after = running_after(HardwareRequest(limits=HALF), before)
     assert after.limits == WANTED
     made = changed(text, after, "web1")
     assert read(made).limits == WANTED
@@ -81,7 +81,7 @@ def test_a_guest_gets_the_limits_of_its_class_and_no_others_and_back(text: str) 
 
 
 def test_a_class_without_a_limit_lifts_it() -> None:
-    after = running_after(Asked(limits=Limits()), read(LIMITED))
+    after = running_after(HardwareRequest(limits=Limits()), read(LIMITED))
     assert limits.effective(after.limits) == {"cpu": {"shares": 100}}
 
 
@@ -92,7 +92,7 @@ def test_libvirts_words_for_no_quota(quota_us: int) -> None:
 
 def test_a_change_that_stopped_between_two_limits_can_be_taken_back() -> None:
     before = read(PLAIN)
-    after = running_after(Asked(limits=HALF), before)
+    after = running_after(HardwareRequest(limits=HALF), before)
     half = before._replace(limits={**before.limits, "cpu": WANTED["cpu"]})
     assert half.is_between(before, after)
     assert half.is_between(after, before)

@@ -6,13 +6,12 @@ import pytest
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.guests.resize import asking, conduct, journal
-from vmha.heartbeat.guests.resize.asking import Declined, Nodes, Request
-from vmha.heartbeat.guests.resize.change import Disk, Running
-from vmha.heartbeat.guests.resize.conduct import Pacemaker, Resize, undo
+from vmha.heartbeat.guests.resize import calls, execute, journal
+from vmha.heartbeat.guests.resize.calls import Declined, Nodes, Request
+from vmha.heartbeat.guests.resize.change import Disk, Presence, Running
 from vmha.heartbeat.guests.resize.definition import Hardware
+from vmha.heartbeat.guests.resize.execute import Pacemaker, Transaction, undo
 from vmha.heartbeat.guests.resize.journal import Change, Resized
-from vmha.heartbeat.guests.resize.node import Seen
 from vmha.heartbeat.guests.resize.utilization import Value
 
 SMALL = Hardware(2, 4, 2048, 2048)
@@ -39,7 +38,7 @@ class World(Nodes, Pacemaker):
     """Three nodes and their cluster; ``stops`` numbers the step that fails."""
 
     def __init__(self, stops: int = 0, failure: type[Exception] = Refused) -> None:
-        self.own = "n1"
+        self.deadline = Deadline
         self.sizes = {"guest": SMALL, **dict.fromkeys(NAMES, SMALL)}
         self.values = {"web1-cpu": "2"}
         self.bytes = BYTES[0]
@@ -60,20 +59,20 @@ class World(Nodes, Pacemaker):
             self._step()
         if node == self.silent:
             raise Unreachable(f"{node} is silent")
-        if request.step == asking.GROW:
+        if request.step == calls.GROW:
             assert (request.before, request.disk) == (self.bytes, "vda")
             self.bytes = int(str(request.after))
             return
-        key = "guest" if request.step == asking.RUN else node
+        key = "guest" if request.step == calls.RUN else node
         assert isinstance(request.before, Hardware)
         assert isinstance(request.after, Hardware)
         if not self.sizes[key].is_between(request.before, request.after):
             raise Declined(f"{node}: somebody else was here")
         self.sizes[key] = request.after
 
-    def look(self, node: str, request: Request, deadline: Deadline) -> Seen:
+    def look(self, node: str, request: Request, deadline: Deadline) -> Presence:
         disks = {"vda": Disk(self.bytes)}
-        return Seen(None, Running(SMALL, 2, True, disks, 0))
+        return Presence(None, Running(SMALL, 2, True, disks, 0))
 
     def kept(self) -> Change | None:
         return (
@@ -105,13 +104,13 @@ class World(Nodes, Pacemaker):
         return self.sizes, self.values, self.bytes
 
 
-def resize(world: World) -> Resize:
-    return Resize(CHANGE, world, world, lambda _: None)
+def resize(world: World) -> Transaction:
+    return Transaction(CHANGE, world, world, lambda _: None)
 
 
 def test_the_guest_its_definitions_the_cluster_and_the_disk_get_the_size() -> None:
     world = World()
-    resize(world).conduct()
+    resize(world).run()
     assert [*world.sizes.values()] == [LARGE] * len(world.sizes)
     assert (world.values, world.bytes) == ({"web1-cpu": "4"}, 20)
     assert world.kept() is None
@@ -125,7 +124,7 @@ def test_whatever_fails_all_is_as_before(stops: int, failure: type[Exception]) -
     world = World(stops, failure)
     one = resize(world)
     with pytest.raises(failure):
-        one.conduct()
+        one.run()
     assert world.state == World().state
     assert one.left == []
     assert world.kept() is None
@@ -137,14 +136,14 @@ def test_what_a_killed_command_leaves_is_undone_from_the_cluster(
 ) -> None:
     world = World(stops)
     with monkeypatch.context() as killed:
-        killed.setattr(conduct, "undo", lambda *_: ["it was killed"])
+        killed.setattr(execute, "undo", lambda *_: ["it was killed"])
         killed.setattr(world, "drop", lambda _: None)
         one = resize(world)
         if stops <= STEPS:
             with pytest.raises(Refused):
-                one.conduct()
+                one.run()
         else:
-            one.conduct()
+            one.run()
     kept = world.kept()
     assert kept == CHANGE
     left = undo(kept, world, world)
@@ -158,7 +157,7 @@ def test_a_node_that_does_not_answer_is_undone_later() -> None:
     world.silent = "n1"
     one = resize(world)
     with pytest.raises(Unreachable):
-        one.conduct()
+        one.run()
     assert len(one.left) == 1
     assert world.kept() == CHANGE
     world.silent = ""
@@ -172,7 +171,7 @@ def test_what_somebody_else_has_changed_meanwhile_is_left_as_it_is() -> None:
     one = resize(world)
     world.sizes["n3"] = OTHER
     with pytest.raises(Declined):
-        one.conduct()
+        one.run()
     assert len(one.left) == 1
     assert world.sizes == {**World().sizes, "n3": OTHER}
     assert world.kept() is None
@@ -184,13 +183,13 @@ def test_a_guest_that_keeps_a_processor_is_counted_with_it() -> None:
     ordinary = world.do
 
     def do(node: str, request: Request, deadline: Deadline) -> None:
-        if request.undoes and request.step == asking.RUN:
+        if request.undoes and request.step == calls.RUN:
             raise Declined("the guest keeps it")
         ordinary(node, request, deadline)
 
     world.do = do  # type: ignore[method-assign]
     with pytest.raises(Refused):
-        one.conduct()
+        one.run()
     assert world.sizes == {**dict.fromkeys(NAMES, SMALL), "guest": LARGE}
     assert world.values == {"web1-cpu": "4"}
     assert one.left == ["the guest keeps it"]
@@ -208,5 +207,5 @@ def test_a_guest_that_fails_over_meanwhile_is_not_called_resized(
     world = World()
     monkeypatch.setattr(world, "where", lambda _: "n3")
     with pytest.raises(Declined):
-        resize(world).conduct()
+        resize(world).run()
     assert world.state == World().state

@@ -12,44 +12,34 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Callable, NamedTuple, TypeVar
 
-from lxml import etree
-
-from vmha.agents.cib import Configuration, is_true
+from vmha.agents.cib import Configuration
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import observed, sleepers
-from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.cluster.observed import Observed
+from vmha.heartbeat.cluster import sleepers
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import AGENTS
-from vmha.heartbeat.guests.resize import (
-    asking,
-    cards,
-    change,
-    margin,
-    utilization,
-)
-from vmha.heartbeat.guests.resize.cards import Card, Networks, Wanted
-from vmha.heartbeat.guests.resize.change import Asked, Definition, Running
+from vmha.heartbeat.guests.resize import calls, cards, change, margin, utilization
+from vmha.heartbeat.guests.resize.calls import Nodes
+from vmha.heartbeat.guests.resize.cards import Card, Networks, NewCard
+from vmha.heartbeat.guests.resize.change import Definition, HardwareRequest, Running
 from vmha.heartbeat.guests.resize.definition import KIB
 from vmha.heartbeat.guests.resize.journal import Change, Resized
-from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.forecast.failures import Progress
-    from vmha.heartbeat.guests.resize.asking import Nodes
-    from vmha.heartbeat.guests.resize.node import Seen
+    from vmha.heartbeat.guests.resize.change import Presence
 
-Answer = TypeVar("Answer")
-USUAL = "qemu:///system"
+Reply = TypeVar("Reply")
+PLANS_S = 120.0
 ANSWERS_S = 20.0
 
 
-class Known(NamedTuple):
+class ResizePlan(NamedTuple):
     """A change before it begins, and what speaks against it.
 
     ``is_unconfirmed``: the guest gets a memory module, and will not say if it uses it.
@@ -57,8 +47,7 @@ class Known(NamedTuple):
 
     change: Change
     refusals: tuple[Refusal, ...]
-    configured: etree._Element
-    seen: Observed
+    view: ClusterView
     is_unconfirmed: bool = False
 
 
@@ -70,54 +59,36 @@ class Place(NamedTuple):
     uri: str
 
 
-def place(guest: str, cib: Configuration, seen: Observed) -> Place:
+def place(guest: str, view: ClusterView) -> Place:
     """Return where a guest is; raises Refused if it does not run."""
-    guests = cib.of_agents(AGENTS)
-    if guest not in guests:
-        raise unknown("guest", guest, guests)
-    node = seen.where(guest)
-    if node is None:
-        raise Refused(f"{guest} does not run: vmha explain {guest} says why")
-    given = cib.parameters(guest) or {}
+    node, given = view.node_of(guest), view.cib.parameters(guest) or {}
     source = given.get("domain") or given.get("config", "")
     if not source:
         raise Refused(f"{guest} has neither config nor domain, or rules decide on them")
-    return Place(node, source, given.get("hypervisor") or USUAL)
+    return Place(node, source, given.get("hypervisor") or SYSTEM)
 
 
 def look(
+    context: Context,
     guest: str,
-    asked: Asked,
-    nodes: Nodes,
+    asked: HardwareRequest,
     tolerate: int,
-    deadline: Deadline,
-    progress: Progress | None = None,
-    plugged: tuple[Wanted, ...] = (),
-) -> Known:
+    plugged: tuple[NewCard, ...] = (),
+) -> ResizePlan:
     """Ask everything; raises AgentError where somebody does not answer who must.
 
     ``plugged`` are the network cards that ``asked`` is to get.
     """
-    cluster = Cluster({})
-    document = cluster.read(deadline)
-    cib = Configuration(document)
-    seen = sleepers.marked(observed.look(deadline, {}), cib)
-    where = place(guest, cib, seen)
-    against = list(
-        of_cluster(
-            "a resize",
-            {name: state.word for name, state in seen.nodes.items()},
-            seen.has_quorum,
-            is_true(cib.options.get("maintenance-mode")),
-            cluster.is_idle(deadline),
-        )
-    )
-    sleepers.check_awake(cib.members, seen)  # each has the guest's definition
-    found = ask(where, list(cib.members), nodes, deadline.part(ANSWERS_S))
-    running = found[where.node].running
+    nodes, view = Nodes(context), context.view(PLANS_S)
+    document, cib, deadline = view.document, view.cib, view.deadline
+    where = place(guest, view)
+    against = view.refusals("a resize", context.cluster.is_idle(deadline))
+    sleepers.check_awake(cib.members, view.state)  # each has the guest's definition
+    presences = ask(where, list(cib.members), nodes, deadline.part(ANSWERS_S))
+    running = presences[where.node].running
     if running is None:
         raise Refused(f"libvirt on {where.node} does not show {guest} as running")
-    definitions = {n: s.definition for n, s in found.items() if s.definition}
+    definitions = {n: s.definition for n, s in presences.items() if s.definition}
     if plugged:
         networks = _networks(where, cib, nodes, deadline)
         free = _free_slots(running, definitions)
@@ -132,43 +103,37 @@ def look(
         made = made._replace(values=values)
     if made.values:
         more = utilization.changed(document, made.values)[0]
-        against += _short(document, more, tolerate, deadline, progress)
+        progress = partial(_progress, context)
+        against += margin.objections(
+            view.forecast, view.forecast.of(more), tolerate, progress
+        )
     has_module = made.running.after.modules != running.hardware.modules
     is_unconfirmed = has_module and running.spare_kib < 0
-    return Known(made, tuple(against), document, seen, is_unconfirmed)
+    return ResizePlan(made, tuple(against), view, is_unconfirmed)
 
 
-def _short(
-    document: etree._Element,
-    changed: etree._Element,
-    tolerate: int,
-    deadline: Deadline,
-    progress: Progress | None,
-) -> list[Refusal]:
-    """Return what Pacemaker's forecast has against the changed configuration."""
-    votes = qdevice.own_quorum(deadline)
-    now = Forecast(document, votes, deadline)
-    return list(margin.objections(now, now.of(changed), tolerate, progress))
+def _progress(context: Context, done: int, count: int) -> None:
+    context.progress(f"asking Pacemaker's scheduler: {done} of {count} failures")
 
 
 def ask(
     where: Place, members: list[str], nodes: Nodes, deadline: Deadline
-) -> dict[str, Seen]:
+) -> dict[str, Presence]:
     """Return what each node has of the guest; raises the first AgentError."""
-    request = asking.Request(asking.LOOK, where.source, where.uri)
+    request = calls.Request(calls.LOOK, where.source, where.uri)
     questions = {n: partial(nodes.look, n, request, deadline) for n in members}
     return _answers("the definition", questions, deadline)
 
 
 def _answers(
-    what: str, questions: Mapping[str, Callable[[], Answer]], deadline: Deadline
-) -> dict[str, Answer]:
-    found = {}
+    what: str, questions: Mapping[str, Callable[[], Reply]], deadline: Deadline
+) -> dict[str, Reply]:
+    replies = {}
     for node, answer in together(questions, deadline).items():
         if isinstance(answer, AgentError):
             raise Refused(f"{what} on {node} is unknown: {answer}")
-        found[node] = answer
-    return found
+        replies[node] = answer
+    return replies
 
 
 def _networks(
@@ -176,8 +141,10 @@ def _networks(
 ) -> dict[str, Networks]:
     """Return what each node has for network cards."""
     given = (cib.parameters(name) or {} for name in cib.of_agents(AGENTS))
-    files = tuple(sorted({one["config"] for one in given if one.get("config")}))
-    request = asking.Request(asking.NETWORKS, where.source, where.uri, others=files)
+    files = tuple(
+        sorted({values["config"] for values in given if values.get("config")})
+    )
+    request = calls.Request(calls.NETWORKS, where.source, where.uri, others=files)
     limit = deadline.part(ANSWERS_S)
     questions = {n: partial(nodes.networks, n, request, limit) for n in cib.members}
     return _answers("the network", questions, limit)
@@ -187,28 +154,28 @@ def _free_slots(
     running: Running, definitions: Mapping[str, Definition]
 ) -> tuple[str, ...]:
     """Return the slots that are free now, and after a start on any node."""
-    named = {slot for one in definitions.values() for slot in one.slots}
+    named = {slot for defined in definitions.values() for slot in defined.slots}
     return tuple(slot for slot in running.slots if slot not in named)
 
 
 def _made(
-    plugged: tuple[Wanted, ...],
+    plugged: tuple[NewCard, ...],
     free: tuple[str, ...],
     networks: Mapping[str, Networks],
 ) -> tuple[Card, ...]:
     """Return the new cards, each with an address that nobody in the cluster uses."""
     used = {mac for has in networks.values() for mac in has.macs}
-    found = []
-    for one, slot in zip(plugged, free):
-        address = one.mac or cards.new_mac(used, os.urandom)
+    added = []
+    for wanted, slot in zip(plugged, free):
+        address = wanted.mac or cards.new_mac(used, os.urandom)
         used.add(address)
-        found.append(cards.made(one, address, slot))
-    return tuple(found)
+        added.append(cards.made(wanted, address, slot))
+    return tuple(added)
 
 
 def planned(
     guest: str,
-    asked: Asked,
+    asked: HardwareRequest,
     where: Place,
     running: Running,
     definitions: Mapping[str, Definition],
@@ -225,9 +192,10 @@ def planned(
         Resized.of(running.hardware, after),
         {
             node: Resized.of(
-                one.hardware, change.defined_after(asked, one.hardware, after)
+                definition.hardware,
+                change.defined_after(asked, definition.hardware, after),
             )
-            for node, one in sorted(definitions.items())
+            for node, definition in sorted(definitions.items())
         },
         {},
         {
@@ -240,18 +208,20 @@ def planned(
 
 def _reasons(
     guest: str,
-    asked: Asked,
+    asked: HardwareRequest,
     node: str,
     running: Running,
     definitions: Mapping[str, Definition],
 ) -> Iterator[Refusal]:
     after = change.running_after(asked, running.hardware)
-    found = list(change.obstacles(guest, asked, running))
-    defined = {node: one.hardware.cards for node, one in definitions.items()}
+    refusals = list(change.obstacles(guest, asked, running))
+    defined = {
+        node: definition.hardware.cards for node, definition in definitions.items()
+    }
     has = running.hardware.cards
-    found += cards.unremovable(guest, asked.removed, has, defined)
-    yield from found
-    if not found:
+    refusals += cards.unremovable(guest, asked.removed, has, defined)
+    yield from refusals
+    if not refusals:
         yield from change.differences(guest, asked, after, definitions)
         yield from change.small_devices(guest, asked, running.disks, definitions)
     more_kib = after.memory_kib - running.hardware.memory_kib

@@ -6,18 +6,20 @@ hardware and the place of a definition, never a definition.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.heartbeat.cluster import remote
-from vmha.heartbeat.guests.resize import node as local
 from vmha.heartbeat.guests.resize.cards import Card, Networks
-from vmha.heartbeat.guests.resize.change import Definition, Disk, Running
+from vmha.heartbeat.guests.resize.change import Definition, Disk, Presence, Running
 from vmha.heartbeat.guests.resize.definition import Hardware
-from vmha.heartbeat.guests.resize.node import Seen
+from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.text.record import SAME_VERSION, Record
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.guests.resize.node import Guest
 
 LOOK, NETWORKS = "look", "networks"
 DEFINE, RUN, GROW = "define", "run", "grow"
@@ -49,7 +51,7 @@ class Request(NamedTuple):
 
 
 class Reply(NamedTuple):
-    """A node's answer: the parts of ``Seen`` or of ``Networks``, or why it failed."""
+    """A node's answer: the parts of ``Presence`` or ``Networks``, or why it failed."""
 
     definition: Definition | None = None
     running: Running | None = None
@@ -67,16 +69,16 @@ REPLY = Record("hardware answer", Reply, key="form", rows=_ROWS, remedy=SAME_VER
 
 
 class Nodes:
-    """The nodes of the cluster; ``own`` is this one."""
+    """The nodes of the cluster, for the steps of a resize."""
 
-    def __init__(self, own: str, environ: Mapping[str, str]) -> None:
-        self.own = own
-        self._environ = environ
+    def __init__(self, context: Context) -> None:
+        self.deadline = context.deadline
+        self._nodes = context.nodes
 
-    def look(self, node: str, request: Request, deadline: Deadline) -> Seen:
+    def look(self, node: str, request: Request, deadline: Deadline) -> Presence:
         """Return what a node has of a guest; raises AgentError."""
         reply = self._answer(node, request, deadline)
-        return Seen(reply.definition, reply.running)
+        return Presence(reply.definition, reply.running)
 
     def networks(self, node: str, request: Request, deadline: Deadline) -> Networks:
         """Return what a node has for network cards; raises AgentError."""
@@ -93,8 +95,8 @@ class Nodes:
     def _answer(self, node: str, request: Request, deadline: Deadline) -> Reply:
         left_s = max(0.0, deadline.remaining_s() - MARGIN_S)
         text = REQUEST.text(request._replace(timeout_s=left_s))
-        if node == self.own:
-            reply = REPLY.of(answered(text), f"the answer of {node}")
+        if node == self._nodes.own:
+            reply = REPLY.of(answered(text, self.deadline), f"the answer of {node}")
         else:
             reply = self._of_other(node, text, deadline)
         if reply.refused is not None:
@@ -105,23 +107,27 @@ class Nodes:
 
     def _of_other(self, node: str, text: str, deadline: Deadline) -> Reply:
         try:
-            said = remote.vmha(node, "node-hardware", self._environ, deadline, text)
+            said = self._nodes.call(node, ["node-hardware"], deadline, text).stdout
         except AgentError as error:
             raise Unreachable(f"{node}: {error}") from error
         return REPLY.read(said, f"the answer of {node}")
 
 
-def answered(text: str) -> dict[str, Any]:
+def answered(
+    text: str, within: Callable[[float], Deadline] = Deadline
+) -> dict[str, Any]:
     """Carry out a request on this node, and return the answer."""
+    from vmha.heartbeat.guests.resize import node as local  # it needs libvirt
+
     request = REQUEST.read(text, "the request")
-    deadline = Deadline(request.timeout_s)
+    deadline = within(request.timeout_s)
     try:
         if request.step == LOOK:
-            return _told(local.look(request.source, request.uri, deadline))
+            return _as_json(local.look(request.source, request.uri, deadline))
         if request.step == NETWORKS:
             return local.networks(request.others, request.uri, deadline)._asdict()
         with local.alone(request.operation, request.undoes, deadline):
-            _carry_out(request, deadline)
+            _carry_out(request, local.Guest(request.source, request.uri, deadline))
     except Unreachable as silence:
         return {"silent": str(silence)}
     except (AgentError, OSError) as error:
@@ -129,8 +135,7 @@ def answered(text: str) -> dict[str, Any]:
     return {}
 
 
-def _carry_out(request: Request, deadline: Deadline) -> None:
-    guest = local.Guest(request.source, request.uri, deadline)
+def _carry_out(request: Request, guest: Guest) -> None:
     before, after = request.before, request.after
     if isinstance(before, Hardware) and isinstance(after, Hardware):
         change = guest.define if request.step == DEFINE else guest.live().change
@@ -139,6 +144,6 @@ def _carry_out(request: Request, deadline: Deadline) -> None:
         guest.live().grow(request.disk, before, after)
 
 
-def _told(seen: Seen) -> dict[str, Any]:
-    parts = seen._asdict().items()
+def _as_json(presence: Presence) -> dict[str, Any]:
+    parts = presence._asdict().items()
     return {name: part and part._asdict() for name, part in parts}

@@ -1,6 +1,6 @@
 """One change of a guest's hardware, from its first step to its last, or back.
 
-Called by ``command.resize`` after consent. The guest comes first, since it may refuse;
+Called by ``api.resize`` after consent. The guest comes first, since it may refuse;
 then its definitions and what Pacemaker counts; then the disks, which can never be taken
 back. Whatever stops it, also Ctrl-C: all that was done is undone. If the command is
 killed, its guard does that.
@@ -10,22 +10,20 @@ from __future__ import annotations
 
 import shlex
 
-from vmha.agents import pacemaker
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import observed, remote
+from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.interruption import uninterrupted
-from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.guests.resize import asking, journal, utilization
-from vmha.heartbeat.guests.resize.asking import Declined, Nodes, Request
+from vmha.heartbeat.guests.resize import calls, journal, utilization
+from vmha.heartbeat.guests.resize.calls import Declined, Nodes, Request
 from vmha.heartbeat.guests.resize.journal import Change, Resized
 from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.claim import Terms
+from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render.marks import RESIZE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
-    from contextlib import AbstractContextManager
 
     from lxml import etree
 
@@ -43,26 +41,35 @@ POLL_S = 5.0
 class Pacemaker:
     """Where a guest runs, what is counted for it, and the change that is under way."""
 
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
     def kept(self) -> Change | None:
         """Return the change that has not ended."""
-        return journal.kept(Cluster({}).read(Deadline(STEP_S)))
+        return journal.kept(self._context.cluster.read(self._context.deadline()))
+
+    def unfinished(self) -> str:
+        """Say how to undo the change that has not ended, "" if there is none."""
+        if (change := self.kept()) is None:
+            return ""
+        remedy = f"vmha resize {change.guest} --undo"
+        return f"a change of {change.guest} has not ended: {remedy}"
 
     def keep(self, change: Change) -> None:
         """Keep a change that begins."""
-        words = ["--update", journal.FORMAT.text(change)]
-        self._attribute(change, words)
+        self._write(change.node, journal.FORMAT.text(change))
 
     def drop(self, change: Change) -> None:
         """Forget a change that has ended."""
-        self._attribute(change, ["--delete"])
+        self._write(change.node, None)
 
-    def _attribute(self, change: Change, words: list[str]) -> None:
-        which = ["--node", change.node, "--name", RESIZE, "--lifetime", "forever"]
-        pacemaker.answer(["crm_attribute", *which, *words], Deadline(STEP_S), {})
+    def _write(self, node: str, text: str | None) -> None:
+        deadline = self._context.deadline()
+        self._context.tools.set_permanent_attribute(node, RESIZE, text, deadline)
 
     def where(self, guest: str) -> str | None:
         """Return the node on which a guest runs now."""
-        return observed.look(Deadline(STEP_S), {}).where(guest)
+        return self._context.state(self._context.deadline()).where(guest)
 
     def count(self, values: Mapping[str, Value]) -> None:
         """Change what is counted; raises Declined if somebody else has changed it."""
@@ -77,10 +84,10 @@ class Pacemaker:
             return after
 
         if values:
-            Cluster({}).amend(make, Deadline(STEP_S))
+            self._context.cluster.amend(make, self._context.deadline())
 
 
-class Resize:
+class Transaction:
     """One change; ``left`` is what could not be undone after it has failed."""
 
     def __init__(
@@ -92,7 +99,7 @@ class Resize:
         self._tell = tell
         self.left: list[str] = []
 
-    def conduct(self) -> None:
+    def run(self) -> None:
         """Do it; raises AgentError if a step failed, and then all are undone."""
         self._cluster.keep(self._change)
         is_done = False
@@ -110,13 +117,13 @@ class Resize:
         change = self._change
         if change.running.differs:
             self._tell(f"changing {change.guest} on {change.node}")
-            request = _request(change, asking.RUN, change.running)
-            self._nodes.do(change.node, request, Deadline(GUEST_S))
+            request = _request(change, calls.RUN, change.running)
+            self._nodes.do(change.node, request, self._nodes.deadline(GUEST_S))
         for node, resized in change.definitions.items():
             if resized.differs:
                 self._tell(f"changing its definition on {node}")
-                request = _request(change, asking.DEFINE, resized)
-                self._nodes.do(node, request, Deadline(STEP_S))
+                request = _request(change, calls.DEFINE, resized)
+                self._nodes.do(node, request, self._nodes.deadline(STEP_S))
         # After a failover it has started from a definition that may have been old.
         if change.running.differs and self._cluster.where(change.guest) != change.node:
             raise Declined(
@@ -125,20 +132,17 @@ class Resize:
         self._cluster.count(change.values)
         for disk, (before_bytes, after_bytes) in change.disks.items():
             self._tell(f"growing {disk}")
-            request = _request(change, asking.GROW, change.running)._replace(
+            request = _request(change, calls.GROW, change.running)._replace(
                 disk=disk, before=before_bytes, after=after_bytes
             )
-            self._nodes.do(change.node, request, Deadline(STEP_S))
+            self._nodes.do(change.node, request, self._nodes.deadline(STEP_S))
 
 
-def held(
-    guest: str, own: str, environ: Mapping[str, str]
-) -> AbstractContextManager[None]:
+def terms(guest: str, environ: Mapping[str, str]) -> Terms:
     """Return the claim; if this process is killed, its guard undoes the change."""
     known = [f"{n}={shlex.quote(v)}" for n, v in remote.passed(environ).items()]
     ending = " ".join([*known, "vmha", "resize", "--undo", "--", shlex.quote(guest)])
-    nodes = remote.Nodes(own, environ)
-    return claim.held("resize", nodes, LONGEST_S, ending=ending)
+    return Terms(LONGEST_S, ending=ending)
 
 
 def undo(change: Change, nodes: Nodes, cluster: Pacemaker) -> list[str]:
@@ -150,7 +154,7 @@ def undo(change: Change, nodes: Nodes, cluster: Pacemaker) -> list[str]:
     back = _Back(change, nodes)
     for node, resized in change.definitions.items():
         if resized.differs:
-            back.step(asking.DEFINE, node, resized, STEP_S)
+            back.step(calls.DEFINE, node, resized, STEP_S)
     back.attempt(lambda: _undo_guest(change, back, cluster))
     if not back.silent:
         back.attempt(lambda: cluster.drop(change))
@@ -182,7 +186,8 @@ class _Back:
     def step(self, step: str, node: str, resized: Resized, timeout_s: float) -> bool:
         """Have a node take a step back; return whether it has."""
         request = _request(self._change, step, resized.back())._replace(undoes=True)
-        return self.attempt(lambda: self.nodes.do(node, request, Deadline(timeout_s)))
+        deadline = self.nodes.deadline(timeout_s)
+        return self.attempt(lambda: self.nodes.do(node, request, deadline))
 
 
 def _undo_guest(change: Change, back: _Back, cluster: Pacemaker) -> None:
@@ -192,7 +197,7 @@ def _undo_guest(change: Change, back: _Back, cluster: Pacemaker) -> None:
     """
     where, running = cluster.where(change.guest), change.running
     is_larger = where is not None and running.differs
-    if not is_larger or back.step(asking.RUN, str(where), running, GUEST_S):
+    if not is_larger or back.step(calls.RUN, str(where), running, GUEST_S):
         cluster.count(utilization.back(change.values))
     if where is not None and change.disks:
         back.declined += _grown(change, back.nodes, where)
@@ -200,8 +205,8 @@ def _undo_guest(change: Change, back: _Back, cluster: Pacemaker) -> None:
 
 def _grown(change: Change, nodes: Nodes, where: str) -> Iterator[str]:
     """Yield the disks that are already larger."""
-    request = _request(change, asking.LOOK, change.running)
-    running = nodes.look(where, request, Deadline(STEP_S)).running
+    request = _request(change, calls.LOOK, change.running)
+    running = nodes.look(where, request, nodes.deadline(STEP_S)).running
     for name, (_, after_bytes) in change.disks.items():
         if running is not None and running.disks[name].size_bytes == after_bytes:
             yield f"{name} keeps its new size: a disk cannot become smaller"
@@ -218,17 +223,17 @@ def _request(change: Change, step: str, resized: Resized) -> Request:
     )
 
 
-def undo_last(guest: str, own: str, environ: Mapping[str, str]) -> list[str] | None:
+def undo_last(context: Context, guest: str) -> list[str] | None:
     """Undo the change of a guest that was interrupted; None if there is none.
 
     Waits for the end of another operation, because a guard calls this as well.
     """
-    deadline, cluster = Deadline(CLAIM_S), Pacemaker()
+    deadline, cluster = context.deadline(CLAIM_S), Pacemaker(context)
     while _of(guest, cluster) is not None:
         try:
-            with held(guest, own, environ):
+            with context.claim("resize", terms(guest, context.environ)):
                 change = _of(guest, cluster)
-                return change and undo(change, Nodes(own, environ), cluster)
+                return change and undo(change, Nodes(context), cluster)
         except claim.Claimed:
             if deadline.expired():
                 raise

@@ -1,0 +1,11 @@
+"""One step of a resize on this node, for the node that holds the claim."""
+
+from __future__ import annotations
+
+from vmha.heartbeat.guests.resize import calls
+from vmha.heartbeat.operation.context import Context
+
+
+def node_hardware(context: Context, request: str) -> dict[str, object]:
+    """Carry out a request in JSON; a refusal is part of the reply."""
+    return calls.answered(request, context.deadline)

@@ -1,0 +1,110 @@
+"""Gives a running guest other hardware, or undoes a change that was interrupted."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import NamedTuple, Optional
+
+from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.guests.resize import journal
+from vmha.heartbeat.guests.resize.calls import Nodes
+from vmha.heartbeat.guests.resize.cards import KINDS, MODELS, NewCard
+from vmha.heartbeat.guests.resize.change import HardwareRequest
+from vmha.heartbeat.guests.resize.execute import (
+    Pacemaker,
+    Transaction,
+    terms,
+    undo_last,
+)
+from vmha.heartbeat.guests.resize.plan import PLANS_S, ResizePlan, look
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.records.event import COMMAND
+
+__all__ = [
+    "KINDS",
+    "MODELS",
+    "Failure",
+    "HardwareRequest",
+    "NewCard",
+    "Resize",
+    "resize",
+    "undo",
+]
+
+
+class Failure(NamedTuple):
+    """Why a change has failed, and what could not be undone."""
+
+    error: str
+    not_undone: list[str]
+
+
+def resize(
+    context: Context, request: Resize, consent: Consent
+) -> Outcome[ResizePlan, Failure | None]:
+    """Change a guest; the result is None unless the change has failed."""
+    return runner.run(request, context, consent)
+
+
+def undo(context: Context, guest: str) -> list[str] | None:
+    """Return what could not be undone; None if no change was interrupted."""
+    runner.admit(Resize(guest, HardwareRequest()), context)
+    return undo_last(context, guest)
+
+
+@dataclass
+class Resize(Operation[ResizePlan, Optional[Failure]]):
+    """One change of one guest; the cluster must survive ``tolerate`` node failures.
+
+    ``interrupted`` is called before Ctrl-C is passed on. ``command`` is the name of the
+    change in the history.
+    """
+
+    name = "resize"
+
+    guest: str
+    asked: HardwareRequest
+    tolerate: int = 0
+    cards: tuple[NewCard, ...] = ()
+    interrupted: Callable[[Failure], None] = lambda _: None
+    command: str = name
+
+    def unfinished(self, context: Context) -> str:
+        """Name the change that is still in the journal, of whichever guest."""
+        return Pacemaker(context).unfinished()
+
+    def plan(self, context: Context) -> Plan[ResizePlan]:
+        """Ask the cluster, every node and the forecast."""
+        context.progress(f"asking the cluster and its nodes about {self.guest}")
+        details = look(context, self.guest, self.asked, self.tolerate, self.cards)
+        return Plan(
+            details,
+            "Make this change?",
+            terms(self.guest, context.environ),
+            details.refusals,
+            journal.as_json(details.change),
+            details.change.is_empty,
+        )
+
+    def look_again(self, context: Context, plan: Plan[ResizePlan]) -> list[Refusal]:
+        """Raise Refused if the forecast is outdated."""
+        context.require_unchanged(plan.details.view, PLANS_S)
+        return []
+
+    def execute(self, context: Context, plan: Plan[ResizePlan]) -> Failure | None:
+        """Make the change; if a step fails, all are undone."""
+        change, nodes = plan.details.change, Nodes(context)
+        transaction = Transaction(change, nodes, Pacemaker(context), context.progress)
+        try:
+            transaction.run()
+        except AgentError as error:
+            return Failure(str(error), transaction.left)
+        except KeyboardInterrupt:
+            self.interrupted(Failure("it was interrupted", transaction.left))
+            raise
+        context.record(COMMAND, self.guest, text=self.command)
+        return None
