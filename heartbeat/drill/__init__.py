@@ -1,14 +1,14 @@
 """Failures on purpose: ``vmha drill`` proves on the real cluster that failover works.
 
 - ``fault``       the catalogue of faults
-- ``situation``   what is known before a drill; asks the cluster and the nodes
+- ``plan``        what is known before a drill; asks the cluster and the nodes
 - ``prediction``  who starts again where, and how long that should take
 - ``refusal``     why a drill would hurt; pure
 - ``steps``       the commands of each fault, and those that repair it; pure
 - ``course``      what happens after the fault
 - ``comparison``  what was different from the forecast; pure
 - ``record``      the drills of this node
-- ``conduct``     one drill from its first step to its record
+- ``execute``     one drill from its first step to its record
 
 Every fault ends by itself, even if the command, its terminal or its node dies:
 ``cluster.arming`` brings each step to its node with a timer that repairs it.

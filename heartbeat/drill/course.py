@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import observed
+from vmha.heartbeat.operation.context import Context
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.observed import Observed
 
-    Tell = Callable[["Stage"], None]
 
 LOST, FENCED, STARTED, BACK = "lost", "fenced", "started", "back"
 PAUSE_S = 0.5
@@ -53,16 +52,24 @@ def seen_in(before: Observed, now: Observed, node: str) -> Iterator[Stage]:
             yield Stage(STARTED, one.resource, one.node)
 
 
+def _line(stage: Stage) -> str:
+    words = {LOST: "is lost", FENCED: "is fenced", BACK: "is back"}.get(stage.kind)
+    text = f"{stage.node} {words}" if words else f"{stage.subject} runs on {stage.node}"
+    return f"{stage.after_s:+7.1f} s  {text}"
+
+
 class Course:
     """The stages of one drill, each at the moment when it was seen first."""
 
-    def __init__(self, before: Observed, node: str, began_s: float, tell: Tell) -> None:
+    def __init__(
+        self, context: Context, before: Observed, node: str, began_s: float
+    ) -> None:
         self.stages: list[Stage] = []
         self.last = before
         self._before = before
         self._node = node
         self._began_s = began_s
-        self._tell = tell
+        self._context = context
 
     def has(self, kind: str, subject: str) -> bool:
         """Return whether this was seen."""
@@ -89,13 +96,13 @@ class Course:
         for stage in found:
             if stage[:3] not in known:
                 self.stages.append(stage._replace(after_s=after_s))
-                self._tell(self.stages[-1])
+                self._context.stage(_line(self.stages[-1]), self.stages[-1])
 
     def follow(self, is_over: Callable[[Course], bool], deadline: Deadline) -> bool:
         """Look until it is over; return whether that came about in time."""
         while not deadline.expired():
             try:
-                self.note(observed.look(deadline.part(LOOK_S), {}))
+                self.note(self._context.state(deadline.part(LOOK_S)))
             except AgentError:
                 deadline.sleep(PAUSE_S)
                 continue

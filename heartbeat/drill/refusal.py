@@ -31,7 +31,7 @@ from vmha.heartbeat.operation.refusal import Refusal, of_cluster
 VIRTUAL_DOMAIN = "VirtualDomain"
 
 
-class Situation(NamedTuple):
+class Conditions(NamedTuple):
     """What is known before a drill; the defaults are those of a healthy cluster.
 
     ``node`` is where the fault happens. ``nodes`` has a word for each member.
@@ -78,15 +78,15 @@ class Situation(NamedTuple):
     unvoted: tuple[str, ...] = ()
 
 
-Reason = Callable[[Situation], Iterator[Refusal]]
+Reason = Callable[[Conditions], Iterator[Refusal]]
 
 
-def reasons(now: Situation) -> list[Refusal]:
+def reasons(now: Conditions) -> list[Refusal]:
     """Return what speaks against a drill, the gravest first."""
     return [found for look in _LOOKS for found in look(now)]
 
 
-def _of_cluster(now: Situation) -> Iterator[Refusal]:
+def _of_cluster(now: Conditions) -> Iterator[Refusal]:
     yield from of_cluster(
         "a drill", now.nodes, now.has_quorum, now.is_maintained, now.is_idle
     )
@@ -94,7 +94,7 @@ def _of_cluster(now: Situation) -> Iterator[Refusal]:
         yield Refusal("witness", qdevice.problem(now.unvoted))
 
 
-def _of_place(now: Situation) -> Iterator[Refusal]:
+def _of_place(now: Conditions) -> Iterator[Refusal]:
     if now.fault.loses_node and now.node == now.own:
         text = f"this command runs on {now.own}, which would go down: use another node"
         yield Refusal("own-node", text)
@@ -103,7 +103,7 @@ def _of_place(now: Situation) -> Iterator[Refusal]:
         yield Refusal("busy", f"{names} on {now.node} {BUSY}")
 
 
-def _of_guests(now: Situation) -> Iterator[Refusal]:
+def _of_guests(now: Conditions) -> Iterator[Refusal]:
     if now.stays_down:
         text = f"{now.stays_down}: make room first (vmha plan)"
         yield Refusal("stays-down", text)
@@ -126,7 +126,7 @@ def _of_guests(now: Situation) -> Iterator[Refusal]:
         yield Refusal("strangers", text)
 
 
-def _of_fencing(now: Situation) -> Iterator[Refusal]:
+def _of_fencing(now: Conditions) -> Iterator[Refusal]:
     for device, reason in sorted(now.unproven.items()):
         text = f"{device} does not answer, so a node may not be fenced: {reason}"
         yield Refusal("unproven", text)
@@ -159,7 +159,7 @@ def _of_fencing(now: Situation) -> Iterator[Refusal]:
         yield Refusal("two-nodes", text, "--force")
 
 
-def _of_address(now: Situation) -> Iterator[Refusal]:
+def _of_address(now: Conditions) -> Iterator[Refusal]:
     """A device with a wrong address switches another server off, with its guests."""
     is_doubted = not now.is_proven if now.fault == POWER else now.is_readdressed
     if now.fault.loses_node and now.ways and now.was_off and is_doubted:
@@ -171,7 +171,7 @@ def _of_address(now: Situation) -> Iterator[Refusal]:
         yield Refusal("unproven-address", text, "--force")
 
 
-def _of_fault(now: Situation) -> Iterator[Refusal]:
+def _of_fault(now: Conditions) -> Iterator[Refusal]:
     """Find what the fault itself needs."""
     fault, site = now.fault, now.site
     if (fault in NEED_NFT or site.storage in NETWORKED) and not site.has_nft:

@@ -27,7 +27,7 @@ from vmha.heartbeat.drill.fault import (
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.cluster.site import Site
-    from vmha.heartbeat.drill.refusal import Situation
+    from vmha.heartbeat.drill.refusal import Conditions
 
 TABLE = "vmha_drill"
 DAEMONS = ("libvirtd", "virtqemud")
@@ -39,7 +39,7 @@ SETS = ("ports", "addresses4", "addresses6", "witness")
 OTHERS = ("meta l4proto udp", "tcp dport 22", "tcp sport 22")
 
 
-def of(now: Situation, hold_s: int) -> list[Step]:
+def of(now: Conditions, hold_s: int) -> list[Step]:
     """Return the steps of a fault, in their order.
 
     The power itself is cut by the node's fence agent, whose secrets stay out of

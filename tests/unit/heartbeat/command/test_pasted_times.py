@@ -91,7 +91,7 @@ def test_an_alert_has_the_date_and_the_offset():
 def test_the_list_of_drills_has_the_offset(monkeypatch):
     drill = record.Record(**dict.fromkeys(record.Record._fields, ""))
     drill = drill._replace(began_s=AT_S, forecast={})
-    monkeypatch.setattr(record, "kept", lambda: [drill])
+    monkeypatch.setattr(record, "kept", lambda _: [drill])
     assert SHOWN in vmha("drill", "--list")
 
 

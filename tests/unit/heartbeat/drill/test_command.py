@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-import io
 import json
 import math
+from types import SimpleNamespace
 
 import pytest
+from lab.clusters.context import FakeContext
 from unit.heartbeat.drill.test_comparison import BEFORE, WANTED
 from unit.heartbeat.drill.test_refusal import healthy
 
 from vmha.agents.cib import parse
 from vmha.heartbeat.cluster.shares import LEASE, UNTIL_BOOT, Share
-from vmha.heartbeat.command.main import run
-from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.drill import conduct, record, situation
+from vmha.heartbeat.drill import execute, plan, record
 from vmha.heartbeat.drill.fault import CUT
-from vmha.heartbeat.drill.refusal import Situation
-from vmha.heartbeat.drill.situation import Known
+from vmha.heartbeat.drill.plan import DrillPlan
+from vmha.heartbeat.drill.refusal import Conditions
 from vmha.heartbeat.history.book import Book
 from vmha.heartbeat.history.ledger import Ledger
 
@@ -35,41 +34,43 @@ class Drilled:
     def __init__(self, *_: object) -> None:
         pass
 
-    def conduct(self) -> record.Record:
+    def run(self) -> record.Record:
         return self.result
 
 
 @pytest.fixture
-def now(monkeypatch: pytest.MonkeyPatch) -> list[Situation]:
+def now(monkeypatch: pytest.MonkeyPatch) -> list[Conditions]:
     """The situation that the command finds; a test may replace it."""
     found = [healthy(CUT)]
-    monkeypatch.setattr("os.geteuid", lambda: 0)
-    monkeypatch.setattr(situation, "own_name", lambda _: "n1")
     monkeypatch.setattr(
-        situation, "look", lambda *_: Known(CUT, "n2", found[0], BEFORE, EMPTY, WANTED)
+        plan,
+        "look",
+        lambda *_: DrillPlan(CUT, "n2", found[0], context().view(), WANTED, "1"),
     )
-    monkeypatch.setattr(conduct, "Drill", Drilled)
-    monkeypatch.setattr("signal.signal", lambda *_: None)
+    monkeypatch.setattr(execute, "DrillRun", Drilled)
     return found
 
 
+def context():
+    cluster = SimpleNamespace(read=lambda _: EMPTY.root, is_idle=lambda _: True)
+    return FakeContext(cluster, state=BEFORE)
+
+
 def said(*words: str) -> tuple[int, str, str]:
-    out, err = io.StringIO(), io.StringIO()
-    code = run(["drill", *words], Streams(out, err, {}))
-    return code, out.getvalue(), err.getvalue()
+    return context().vmha("drill", *words)
 
 
-def test_the_forecast_comes_first_and_the_result_last(now: list[Situation]) -> None:
+def test_the_forecast_comes_first_and_the_result_last(now: list[Conditions]) -> None:
     assert now
     code, answer, _ = said("cut", "n2", "--yes")
     assert code == 0
     first, *_, last = answer.splitlines()
-    assert first == "Forecast: db1 → n1; nobody else is touched."
+    assert first == "Forecast: db1 → n1; no other guest is affected."
     assert "about 7 s" in answer
     assert last == "All went as forecast."
 
 
-def test_the_forecast_names_the_wait_for_locks(now: list[Situation]) -> None:
+def test_the_forecast_names_the_wait_for_locks(now: list[Conditions]) -> None:
     now[0] = healthy(CUT, locked={Share("/srv", "", LEASE, 90): ["db1"]})
     code, answer, _ = said("cut", "n2", "--dry-run")
     assert code == 0
@@ -77,7 +78,7 @@ def test_the_forecast_names_the_wait_for_locks(now: list[Situation]) -> None:
     assert "90 s" in answer
 
 
-def test_guests_on_nfs_3_are_drilled_only_by_force(now: list[Situation]) -> None:
+def test_guests_on_nfs_3_are_drilled_only_by_force(now: list[Conditions]) -> None:
     now[0] = healthy(CUT, locked={Share("/srv", "", UNTIL_BOOT): ["db1"]})
     found = json.loads(said("cut", "n2", "--yes", "--json")[1])
     assert [one["code"] for one in found["refused"]] == ["locks-kept"]
@@ -85,21 +86,21 @@ def test_guests_on_nfs_3_are_drilled_only_by_force(now: list[Situation]) -> None
 
 
 def test_the_forecast_shows_what_the_sla_has_left(
-    now: list[Situation], monkeypatch: pytest.MonkeyPatch
+    now: list[Conditions], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only of the guests that will be down; without a ledger nothing is shown."""
     assert now
     assert "SLA" not in said("cut", "n2", "--yes")[1]
-    guests = dict.fromkeys(("db1", "other"), ((0.0, math.inf),))
+    guests = dict.fromkeys(("db1", "mail1"), ((0.0, math.inf),))
     book = Book((), ((0.0, math.inf),), guests)
     monkeypatch.setattr(Ledger, "read", lambda _: book)
     answer = said("cut", "n2", "--yes")[1]
     assert "db1 21.6 min" in answer
-    assert "other" not in answer
+    assert "mail1" not in answer
 
 
 def test_a_difference_is_shown_and_is_the_exit_code(
-    now: list[Situation], monkeypatch: pytest.MonkeyPatch
+    now: list[Conditions], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert now
     slow = {"code": "slow", "subject": "db1", "text": "was down for 60 s"}
@@ -109,7 +110,7 @@ def test_a_difference_is_shown_and_is_the_exit_code(
     assert (code, answer.splitlines()[-1]) == (1, "  db1 was down for 60 s")
 
 
-def test_a_refusal_is_for_people_and_for_programs(now: list[Situation]) -> None:
+def test_a_refusal_is_for_people_and_for_programs(now: list[Conditions]) -> None:
     now[0] = healthy(CUT, has_quorum=False)
     code, _, beside = said("cut", "n2", "--yes")
     assert code == 1
@@ -120,7 +121,7 @@ def test_a_refusal_is_for_people_and_for_programs(now: list[Situation]) -> None:
     assert [one["code"] for one in found["refused"]] == ["no-quorum"]
 
 
-def test_force_accepts_the_risk_of_two_nodes_only(now: list[Situation]) -> None:
+def test_force_accepts_the_risk_of_two_nodes_only(now: list[Conditions]) -> None:
     now[0] = healthy(CUT, has_odd_vote=False)
     assert said("cut", "n2", "--yes")[0] == 1
     assert said("cut", "n2", "--yes", "--force")[0] == 0
@@ -129,9 +130,9 @@ def test_force_accepts_the_risk_of_two_nodes_only(now: list[Situation]) -> None:
 
 
 def test_a_dry_run_shows_the_forecast_and_breaks_nothing(
-    now: list[Situation], monkeypatch: pytest.MonkeyPatch
+    now: list[Conditions], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(conduct, "Drill", None)
+    monkeypatch.setattr(execute, "DrillRun", None)
     code, answer, _ = said("cut", "n2", "--dry-run")
     assert code == 0
     assert answer.startswith("Forecast: db1 → n1")
@@ -142,7 +143,7 @@ def test_a_dry_run_shows_the_forecast_and_breaks_nothing(
 @pytest.mark.parametrize(
     "words", [(), ("cutt", "n2"), ("crash",), ("cut", "n2")], ids=" ".join
 )
-def test_bad_usage_does_nothing(now: list[Situation], words: tuple[str, ...]) -> None:
+def test_bad_usage_does_nothing(now: list[Conditions], words: tuple[str, ...]) -> None:
     """Without a terminal nobody can agree, so --yes is missing in the last one."""
     assert now
     assert said(*words)[0] == 2

@@ -18,6 +18,7 @@ from vmha.heartbeat.drill.comparison import Result, compare
 from vmha.heartbeat.drill.course import BACK, FENCED, LOST, Course, Stage, seen_in
 from vmha.heartbeat.drill.fault import CRASH, CUT
 from vmha.heartbeat.drill.prediction import Prediction
+from vmha.heartbeat.operation.context import Context
 
 GUESTS = ("db1", "web1")
 NODES = {name: NodeState(name, True) for name in ("n1", "n2", "n3")}
@@ -112,7 +113,8 @@ def test_stages_are_what_is_new_since_the_fault() -> None:
 
 def test_a_course_tells_each_stage_once_and_in_its_order() -> None:
     told: list[str] = []
-    course = Course(BEFORE, "n2", 0.0, lambda stage: told.append(stage.kind))
+    context = Context({}, lambda event: told.append(event.facts["kind"]))
+    course = Course(context, BEFORE, "n2", 0.0)
     away = with_node(BEFORE, NodeState("n2", False))
     for seen in (BEFORE, away, away, BEFORE, BEFORE):
         course.note(seen)

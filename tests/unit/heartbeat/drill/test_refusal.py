@@ -23,16 +23,16 @@ from vmha.heartbeat.drill.fault import (
     STORAGE,
     Fault,
 )
-from vmha.heartbeat.drill.refusal import Situation, reasons
-from vmha.heartbeat.drill.situation import fences_first
+from vmha.heartbeat.drill.plan import fences_first
+from vmha.heartbeat.drill.refusal import Conditions, reasons
 
 NODES = {"n1": "online", "n2": "online", "n3": "online"}
 SITE = Site(True, (5405,), ("web1",), (), "web1", "nfs4", ("10.0.0.5",))
 
 
-def healthy(fault: Fault, **different: Any) -> Situation:
+def healthy(fault: Fault, **different: Any) -> Conditions:
     """Return a cluster in which every drill is safe, but for what is different."""
-    now = Situation(
+    now = Conditions(
         fault,
         "n2",
         "n1",

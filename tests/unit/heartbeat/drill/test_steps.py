@@ -20,7 +20,7 @@ from vmha.heartbeat.drill.fault import (
     STORAGE,
     Fault,
 )
-from vmha.heartbeat.drill.refusal import Situation
+from vmha.heartbeat.drill.refusal import Conditions
 
 SITE = Site(True, (5405, 5406), ("web 1",), domain="web 1", device="/dev/mapper/a b")
 ANSWER = """\
@@ -35,10 +35,10 @@ definition=
 """
 
 
-def situation(fault: Fault) -> Situation:
+def situation(fault: Fault) -> Conditions:
     nodes = dict.fromkeys(("n1", "n2", "n3"), "online")
     controllers = ("10.0.9.2", "fd00::2")
-    return Situation(fault, "n2", "n1", nodes, SITE, controllers=controllers)
+    return Conditions(fault, "n2", "n1", nodes, SITE, controllers=controllers)
 
 
 @pytest.mark.parametrize("fault", FAULTS.values(), ids=list(FAULTS))

@@ -6,26 +6,28 @@ import itertools
 import os
 import signal
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
+from lab.clusters.context import FakeContext
 from lxml import etree
 from unit.heartbeat.drill.test_comparison import AFTER, BEFORE, WANTED, with_node
 from unit.heartbeat.drill.test_refusal import healthy
 
 from vmha.agents.cib import parse
-from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import observed, unchanged
+from vmha.heartbeat.api import drill as api
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.observed import Fencing, NodeState, Observed, Start
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.drill import conduct, record
-from vmha.heartbeat.drill.conduct import Drill
+from vmha.heartbeat.drill import execute, plan, record
 from vmha.heartbeat.drill.fault import CUT, POWER
-from vmha.heartbeat.drill.situation import Known
 from vmha.heartbeat.operation import claim
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.runner import UNATTENDED
+from vmha.heartbeat.operation.view import ClusterView
 
 EMPTY = parse("<cib><configuration><resources/></configuration></cib>")
 LOST = with_node(BEFORE, NodeState("n2", False, is_unclean=True))
@@ -102,13 +104,9 @@ class Claim:
 @pytest.fixture
 def stage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stage:
     made = Stage(iter([BEFORE, LOST, RECOVERED, BACK, BACK, BACK]))
-    monkeypatch.setattr(observed, "look", made.look)
-    monkeypatch.setattr(conduct, "Cluster", lambda _: made)
-    monkeypatch.setattr(unchanged, "Cluster", lambda _: made)
     monkeypatch.setattr(claim, "Claim", Claim)
-    monkeypatch.setattr(events, "add", lambda kind, *_, **__: kind)
     monkeypatch.setattr(record, "keep", lambda one: kept(one, tmp_path))
-    monkeypatch.setattr("vmha.heartbeat.drill.course.PAUSE_S", 0.0)
+    monkeypatch.setattr(plan, "look", lambda *_: made.plan)
     return made
 
 
@@ -116,15 +114,21 @@ def kept(one: record.Record, folder: Path) -> None:
     (folder / "result").write_text(one.result)
 
 
-def drill(stage: Stage) -> Drill:
-    known = Known(CUT, "n2", healthy(CUT), BEFORE, EMPTY, WANTED)
-    return Drill(known, Scripts(stage), 60.0, lambda _: None)
+def drill(stage, fault=CUT, **changed):
+    context = FakeContext(stage, Scripts(stage))
+    context.state, context.claim = stage.look, partial(Context.claim, context)
+    view = ClusterView(EMPTY.root, EMPTY, BEFORE, context.deadline(), None)
+    stage.plan = plan.DrillPlan(
+        fault, "n2", healthy(fault, **changed), view, WANTED, "1"
+    )
+    forced = UNATTENDED._replace(overrides=["--force"])
+    return api.drill(context, fault.name, "n2", 60.0, forced).result
 
 
 def test_the_guard_comes_before_the_fault_and_goes_after_the_repair(
     stage: Stage,
 ) -> None:
-    found = drill(stage).conduct()
+    found = drill(stage)
     assert stage.did == [
         "guard n1",
         "fault n2",
@@ -145,7 +149,7 @@ def test_a_fault_that_does_not_come_about_is_repaired(
 ) -> None:
     stage.is_broken = True
     with pytest.raises(AgentError):
-        drill(stage).conduct()
+        drill(stage)
     assert stage.did[1:] == ["fault n2", "repair n2", "dismissed n1"]
     assert (tmp_path / "result").read_text() == record.INTERRUPTED
 
@@ -157,7 +161,7 @@ def test_ctrl_c_repairs_at_once(stage: Stage, tmp_path: Path) -> None:
 
     stage.looks = interrupted()
     with pytest.raises(KeyboardInterrupt):
-        drill(stage).conduct()
+        drill(stage)
     assert stage.did[1:] == ["fault n2", "repair n2", "dismissed n1"]
     assert (tmp_path / "result").read_text() == record.INTERRUPTED
 
@@ -167,7 +171,7 @@ def test_nothing_is_broken_if_the_cluster_has_changed_since_the_forecast(
 ) -> None:
     stage.looks = iter([AFTER])
     with pytest.raises(Refused):
-        drill(stage).conduct()
+        drill(stage)
     assert stage.did == ["guard n1", "dismissed n1"]
 
 
@@ -176,7 +180,7 @@ def test_nothing_is_broken_if_pacemaker_has_got_something_to_do_meanwhile(
 ) -> None:
     stage.idle = False
     with pytest.raises(Refused):
-        drill(stage).conduct()
+        drill(stage)
     assert stage.did == ["guard n1", "dismissed n1"]
 
 
@@ -185,7 +189,7 @@ def test_nothing_is_broken_if_the_configuration_was_changed_meanwhile(
 ) -> None:
     stage.cib = etree.fromstring('<cib admin_epoch="0" epoch="8"/>')
     with pytest.raises(Refused):
-        drill(stage).conduct()
+        drill(stage)
     assert stage.did == ["guard n1", "dismissed n1"]
 
 
@@ -216,11 +220,8 @@ def test_a_power_drill_proves_the_address_only_if_its_node_alone_went_down(
     stage, monkeypatch, looks, is_proven, wanted
 ):
     stage.looks = itertools.chain([BEFORE], looks, itertools.repeat(looks[-1]))
-    monkeypatch.setattr(conduct, "NOTHING_S", -1e6)
-    monkeypatch.setattr(conduct, "switch_off", lambda *_: None)
-    monkeypatch.setattr(conduct.fencing, "own_ways", lambda *_: [("bmc",)])
-    monkeypatch.setattr(conduct.proof, "digest", lambda *_: "proven")
-    now = healthy(POWER, is_proven=is_proven)
-    known = Known(POWER, "n2", now, BEFORE, EMPTY, WANTED)
-    Drill(known, Scripts(stage), 60.0, lambda _: None).conduct()
+    monkeypatch.setattr(execute, "switch_off", lambda *_: None)
+    monkeypatch.setattr(execute.fencing, "own_ways", lambda *_: [("bmc",)])
+    monkeypatch.setattr(execute.proof, "digest", lambda *_: "proven")
+    assert drill(stage, POWER, is_proven=is_proven)
     assert stage.proofs == wanted

@@ -6,95 +6,74 @@ drill begins only after fencing was seen to work. They are left alone afterwards
 
 from __future__ import annotations
 
+import os
 import socket
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from vmha.agents import pacemaker
-from vmha.agents.cib import Configuration, is_true
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import BadParameter, Refused
+from vmha.agents.protocol.errors import BadParameter
 from vmha.fence.protocol import hosts
-from vmha.heartbeat.cluster import disks, fence_agent, observed, site, sleepers
-from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.cluster.observed import Observed
+from vmha.heartbeat.cluster import disks, fence_agent, site, sleepers
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.controllers import OF_ONE_SERVER
-from vmha.heartbeat.corosync import qdevice, quorum, reading, running
+from vmha.heartbeat.corosync import qdevice, reading, running
 from vmha.heartbeat.drill import prediction
 from vmha.heartbeat.drill.fault import GUEST, STORAGE, Fault
 from vmha.heartbeat.drill.prediction import Prediction
-from vmha.heartbeat.drill.refusal import Situation
+from vmha.heartbeat.drill.refusal import Conditions
 from vmha.heartbeat.forecast import fencing, proof
-from vmha.heartbeat.forecast.failures import Forecast
-from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import unknown
+from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
 
+ASKS_S = 90.0
 SITE_S = 20.0
 DEVICES_S = 30.0
 ADDRESSES = ("ip", "ipaddr", "fallback_ip")
 
 
-class Known(NamedTuple):
-    """One drill before it begins: what is known, and what it should lead to."""
+class DrillPlan(NamedTuple):
+    """One drill before it begins; ``ident`` names its repairs on the nodes."""
 
     fault: Fault
     subject: str
-    now: Situation
-    seen: Observed
-    cib: Configuration
+    now: Conditions
+    view: ClusterView
     prediction: Prediction
+    ident: str
+    sla_left_s: Mapping[str, float] = {}
 
 
-def own_name(deadline: Deadline) -> str:
-    """Return the cluster's name of this node; raises AgentError."""
-    return pacemaker.Cluster({}).node_name(deadline)
-
-
-def home(fault: Fault, subject: str, seen: Observed, cib: Configuration) -> str:
-    """Return the node where the fault happens; raises Refused for an unknown name."""
-    if fault.subject != GUEST:
-        if subject in seen.nodes:
-            return subject
-        raise unknown("node", subject, seen.nodes)
-    guests = cib.of_agents(AGENTS)
-    if subject not in guests:
-        raise unknown("guest", subject, guests)
-    node = seen.where(subject)
-    if node is None:
-        raise Refused(f"{subject} does not run: vmha explain {subject} says why")
-    return node
-
-
-def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
+def look(context: Context, fault: Fault, subject: str) -> DrillPlan:
     """Ask cluster, node and fence devices; raises AgentError where one must answer."""
-    cluster = Cluster({})
-    document = cluster.read(deadline)
-    cib = Configuration(document)
-    seen = sleepers.marked(observed.look(deadline, {}), cib)
-    node = home(fault, subject, seen, cib)
+    view, nodes = context.view(ASKS_S), context.nodes
+    cib, seen, deadline = view.cib, view.state, view.deadline
+    if fault.subject != GUEST and subject not in seen.nodes:
+        raise unknown("node", subject, seen.nodes)
+    node = view.node_of(subject) if fault.subject == GUEST else subject
     sleepers.check_awake([node], seen)
     conf, _ = reading.read_own(deadline, None)
-    votes = qdevice.counted(quorum.of(conf), deadline)
-    forecast = Forecast(document, votes, deadline)
+    votes, forecast = view.votes, view.forecast
     timers = running.timers(running.settings(deadline))
     detection_s = timers.detection_ms / 1000 + (qdevice.WAITS_S if votes.qdevice else 0)
-    residents = tuple(g for g in cib.of_agents(AGENTS) if seen.where(g) == node)
+    residents = tuple(g for g in view.guests if seen.where(g) == node)
     locked = disks.of_guests(cib, residents if fault.loses_node else (), deadline)
     found = prediction.of(fault, subject, node, forecast, seen, detection_s, locked)
     ways = fencing.own_ways(cib, node)
     devices = _needed(fault, node, cib)
-    now = Situation(
+    now = Conditions(
         fault,
         node,
         nodes.own,
         {n: one.word for n, one in seen.nodes.items() if one.word != ASLEEP},
         _ask_site(fault, subject, node, cib, nodes, deadline.part(SITE_S)),
         has_quorum=seen.has_quorum,
-        is_idle=cluster.is_idle(deadline),
-        is_maintained=is_true(cib.options.get("maintenance-mode")),
+        is_idle=context.cluster.is_idle(deadline),
+        is_maintained=view.is_maintained,
         stays_down=found.stays_down,
         unproven=fence_agent.unproven(cib, devices, deadline.part(DEVICES_S)),
         was_off=node not in unproven.nodes(),
@@ -114,7 +93,8 @@ def look(fault: Fault, subject: str, nodes: Nodes, deadline: Deadline) -> Known:
         witness_port=qdevice.port(conf) if votes.qdevice else None,
         unvoted=votes.unvoted,
     )
-    return Known(fault, subject, now, seen, cib, found)
+    ident = f"{round(context.now_s())}-{os.getpid()}"
+    return DrillPlan(fault, subject, now, view, found, ident)
 
 
 def fences_first(cib: Configuration, guests: Iterable[str]) -> bool:
