@@ -125,7 +125,7 @@ def _find(
     """Return whether it runs here (None: unknown), its identity, and what was seen."""
     values, instance = guest.values, guest.resource
     observer, store = site.observer, site.store
-    known = identities.resolve(values, site.claims(guest, deadline), deadline)
+    known = site.claims(guest, deadline).resolve(values, deadline)
     seen = [observer.look(i, deadline) for i in known.identities]
     held = any(store.is_held(instance, action) for action in (STARTS, MOVES))
     if held or any(s.presence is Presence.RUNNING for s in seen):

@@ -146,6 +146,15 @@ class Agent:
         self.parameters = tuple(parameters)
         self.actions = tuple(actions)
 
+    def metadata(self) -> str:
+        """Return the answer of the action meta-data."""
+        from vmha.agents.protocol.metadata import ocf_xml  # no other action needs it
+
+        actions = [(a.name, a.timeout_s, a.interval_s, a.depth) for a in self.actions]
+        return ocf_xml(
+            self.name, self.shortdesc, self.longdesc, self.parameters, actions
+        )
+
 
 def execute(agent: Agent) -> int:
     """Run the action that this process was started for, and end the process.
@@ -167,9 +176,7 @@ def run(agent: Agent, argv: Sequence[str], environ: Mapping[str, str]) -> int:
     """
     name = argv[1] if len(argv) > 1 else ""
     if name == "meta-data":
-        from vmha.agents.protocol.metadata import ocf_xml  # no other action needs it
-
-        sys.stdout.write(ocf_xml(agent))
+        sys.stdout.write(agent.metadata())
         return exitcodes.OK
     action = next((a for a in agent.actions if a.name == name), None)
     if action is None or action.handler is None:

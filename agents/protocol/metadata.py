@@ -14,7 +14,6 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from vmha.agents.protocol.agent import Action, Agent
     from vmha.agents.protocol.parameters import Parameter
 
 _ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"})
@@ -25,20 +24,29 @@ def escape(text: str) -> str:
     return text.translate(_ESCAPES)
 
 
-def ocf_xml(agent: Agent) -> str:
-    """Return the OCF 1.1 metadata document of a resource agent."""
+def ocf_xml(
+    name: str,
+    shortdesc: str,
+    longdesc: str,
+    parameters: Sequence[Parameter],
+    actions: Sequence[tuple[str, int, int | None, int | None]],
+) -> str:
+    """Return the OCF 1.1 metadata document of a resource agent.
+
+    An action has a name, a timeout and an interval in seconds, and a depth.
+    """
     return "\n".join(
         [
             '<?xml version="1.0"?>',
-            f'<resource-agent name="{agent.name}" version="{VERSION}">',
+            f'<resource-agent name="{name}" version="{VERSION}">',
             "<version>1.1</version>",
-            f'<longdesc lang="en">\n{escape(agent.longdesc)}\n</longdesc>',
-            f'<shortdesc lang="en">{escape(agent.shortdesc)}</shortdesc>',
+            f'<longdesc lang="en">\n{escape(longdesc)}\n</longdesc>',
+            f'<shortdesc lang="en">{escape(shortdesc)}</shortdesc>',
             "<parameters>",
-            *(_ocf_parameter(parameter) for parameter in agent.parameters),
+            *(_ocf_parameter(parameter) for parameter in parameters),
             "</parameters>",
             "<actions>",
-            *(_ocf_action(action) for action in agent.actions),
+            *(_ocf_action(*action) for action in actions),
             "</actions>",
             "</resource-agent>\n",
         ]
@@ -79,13 +87,15 @@ def _content(parameter: Parameter) -> str:
     return f'<content type="select"{default}>{options}</content>'
 
 
-def _ocf_action(action: Action) -> str:
+def _ocf_action(
+    name: str, timeout_s: int, interval_s: int | None, depth: int | None
+) -> str:
     extras = ""
-    if action.interval_s is not None:
-        extras += f' interval="{action.interval_s}s"'
-    if action.depth is not None:
-        extras += f' depth="{action.depth}"'
-    return f'<action name="{action.name}" timeout="{action.timeout_s}s"{extras}/>'
+    if interval_s is not None:
+        extras += f' interval="{interval_s}s"'
+    if depth is not None:
+        extras += f' depth="{depth}"'
+    return f'<action name="{name}" timeout="{timeout_s}s"{extras}/>'
 
 
 def fence_xml(

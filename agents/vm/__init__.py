@@ -22,6 +22,7 @@ What they stand on:
 - ``unchecked``      and of a start for which a node did not answer
 - ``attributes``     removes these after a stop
 - ``listener``       asks GuestWatch first; ``delegation`` has it run an action
+- ``watch_socket``   the messages between the agent and GuestWatch
 - ``utilization``    what the guest needs of a node, for Pacemaker's placement
 
 It never decides where a guest runs: Pacemaker does.

@@ -15,10 +15,15 @@ from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import AgentError
-from vmha.agents.vm import configuration, listener
+from vmha.agents.vm import configuration, watch_socket
 from vmha.agents.vm.policies import policies
-from vmha.agents.vm.presence.observation import Observation, Observer, host_name
-from vmha.agents.vm.presence.record import FAILED, write_record
+from vmha.agents.vm.presence.observation import (
+    Observation,
+    Observer,
+    host_name,
+    write_record,
+)
+from vmha.agents.vm.presence.record import FAILED
 from vmha.agents.vm.presence.states import Presence, StartStep, start_step
 
 TYPE_CHECKING = False
@@ -44,7 +49,7 @@ def confirmed(
         if staying and seen.state is State.SILENT:  # the guest does not end by that
             runs = seen.presence is Presence.RUNNING
         if runs and staying is None:
-            staying = operation.deadline.part(listener.STAYS_S)
+            staying = operation.deadline.part(watch_socket.STAYS_S)
             write_record(operation, ours.store, seen)
             configuration.note(operation, seen, ours.store)
             if _is_watched(operation, ours):
@@ -75,8 +80,8 @@ def _is_watched(operation: Operation, ours: Claims) -> bool:
     except AgentError:
         return False
     environ = {os.fsencode(n): os.fsencode(v) for n, v in operation.environ.items()}
-    question = listener.STARTED + listener.question(environ)
-    return listener.ask(listener.SOCKET, question) == listener.WATCHED
+    question = watch_socket.STARTED + watch_socket.question(environ)
+    return watch_socket.ask(watch_socket.SOCKET, question) == watch_socket.WATCHED
 
 
 def _has_failed(operation: Operation, seen: Observation) -> bool:

@@ -101,7 +101,7 @@ def _monitor(operation: Operation, observer: Observer, store: RecordStore) -> Ou
     )
 
     ours = claims.of(operation, store)
-    known = identities.resolve(operation.values, ours, operation.deadline)
+    known = ours.resolve(operation.values, operation.deadline)
     if not known.identities and known.problem is None:
         return Outcome(
             exitcodes.NOT_RUNNING, f"not this resource's guest: {known.whose}"

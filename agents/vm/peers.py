@@ -17,7 +17,7 @@ from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor import uri as uris
 from vmha.agents.protocol import children
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.vm import listener
+from vmha.agents.vm import watch_socket
 from vmha.agents.vm.presence.record import SILENT
 from vmha.agents.vm.presence.states import Presence
 
@@ -155,11 +155,14 @@ class Peers:
         words = [address, str(bound.remaining_s()), *sum(self._keys, ())]
         text = os.fsencode("\0".join(words))
         accepts_s = min(ACCEPTS_S, bound.remaining_s() / 2)
-        reply = listener.ask(
-            listener.SOCKET, listener.PEER + text, accepts_s, bound.remaining_s()
+        reply = watch_socket.ask(
+            watch_socket.SOCKET,
+            watch_socket.PEER + text,
+            accepts_s,
+            bound.remaining_s(),
         )
-        if reply.startswith(listener.PEER):
-            said = os.fsdecode(reply.removeprefix(listener.PEER))
+        if reply.startswith(watch_socket.PEER):
+            said = os.fsdecode(reply.removeprefix(watch_socket.PEER))
             name, _, detail = said.partition("\0")
             return Answer(node, Presence[name], detail)
         if bound.expired():

@@ -33,8 +33,13 @@ from vmha.agents.vm.policies import policies
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence import partner
 from vmha.agents.vm.presence.identity import Identity
-from vmha.agents.vm.presence.observation import Observation, Observer, host_name
-from vmha.agents.vm.presence.record import STARTS, UNCHECKED, hold, write_record
+from vmha.agents.vm.presence.observation import (
+    Observation,
+    Observer,
+    host_name,
+    write_record,
+)
+from vmha.agents.vm.presence.record import STARTS, UNCHECKED, hold
 from vmha.agents.vm.presence.states import Presence, StartStep, start_step
 
 TYPE_CHECKING = False
@@ -169,7 +174,7 @@ def _refuse_beside_another(
     operation: Operation, observer: Observer, ours: Claims
 ) -> None:
     """Refuse while the guest that this resource started earlier may still run."""
-    known = identities.resolve(operation.values, ours, operation.deadline)
+    known = ours.resolve(operation.values, operation.deadline)
     for other in known.identities[1:]:
         seen = observer.look(other, operation.deadline)
         if seen.presence is not Presence.NOT_RUNNING:

@@ -66,7 +66,7 @@ def stop(
         operation.deadline.sleep(POLL_S)
     _refuse_if_lost(store.read(instance), table)
     ours = claims.of(operation, store)
-    known = identities.resolve(values, ours, operation.deadline)
+    known = ours.resolve(values, operation.deadline)
     if not known.identities and known.problem is not None:
         return _stop_unknown(operation, observer, ours, known)
     sentences = [f"not stopped: {known.whose}"] if known.taken else []

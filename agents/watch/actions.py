@@ -10,7 +10,7 @@ from __future__ import annotations
 from vmha.agents.protocol import daemon, exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.vm.listener import FOLDER, SOCKET, ask
+from vmha.agents.vm.watch_socket import FOLDER, SOCKET, ask
 
 ANSWERS_S = 2.0
 AGAIN_S = 0.05

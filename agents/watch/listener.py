@@ -27,7 +27,12 @@ from vmha.agents.protocol.agent import PREFIX
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.log import Log
-from vmha.agents.vm.listener import (
+from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
+from vmha.agents.vm.pause import Pause
+from vmha.agents.vm.presence import identity as identities
+from vmha.agents.vm.presence.emulator import ProcessTable
+from vmha.agents.vm.presence.record import HALTED, RecordStore
+from vmha.agents.vm.watch_socket import (
     FOLDER,
     PEER,
     RUNS,
@@ -36,11 +41,6 @@ from vmha.agents.vm.listener import (
     STAYS_S,
     WATCHED,
 )
-from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
-from vmha.agents.vm.pause import Pause
-from vmha.agents.vm.presence import identity as identities
-from vmha.agents.vm.presence.emulator import ProcessTable
-from vmha.agents.vm.presence.record import HALTED, RecordStore
 from vmha.agents.watch import relay
 from vmha.agents.watch.lives import Lives
 from vmha.agents.watch.parameters import NAME, PARAMETERS

@@ -16,8 +16,8 @@ from vmha.agents.hypervisor.logins import Logins
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.vm import peers
-from vmha.agents.vm.listener import ACCEPTED, ACCEPTED_S, MOST_ANSWER, PEER
 from vmha.agents.vm.presence.states import Presence
+from vmha.agents.vm.watch_socket import ACCEPTED, ACCEPTED_S, MOST_ANSWER, PEER
 
 
 def begin(logins: Logins, end: socket.socket, text: bytes, address: bytes) -> None:

@@ -15,11 +15,13 @@ from typing import Union
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, number
 from vmha.heartbeat.cluster import answers
+from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import changes, fencing, notes, reasons
 from vmha.heartbeat.forecast.guests import CPU, meant_to_run, memory_name
-from vmha.heartbeat.forecast.obstacles import Rules, Situation
+from vmha.heartbeat.forecast.notes import Note
+from vmha.heartbeat.forecast.obstacles import DEFAULT, Rules, Situation
 from vmha.heartbeat.forecast.outcome import (
     Free,
     Moved,
@@ -37,14 +39,21 @@ from vmha.heartbeat.forecast.scheduler import (
     decide_all,
 )
 from vmha.heartbeat.forecast.state import settled
+from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+    from collections.abc import (
+        Callable,
+        Collection,
+        Iterable,
+        Iterator,
+        Mapping,
+        Sequence,
+    )
 
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.corosync.quorum import Quorum
-    from vmha.heartbeat.forecast.notes import Note
     from vmha.heartbeat.forecast.reasons import Reason
 
     Progress = Callable[[int, int], None]
@@ -152,7 +161,7 @@ class Forecast:
             unknown += self.votes.gains
         return Plan(
             0 if unknown else tolerates,
-            tuple(notes.sentences(notes.of(self, outcomes))),
+            tuple(notes.sentences(_notes(self, outcomes))),
             tuple(outcomes),
             self.headroom(),
             self.reservation(outcomes),
@@ -303,3 +312,42 @@ class Forecast:
                 memory_mib = sum(guest.memory_mib for guest in here)
                 most[node] = max(known[0], cpu), max(known[1], memory_mib)
         return {node: Free(*sizes) for node, sizes in most.items()}
+
+
+def _notes(forecast: Forecast, outcomes: Iterable[Outcome]) -> Iterator[Note]:
+    """Yield what is to be known about a cluster and its forecast."""
+    yield from forecast.earlier or notes.of_change(forecast.outcome(forecast.now))
+    for node, word in forecast.now.nodes.items():
+        if word != "online":
+            kind = word if word in ("standby", "maintenance") else "down"
+            yield Note(f"node-{kind}", node)
+    for name, guest in forecast.guests.items():
+        if not guest.is_managed:
+            yield Note("not-managed", name)
+    yield from _memory_notes(forecast, outcomes)
+    for sentence in (*forecast.votes.costs, *forecast.votes.gains):
+        yield Note("votes", sentence)
+    if forecast.votes.unvoted:
+        yield Note("witness", qdevice.problem(forecast.votes.unvoted))
+
+
+def _memory_notes(forecast: Forecast, outcomes: Iterable[Outcome]) -> Iterator[Note]:
+    """Yield whether Pacemaker counts memory, and which nodes hold too much."""
+    if not any(guest.memory_mib for guest in forecast.guests.values()):
+        return
+    strategy = forecast.cib.options.get("placement-strategy", DEFAULT)
+    capacities = {node: forecast.cib.capacity(node) for node in forecast.now.nodes}
+    needs = [forecast.cib.utilization(name) or {} for name in forecast.guests]
+    needed = {key for sizes in needs for key, text in sizes.items() if number(text)}
+    without = [node for node, has in capacities.items() if needed - has.keys()]
+    for node in without:
+        yield Note("no-capacity" if strategy == DEFAULT else "closed", node)
+    if strategy == DEFAULT and not without:
+        yield Note("strategy", strategy)
+    kept = forecast.reservation(outcomes) if strategy == DEFAULT else {}
+    for node, (_, free_mib) in forecast.headroom().items():
+        comes_mib = kept[node].memory_mib if node in kept else 0
+        if free_mib is not None and free_mib < (comes_mib or 0):
+            when = "now" if free_mib < 0 else "after a failure"
+            over_mib = -free_mib if free_mib < 0 else (comes_mib or 0) - free_mib
+            yield Note("over-full", f"{node} by {of_mib(over_mib)} {when}")

@@ -8,16 +8,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.agents.cib import number
-from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.forecast.obstacles import DEFAULT
-from vmha.heartbeat.text.sizes import of_mib
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from vmha.heartbeat.forecast.failures import Forecast
     from vmha.heartbeat.forecast.outcome import Outcome
 
 MOST_NAMED = 6
@@ -78,23 +72,6 @@ def counted(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def of(forecast: Forecast, outcomes: Iterable[Outcome]) -> Iterator[Note]:
-    """Yield what is to be known about a cluster and its forecast."""
-    yield from forecast.earlier or of_change(forecast.outcome(forecast.now))
-    for node, word in forecast.now.nodes.items():
-        if word != "online":
-            kind = word if word in ("standby", "maintenance") else "down"
-            yield Note(f"node-{kind}", node)
-    for name, guest in forecast.guests.items():
-        if not guest.is_managed:
-            yield Note("not-managed", name)
-    yield from _of_memory(forecast, outcomes)
-    for sentence in (*forecast.votes.costs, *forecast.votes.gains):
-        yield Note("votes", sentence)
-    if forecast.votes.unvoted:
-        yield Note("witness", qdevice.problem(forecast.votes.unvoted))
-
-
 def of_change(now: Outcome) -> Iterator[Note]:
     """Yield what Pacemaker does at once, before anything fails."""
     for name, node in now.placed.items():
@@ -106,25 +83,3 @@ def of_change(now: Outcome) -> Iterator[Note]:
         yield Note("moves", f"{move.guest} from {move.from_node} to {move.to}")
     for entry in now.unplaced:
         yield Note("down", f"{entry.guest} ({entry.text.rstrip('.')})")
-
-
-def _of_memory(forecast: Forecast, outcomes: Iterable[Outcome]) -> Iterator[Note]:
-    """Yield whether Pacemaker counts memory, and which nodes hold too much."""
-    if not any(guest.memory_mib for guest in forecast.guests.values()):
-        return
-    strategy = forecast.cib.options.get("placement-strategy", DEFAULT)
-    capacities = {node: forecast.cib.capacity(node) for node in forecast.now.nodes}
-    needs = [forecast.cib.utilization(name) or {} for name in forecast.guests]
-    needed = {key for sizes in needs for key, text in sizes.items() if number(text)}
-    without = [node for node, has in capacities.items() if needed - has.keys()]
-    for node in without:
-        yield Note("no-capacity" if strategy == DEFAULT else "closed", node)
-    if strategy == DEFAULT and not without:
-        yield Note("strategy", strategy)
-    kept = forecast.reservation(outcomes) if strategy == DEFAULT else {}
-    for node, (_, free_mib) in forecast.headroom().items():
-        comes_mib = kept[node].memory_mib if node in kept else 0
-        if free_mib is not None and free_mib < (comes_mib or 0):
-            when = "now" if free_mib < 0 else "after a failure"
-            over_mib = -free_mib if free_mib < 0 else (comes_mib or 0) - free_mib
-            yield Note("over-full", f"{node} by {of_mib(over_mib)} {when}")

@@ -27,8 +27,9 @@ from vmha.agents.vm.presence.observation import (
     Observer,
     host_name,
     running_one,
+    write_record,
 )
-from vmha.agents.vm.presence.record import FROZEN, UNNAMED, RecordStore, write_record
+from vmha.agents.vm.presence.record import FROZEN, UNNAMED, RecordStore
 from vmha.agents.vm.presence.states import Arrival, Presence, arrival_step
 
 POLL_S = 0.2
@@ -41,7 +42,7 @@ def migrate_from(
     """Confirm on the target that the guest has arrived, and record it."""
     values, deadline = operation.values, operation.deadline
     try:
-        known = identities.meant(values, claims.of(operation, store), deadline)
+        known = claims.of(operation, store).meant(values, deadline)
     except AgentError as error:
         return _another(operation, observer, store, None, str(error))
     guest = running_one(observer, known, deadline)

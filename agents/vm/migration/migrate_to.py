@@ -26,7 +26,6 @@ from vmha.agents.vm.migration.options import MigrationOptions
 from vmha.agents.vm.migration.preflight import Preflight, Target
 from vmha.agents.vm.migration.standstill import Standstill
 from vmha.agents.vm.presence import claims
-from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import (
     Observation,
@@ -73,7 +72,7 @@ def migrate_to(operation: Operation, observer: Observer, store: RecordStore) -> 
     hold(operation, store, operation.instance, MOVES)
     storage.require_working_guest(operation, store.read(operation.instance))
     ours = claims.of(operation, store)
-    known = identities.meant(operation.values, ours, operation.deadline)
+    known = ours.meant(operation.values, operation.deadline)
     guest = running_one(observer, known, operation.deadline)
     if not known[0].is_same(guest):
         raise _another(known[0], guest)

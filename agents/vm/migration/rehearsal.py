@@ -28,7 +28,6 @@ from vmha.agents.vm.migration.preflight import Preflight, Target
 from vmha.agents.vm.migration.storage import unshared
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import claims
-from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.observation import Observer, host_name, running_one
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.agents.vm.presence.states import Presence
@@ -64,9 +63,7 @@ def rehearse(
     if the guest would not arrive, or not live.
     """
     storage.require_working_guest(operation, store.read(operation.instance))
-    known = identities.meant(
-        operation.values, claims.of(operation, store), operation.deadline
-    )
+    known = claims.of(operation, store).meant(operation.values, operation.deadline)
     guest = running_one(observer, known, operation.deadline)
     if not known[0].is_same(guest):
         raise Refused(f"it runs {guest}, but its parameters name {known[0]}")

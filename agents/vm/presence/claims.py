@@ -16,7 +16,8 @@ from __future__ import annotations
 import os
 
 from vmha.agents.hypervisor import uri as uris
-from vmha.agents.protocol.errors import AgentError, NotInstalled, Unreachable
+from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused, Unreachable
+from vmha.agents.vm.presence import identity
 from vmha.agents.vm.presence.record import Claim, Record, RecordStore, resource_of
 
 TYPE_CHECKING = False
@@ -69,6 +70,46 @@ class Claims:
     def resource(self) -> str:
         """Return the id of our own resource in the cluster's configuration."""
         return resource_of(self.instance)
+
+    def resolve(self, values: Values, deadline: Deadline) -> identity.Known:
+        """Return every guest that this resource may be responsible for.
+
+        If the parameters cannot be read, the record decides, even one that a deleted or
+        renamed resource with the same definition has left. Guests of other resources
+        are excluded. Raises Unreachable if that depends on the cluster and it does not
+        answer.
+        """
+        record = self.store.read(self.instance)
+        problem: AgentError | None = None
+        guests: list[Identity] = []
+        try:
+            guests = [identity.from_parameters(values, deadline)]
+        except AgentError as error:
+            problem = error
+            record = record or self.left_behind(identity.source_if_any(values))
+        if record is not None:
+            guests = identity.with_record(guests, record)
+        ours, taken = [], []
+        for guest in guests:
+            holder = self.holder(guest)
+            if holder:
+                taken.append((guest, holder))
+            else:
+                ours.append(guest)
+        return identity.Known(ours, problem, taken)
+
+    def meant(self, values: Values, deadline: Deadline) -> list[Identity]:
+        """Return the guest that the parameters name, then a different recorded one.
+
+        Without readable parameters only the recorded one is returned; if there is none,
+        the reason is raised.
+        """
+        known = self.resolve(values, deadline)
+        if not known.identities:
+            if known.taken:
+                raise Refused(known.whose)
+            raise known.problem or Refused("it is unknown which guest the resource has")
+        return known.identities
 
     def records(self) -> list[Record]:
         """Return the valid records of other resources, and VirtualDomain's guests.
@@ -142,8 +183,6 @@ class Claims:
         Otherwise each of them could be the guest of a new resource whose ``config`` is
         missing. Its stop would then fail, and the node would be fenced.
         """
-        from vmha.agents.vm.presence import identity
-
         bound = self._deadline.part(PATIENCE_S)
         found = []
         try:
@@ -167,8 +206,6 @@ class Claims:
         Also True if it cannot be read: a guest stays with its resource if the file is
         lost.
         """
-        from vmha.agents.vm.presence import identity
-
         try:
             now = identity.of_source(record.source, record.uri, self._deadline)
         except AgentError:

@@ -17,14 +17,9 @@ from vmha.agents.protocol.errors import (
     BadParameter,
     MissingParameter,
     NotInstalled,
-    Refused,
 )
 from vmha.agents.protocol.parameters import Values
 from vmha.agents.vm.presence.record import Record, RecordStore
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from vmha.agents.vm.presence.claims import Claims
 
 FILE_ANSWERS_S = 3.0
 
@@ -91,47 +86,6 @@ class Known:
             f"{guest} belongs to resource {resource}" for guest, resource in self.taken
         ]
         return "; ".join(each)
-
-
-def resolve(values: Values, claims: Claims, deadline: Deadline) -> Known:
-    """Return every guest that this resource may be responsible for.
-
-    If the parameters cannot be read, the record decides, even one that a deleted or
-    renamed resource with the same definition has left. Guests of other resources are
-    excluded. Raises Unreachable if that depends on the cluster and it does not answer.
-    """
-    record = claims.store.read(claims.instance)
-    problem: AgentError | None = None
-    found: list[Identity] = []
-    try:
-        found = [from_parameters(values, deadline)]
-    except AgentError as error:
-        problem = error
-        record = record or claims.left_behind(source_if_any(values))
-    if record is not None:
-        found = _with_record(found, record)
-    ours, taken = [], []
-    for guest in found:
-        holder = claims.holder(guest)
-        if holder:
-            taken.append((guest, holder))
-        else:
-            ours.append(guest)
-    return Known(ours, problem, taken)
-
-
-def meant(values: Values, claims: Claims, deadline: Deadline) -> list[Identity]:
-    """Return the guest that the parameters name, then the recorded one if it differs.
-
-    Without readable parameters only the recorded one is returned; if there is none, the
-    reason is raised.
-    """
-    known = resolve(values, claims, deadline)
-    if not known.identities:
-        if known.taken:
-            raise Refused(known.whose)
-        raise known.problem or Refused("it is unknown which guest the resource has")
-    return known.identities
 
 
 def recorded(values: Values, store: RecordStore, instance: str) -> Identity | None:
@@ -233,7 +187,7 @@ def _from_definition(text: str, uri: str, source: str) -> Identity:
     return Identity(name, uuid, uris.driver(uri) or declared, uri, source)
 
 
-def _with_record(declared: list[Identity], record: Record) -> list[Identity]:
+def with_record(declared: list[Identity], record: Record) -> list[Identity]:
     """Return the declared and the recorded guest; one identity if they are the same.
 
     If the definition was renamed while the guest runs, both remain, because the guest

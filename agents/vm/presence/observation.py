@@ -17,15 +17,16 @@ from vmha.agents.hypervisor.domains import Sight
 from vmha.agents.hypervisor.state import State
 from vmha.agents.hypervisor.uri import LXC, QEMU
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, Unreachable
+from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.presence.identity import Identity
+from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.agents.vm.presence.states import Presence, Process, presence
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.agents.protocol.agent import Operation
     from vmha.agents.vm.presence.claims import Claims
     from vmha.agents.vm.presence.emulator import Emulator, ProcessTable
-    from vmha.agents.vm.presence.record import Record
 
 LIBVIRT_ANSWERS_S = 2.5
 # A migration starts an emulator on the target, and does not take longer than this.
@@ -283,3 +284,30 @@ def running_one(
 def host_name() -> str:
     """Return this node's name for messages."""
     return os.uname().nodename
+
+
+def write_record(
+    operation: Operation,
+    store: RecordStore,
+    seen: Observation,
+    pending: bool = False,
+) -> None:
+    """Record the guest's identity; raises Refused if that fails.
+
+    Without a record the guest cannot be identified if its file or libvirt fails later,
+    so the start fails.
+    """
+    guest = seen.identity
+    record = Record(
+        seen.sight.name or guest.name,
+        seen.sight.uuid or guest.uuid,
+        guest.driver,
+        guest.uri,
+        guest.source,
+        pending,
+    )
+    try:
+        if warning := store.write(operation.instance, record):
+            operation.log.warning(warning)
+    except OSError as error:
+        raise Refused(f"the record of {guest} cannot be written: {error}") from error

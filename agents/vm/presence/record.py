@@ -22,7 +22,6 @@ from vmha.agents.protocol.formats import Damaged, Format
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.agent import Operation
-    from vmha.agents.vm.presence.observation import Observation
 
 FOLDER = "/run/vmha/guests"
 FORMAT = Format("guest record")
@@ -282,33 +281,6 @@ def _hold(operation: Operation, store: RecordStore, name: str, action: str) -> N
         if operation.deadline.expired():
             raise Refused(f"an earlier action that {action} it has not ended yet")
         operation.deadline.sleep(POLL_S)
-
-
-def write_record(
-    operation: Operation,
-    store: RecordStore,
-    seen: Observation,
-    pending: bool = False,
-) -> None:
-    """Record the guest's identity; raises Refused if that fails.
-
-    Without a record the guest cannot be identified if its file or libvirt fails later,
-    so the start fails.
-    """
-    guest = seen.identity
-    record = Record(
-        seen.sight.name or guest.name,
-        seen.sight.uuid or guest.uuid,
-        guest.driver,
-        guest.uri,
-        guest.source,
-        pending,
-    )
-    try:
-        if warning := store.write(operation.instance, record):
-            operation.log.warning(warning)
-    except OSError as error:
-        raise Refused(f"the record of {guest} cannot be written: {error}") from error
 
 
 def _record(pairs: dict[str, str]) -> Record | None:

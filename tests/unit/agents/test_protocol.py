@@ -19,7 +19,7 @@ from lxml import etree
 from unit.agents.world import Clock
 from unit.held import EndsWhen
 
-from vmha.agents.protocol import exitcodes, files, metadata, process
+from vmha.agents.protocol import exitcodes, files, process
 from vmha.agents.protocol.agent import Action, Agent, Operation, Outcome, run
 from vmha.agents.protocol.deadline import Deadline, Watchdog
 from vmha.agents.protocol.errors import (
@@ -110,7 +110,7 @@ def test_any_text_survives_the_metadata(text: str) -> None:
     actions = (Action("start", 10), Action("meta-data", 5))
     agent = Agent("Test", text, text, (parameter, choice), actions)
 
-    root = etree.fromstring(metadata.ocf_xml(agent).encode())
+    root = etree.fromstring(agent.metadata().encode())
 
     assert root.findtext("shortdesc") == text
     assert (root.findtext("longdesc") or "").strip("\n") == text

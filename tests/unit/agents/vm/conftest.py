@@ -20,5 +20,5 @@ def no_cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
     monkeypatch.setattr(Cluster, "moves_guests", absent)
     monkeypatch.setattr(Cluster, "set_attribute", absent)
     monkeypatch.setattr(Cluster, "remove_attribute", absent)
-    monkeypatch.setattr("vmha.agents.vm.listener.SOCKET", f"{tmp_path}/socket")
+    monkeypatch.setattr("vmha.agents.vm.watch_socket.SOCKET", f"{tmp_path}/socket")
     monkeypatch.setattr("vmha.agents.vm.pause.ALERT_AGENT", "/nonexistent")

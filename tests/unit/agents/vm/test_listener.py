@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from lab.waiting import IN_VAIN_S
 
-from vmha.agents.vm import listener
+from vmha.agents.vm import listener, watch_socket
 
 RECURRING = {"OCF_RESKEY_CRM_meta_interval": "10000"}
 
@@ -54,7 +54,7 @@ def test_only_a_monitor_of_the_state_is_answered(
 
 def test_the_question_has_what_ocf_defines_and_no_more() -> None:
     given = {b"OCF_RESKEY_config": b"/a=b \xff", b"PATH": b"/bin", b"OCF_X": b""}
-    assert listener.question(given) == b"OCF_RESKEY_config=/a=b \xff\0OCF_X="
+    assert watch_socket.question(given) == b"OCF_RESKEY_config=/a=b \xff\0OCF_X="
 
 
 @pytest.fixture
@@ -85,21 +85,21 @@ def answering(tmp_path: Path) -> Iterator[Callable[[bytes], str]]:
 
 
 def test_the_listeners_answer_comes_back(answering: Callable[[bytes], str]) -> None:
-    assert listener.ask(answering(b"it runs"), b"?", 30) == b"it runs"
+    assert watch_socket.ask(answering(b"it runs"), b"?", 30) == b"it runs"
 
 
 def test_a_listener_that_is_silent_gives_no_answer(
     answering: Callable[[bytes], str],
 ) -> None:
-    assert listener.ask(answering(b""), b"?", IN_VAIN_S) == b""
+    assert watch_socket.ask(answering(b""), b"?", IN_VAIN_S) == b""
 
 
 def test_without_a_listener_there_is_no_answer(tmp_path: Path) -> None:
-    assert listener.ask(str(tmp_path / "socket"), b"?") == b""
+    assert watch_socket.ask(str(tmp_path / "socket"), b"?") == b""
     dead = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     dead.bind(str(tmp_path / "socket"))
     dead.close()
-    assert listener.ask(str(tmp_path / "socket"), b"?") == b""
+    assert watch_socket.ask(str(tmp_path / "socket"), b"?") == b""
 
 
 def test_another_user_cannot_answer(
@@ -116,7 +116,7 @@ def test_another_user_cannot_answer(
 
     path = answering(b"")
     monkeypatch.setattr(_socket, "socket", Visible)
-    assert listener.ask(path, b"?", IN_VAIN_S) == b""
+    assert watch_socket.ask(path, b"?", IN_VAIN_S) == b""
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root: gives a file away")
@@ -125,4 +125,4 @@ def test_a_socket_of_another_user_is_not_asked(
 ) -> None:
     path = answering(b"it runs")
     os.chown(path, 12345, 12345)
-    assert listener.ask(path, b"?") == b""
+    assert watch_socket.ask(path, b"?") == b""

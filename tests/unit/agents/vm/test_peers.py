@@ -19,7 +19,7 @@ from vmha.agents.hypervisor.uri import unattended
 from vmha.agents.protocol import children
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import PermissionRefused, Refused, Unreachable
-from vmha.agents.vm import listener, peers
+from vmha.agents.vm import peers, watch_socket
 from vmha.agents.vm.peers import Answer
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.record import RecordStore
@@ -107,7 +107,7 @@ class World:
         asking.node = "alpha"
         asking.log = Notebook(self.logged)
         others = peers.Peers(
-            asking, RecordStore(os.path.dirname(listener.SOCKET)), guest, uuid
+            asking, RecordStore(os.path.dirname(watch_socket.SOCKET)), guest, uuid
         )
         return [one.node for one in others.refuse_second_copy()]
 

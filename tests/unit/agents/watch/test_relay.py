@@ -10,7 +10,7 @@ from unit.agents.world import Clock
 from vmha.agents.hypervisor import connection, logins
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
-from vmha.agents.vm.listener import PEER
+from vmha.agents.vm.watch_socket import PEER
 from vmha.agents.watch.relay import relayed
 
 URI = "qemu+ssh://beta/system"

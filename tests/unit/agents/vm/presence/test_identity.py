@@ -57,7 +57,7 @@ class Case:
         resources = [(r, "VirtualMachine", path) for r, path in self.cluster.items()]
         known = world.configuration(*resources)
         claims = Claims(self.store, "vm1", lambda _: known, Deadline(5))
-        return identity.resolve(values, claims, Deadline(5))
+        return claims.resolve(values, Deadline(5))
 
     def recorded(self, **given: str) -> Identity | None:
         values = parameters.read(PARAMETERS, {**self.given, **given})
