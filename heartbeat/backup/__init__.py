@@ -32,6 +32,7 @@ What they share:
 - ``store``         the folder of one guest: its own copies, and foreign ones
 - ``verification``  reads copies back
 - ``hold``          keeps a copy while it is written or read, and deletes the others
+- ``downtime``      keeps a guest stopped, under the claim, while its disks change
 - ``clock``         whether this node's clock agrees with the others
 - ``schedule``      which guests are to be copied or tried out now; pure
 - ``images``        disk images through QEMU's own tools

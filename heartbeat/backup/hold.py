@@ -17,9 +17,9 @@ import time
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import IO
 
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster.locks import lock_on_storage
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.records.copies import DEFINITION, Copy, Owner
 
@@ -51,7 +51,7 @@ def begun(
                 mark = place.with_suffix(UNFINISHED).open("xb", buffering=0)
                 break
     try:
-        _lock(mark, fcntl.LOCK_EX)
+        lock_on_storage(mark, fcntl.LOCK_EX)
         mark.write(str(owner).encode())
         place.mkdir(mode=0o700)
         try:
@@ -76,7 +76,7 @@ def _clear(folder: Path, owner: Owner) -> None:
             is_own = False
             if mark.exists():
                 file = files.enter_context(mark.open("r+b"))
-                if not _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
+                if not lock_on_storage(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
                     continue
                 is_own = file.read() == str(owner).encode() or not place.exists()
             if not (place / copies.RECORD).exists():
@@ -102,7 +102,7 @@ def held(folder: Path, name: str) -> Iterator[None]:
                 file = files.enter_context((place / DEFINITION).open("rb"))
             except OSError as error:
                 raise Refused(f"{place} cannot be read: {error.strerror}") from error
-            _lock(file, fcntl.LOCK_SH)
+            lock_on_storage(file, fcntl.LOCK_SH)
             needed = copies.at(place).parent
         yield
 
@@ -117,7 +117,7 @@ def exclusive(lock: Path, work: str = "changes the guest's disks") -> Iterator[N
             raise Refused(f"{lock} cannot be written: {error.strerror}") from error
         is_ours = False
         with suppress(OSError):  # the last holder deletes the file
-            if _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
+            if lock_on_storage(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
                 is_ours = os.path.samestat(os.fstat(file.fileno()), lock.stat())
         if not is_ours:
             raise Refused(
@@ -136,21 +136,10 @@ def delete(place: Path) -> bool:
     with ExitStack() as files:
         with suppress(OSError):  # a copy without a definition is no use to anybody
             file = files.enter_context((place / DEFINITION).open("r+b"))
-            if not _lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
+            if not lock_on_storage(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
                 return False
         with suppress(OSError):  # if we are killed, the next backup removes the rest
             place = place.rename(place.with_suffix(DELETED))
         (place / copies.RECORD).unlink(missing_ok=True)
     shutil.rmtree(place, ignore_errors=True)
-    return True
-
-
-def _lock(file: IO[bytes], kind: int) -> bool:
-    """Lock a file; return False if another process has it."""
-    try:
-        fcntl.flock(file, kind)
-    except BlockingIOError:
-        return False
-    except OSError:  # storage without locks, such as NFS 3 with the option nolock
-        return True
     return True

@@ -40,13 +40,19 @@ def ended_by_hangup() -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def uninterrupted() -> Iterator[None]:
-    """Let a signal wait until a step or its repair is complete."""
+def uninterrupted(with_children: bool = False) -> Iterator[None]:
+    """Let a signal wait until a step or its repair is complete.
+
+    ``with_children``: programs that start meanwhile never get one, although systemd
+    sends it to all processes of a service. They must end with the step.
+    """
     came: list[int] = []
     old = {one: signal.signal(one, lambda n, _: came.append(n)) for one in SIGNALS}
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS if with_children else ())
     try:
         yield
     finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         for one, handler in old.items():
             signal.signal(one, handler)
     if came:

@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import argparse
-import os
-import shlex
 
-from vmha.heartbeat.command import clone, consent, trial
-from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.command import amounts, clone, consent, disks, terminal
+from vmha.heartbeat.operation.errors import BadUsage
+from vmha.heartbeat.records.trials import FAILED
+from vmha.heartbeat.text.durations import DAY, HOUR, duration
+from vmha.heartbeat.text.sizes import size
+from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.store import Store
+    from vmha.heartbeat.api.backup.catalog import Catalog
+    from vmha.heartbeat.api.backup.restore import RestoreResult
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.records.copies import Copy
+    from vmha.heartbeat.render.model import Backup
 
 DESCRIPTION = """\
 Copy running guests without stopping them, verify the copies, and restore them. Set the
@@ -36,7 +38,6 @@ EXAMPLES = """\
   vmha backup restore db1 --as db1-check
   vmha backup send db1
   vmha backup drill db1"""
-ANSWERS_S = 60.0
 CREATE, LIST, VERIFY = "create", "list", "verify"
 SEND, FETCH = "send", "fetch"
 RESTORE, CONFIRM, REVERT = "restore", "confirm", "revert"
@@ -53,10 +54,18 @@ ACTIONS = {
     DRILL: "test the newest copies: boot them in an isolated network",
 }
 OF_ONE = (RESTORE, CONFIRM, REVERT)
-SET_UP = (
-    "set backup.folder in the cluster file, or run: pcs resource meta {} "
-    "vmha-backup-folder=/srv/backup"
-)
+COLUMNS = ("time", "copy", "size", "file systems", "state", "kept")
+FOREIGN = ("time", "cluster", "UUID", "size", "state")
+RESULTS = {
+    RESTORE: (
+        "{0} is restored from {1}. Its previous disks are kept.\n"
+        "To delete them: vmha backup confirm {0}\n"
+        "To undo the restore: vmha backup revert {0}"
+    ),
+    CONFIRM: "the disks of {0} from before the restore are deleted",
+    REVERT: "{0} has its disks from before the restore again",
+}
+ANEW = "{0} is restored from {1}.\nTo end the restore: vmha backup confirm {0}"
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -67,6 +76,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         if name in OF_ONE:
             action.add_argument("guests", metavar="GUEST", nargs=1, help="the guest")
             consent.add(action)
+            disks.add_dry_run(action)
         else:
             names = "default: all guests that are backed up"
             names += " and run on this node" if name == DRILL else ""
@@ -98,138 +108,225 @@ def add(parser: argparse.ArgumentParser) -> None:
             )
             action.add_argument("--owner", default="", help=owner)
         if name == DRILL:
-            trial.add(action)
+            _add_drill(action)
+
+
+def _add_drill(parser: argparse.ArgumentParser) -> None:
+    due = "only the guests of this node without a successful drill for a month"
+    ways = parser.add_mutually_exclusive_group()
+    ways.add_argument("--due", action="store_true", help=due)
+    ways.add_argument("--list", action="store_true", help="only show earlier drills")
+    script = (
+        "a program that returns 0 when the guest is well; it is repeated until then "
+        "(default: the guest agent is asked)"
+    )
+    parser.add_argument("--script", metavar="PATH", default="", help=script)
+    parser.add_argument(
+        "--timeout",
+        metavar="SECONDS",
+        type=amounts.whole(1, DAY),
+        default=600,
+        help="how long to wait for the sign of life (default: %(default)s)",
+    )
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Carry out one action; 1 if something failed or is too old."""
-    from vmha.agents.cib import Configuration
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.render.backup import backed_up
-
-    if arguments.action == CREATE and arguments.due:
-        from vmha.heartbeat.backup.safeguard import thaw_marked
-
-        thaw_marked(streams.say)
-    cib = Configuration(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
-    if getattr(arguments, "due", False) and not backed_up(cib):
-        return 0  # the timers run on every cluster
-    chosen = chosen_guests(cib, arguments.guests)
-    if arguments.action == CREATE:
-        return _create(chosen, arguments, streams)
-    if arguments.action in (SEND, FETCH):
-        from vmha.heartbeat.command import offsite
-
-        do = offsite.send if arguments.action == SEND else offsite.fetch
-        return do(chosen, arguments, streams)
-    if arguments.action in OF_ONE:
-        from vmha.heartbeat.command import restoring
-
-        (store,) = chosen.values()
-        if arguments.action == RESTORE and arguments.new is not None:
-            return clone.restore_beside(store, arguments, streams)
-        there = other_node(store.guest, streams)
-        return restoring.run(store, there, arguments, streams)
-    if arguments.action == DRILL:
-        do = trial.history if arguments.list else trial.run
-        return do(chosen, arguments, streams)
-    from vmha.heartbeat.command import copies
-
-    do = copies.verify if arguments.action == VERIFY else copies.listed
-    return do(chosen, arguments, streams)
+    actions = {CREATE: _create, LIST: _list, VERIFY: _verify, DRILL: _drill}
+    actions |= {SEND: _transfer, FETCH: _transfer, **dict.fromkeys(OF_ONE, _restore)}
+    context = terminal.context(arguments, streams)
+    return actions[arguments.action](context, arguments, streams)
 
 
-def chosen_guests(cib: Configuration, names: Sequence[str]) -> dict[str, Store]:
-    """Return the stores of the named guests, or of all; raises for one without."""
-    from vmha.heartbeat.backup.store import stores
-    from vmha.heartbeat.clusterfile.guesses import Guesser
+def _create(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.backup.create import create
 
-    guests, found = sorted(cib.guests("vmha", "VirtualMachine")), stores(cib)
-    for name in names:
-        if name not in guests:
-            guess = Guesser().meant(name, guests)
-            raise BadUsage(f"the cluster has no guest {name}{guess}", "GUEST")
-        if name not in found:
-            raise CannotDo(f"backups of {name} are not set up: {SET_UP.format(name)}")
-    if not found:
-        raise CannotDo(f"no backups are set up: {SET_UP.format('GUEST')}")
-    return {name: found[name] for name in names or found}
-
-
-def _create(
-    chosen: Mapping[str, Store], arguments: argparse.Namespace, streams: Streams
-) -> int:
-    """Copy guests one after the other; those of other nodes there."""
-    from vmha.agents.protocol.errors import AgentError
-    from vmha.heartbeat.backup.create import node
-    from vmha.heartbeat.backup.safeguard import GaveWay
-    from vmha.heartbeat.command.copies import summary
-
-    if os.geteuid() != 0:
-        raise CannotDo("a backup needs root: it reads the guests' disks")
-    made, failed, given_up = [], {}, set()
-    due = node.due_here(chosen, streams.say) if arguments.due else chosen
-    for guest in due:
-        try:
-            made.append(copied(chosen[guest], arguments, streams))
-        except AgentError as error:
-            failed[guest] = str(error)
-            if isinstance(error, (GaveWay, node.NotHere)):
-                given_up.add(guest)
-            if not arguments.json:  # the node that has asked would say it again
-                streams.say(f"{guest}: {error}")
+    attempts = []
+    for attempt in create(context, arguments.guests, arguments.due, arguments.full):
+        attempts.append(attempt)
+        if arguments.json:
+            continue  # the node that has asked would say it again
+        if attempt.copy:
+            streams.line(f"{attempt.guest}: {_summary(attempt.copy)}")
         else:
-            if not arguments.json:
-                streams.line(f"{guest}: {summary(made[-1])}")
+            streams.say(f"{attempt.guest}: {attempt.reason}")
     if arguments.json:
-        copies = [one.as_json() for one in made]
-        streams.json({"copies": copies, "failures": failed})
-    # The timer tries again what gave way: its service has not failed.
-    is_failed = bool(failed.keys() - (given_up if arguments.due else set()))
-    return int(is_failed or any(copy.damage for copy in made))
+        copies = [attempt.copy.as_json() for attempt in attempts if attempt.copy]
+        failures = {a.guest: a.reason for a in attempts if not a.copy}
+        streams.json({"copies": copies, "failures": failures})
+    return int(any(attempt.is_failed for attempt in attempts))
 
 
-def copied(store: Store, arguments: argparse.Namespace, streams: Streams) -> Copy:
-    """Copy a guest on the node where it runs."""
-    from vmha.heartbeat.backup.create import node
+def _verify(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.backup.catalog import verify
 
-    if node.runs_here(store.guest):
-        reason = "it was asked for" if arguments.full else ""
-        with node.alone(streams.progress):
-            return node.back_up(store, streams.progress, reason)
-    return _copied_there(store.guest, arguments, streams)
+    read, is_failed = verify(context, arguments.guests, arguments.due)
+    if arguments.json:
+        streams.json({"copies": [{**c.as_json(), "flaw": flaw} for c, flaw in read]})
+    elif read:
+        damaged = [(copy, flaw) for copy, flaw in read if flaw]
+        for copy, flaw in damaged:
+            streams.line(f"{copy.guest}: the copy {copy.name} is damaged: {flaw}")
+        streams.line(f"{len(read) - len(damaged)} of {len(read)} copies are intact")
+    return int(is_failed)
 
 
-def _copied_there(guest: str, arguments: argparse.Namespace, streams: Streams) -> Copy:
+def _transfer(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.backup.offsite import fetch, send
 
-    from vmha.agents.protocol.errors import Refused
-    from vmha.heartbeat.cluster import remote
-    from vmha.heartbeat.records.copies import CREATED
+    if arguments.action == SEND:
+        transfers = send(context, arguments.guests, arguments.due)
+    else:
+        wanted = (arguments.at, arguments.foreign, arguments.owner)
+        transfers = fetch(context, arguments.guests, *wanted)
+    if arguments.json:
+        streams.json(transfers._asdict())
+    return int(bool(transfers.failures))
 
-    where = other_node(guest, streams)
-    if not where:
-        raise Refused("it does not run, so there is nothing new to copy")
-    streams.progress(f"{guest}: copying on {where}")
-    words = shlex.join(
-        ["backup", "create", "--json", *["--full"] * arguments.full, guest]
+
+def _drill(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.backup.drill import drill, earlier_drills
+
+    if arguments.list:
+        trials = earlier_drills(context, arguments.guests)
+    else:
+        sign = (arguments.script, arguments.timeout)
+        trials = drill(context, arguments.guests, arguments.due, *sign)
+    if arguments.json:
+        streams.json({"trials": [trial._asdict() for trial in trials]})
+    elif arguments.list and not trials:
+        streams.line("There was no restore drill yet. To run one: vmha backup drill")
+    elif arguments.list:
+        for trial in trials:
+            what = f"{moment(trial.at_s)}  {trial.guest} on {trial.node}"
+            streams.line(f"{what}: {trial.outcome}: {trial.text}")
+    elif not (trials or arguments.due):
+        streams.say("no guest with backups runs on this node: name the guests to test")
+    return int(not arguments.list and any(t.outcome == FAILED for t in trials))
+
+
+def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.backup.restore import confirm, restore, revert
+    from vmha.heartbeat.api.backup.selection import BackupChoice
+
+    (guest,), allowed = arguments.guests, terminal.consent(arguments, streams)
+    if arguments.action != RESTORE:
+        end = confirm if arguments.action == CONFIRM else revert
+        outcome = end(context, guest, allowed, arguments.json)
+    elif arguments.new is not None:
+        return clone.restore_as(arguments, streams)
+    elif arguments.disks or arguments.connected:
+        text = "--disks and --connected are for a new guest: add --as NAME"
+        raise BadUsage(text, "--as")
+    else:
+        wanted = BackupChoice(arguments.at, arguments.foreign)
+        outcome = restore(context, guest, wanted, allowed, arguments.json)
+    return disks.ended(outcome, _restored, arguments, streams)
+
+
+def _restored(
+    result: RestoreResult, arguments: argparse.Namespace, streams: Streams
+) -> None:
+    guest, copy, notes, took_s, is_anew = result
+    if arguments.json:
+        streams.json({"guest": guest, "copy": copy, "notes": notes, "took_s": took_s})
+        return
+    streams.line((ANEW if is_anew else RESULTS[arguments.action]).format(guest, copy))
+    for note in notes:
+        streams.say(f"warning: {note}")
+
+
+def _list(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.backup.catalog import catalogs
+
+    is_wrong, answer = False, {}
+    for catalog in catalogs(context, arguments.guests):
+        is_wrong |= catalog.is_late or catalog.is_damaged
+        answer[catalog.store.guest] = {
+            "age_s": catalog.age_s,
+            "allowed_age_s": catalog.store.settings.allowed_age_s,
+            "offsite_age_s": catalog.offsite_age_s,
+            "copies": [
+                {**c.as_json(), "kept": catalog.kept.get(c.name, ""), "flaw": flaw}
+                for c, flaw in catalog.own
+            ],
+            "foreign": [{**c.as_json(), "flaw": flaw} for c, flaw in catalog.foreign],
+        }
+        if not arguments.json:
+            _show_catalog(catalog, streams)
+    if arguments.json:
+        streams.json({"guests": answer})
+    return int(is_wrong)
+
+
+def _show_catalog(catalog: Catalog, streams: Streams) -> None:
+    from vmha.heartbeat.command.tables import Table, show
+
+    store, offsite_s = catalog.store, catalog.offsite_age_s
+    ages = "there is no verified copy"
+    if catalog.age_s is not None:
+        ages = f"the newest verified copy is {duration(catalog.age_s)} old"
+        ages += " (too old)" if catalog.is_late else ""
+    if store.settings.offsite_file:
+        ages += f"; off site: {'none' if offsite_s is None else duration(offsite_s)}"
+    streams.line(f"{store.guest}: {_settings(store.settings)}; {ages}")
+    rows = [
+        _row(copy, flaw, catalog.kept.get(copy.name, "is deleted next time"))
+        for copy, flaw in catalog.own
+    ]
+    show(streams, Table("", COLUMNS, rows, frozenset({"size"})))
+    if invalid := ", ".join(store.invalid):
+        streams.line(f"No copy expires while this is invalid: {invalid}")
+    if rows := [_foreign_row(*checked) for checked in catalog.foreign]:
+        other = "of another guest or cluster; they neither count nor expire"
+        streams.line(f"Foreign copies ({store.unknown or other}):")
+        show(streams, Table("", FOREIGN, rows, frozenset({"size"})))
+
+
+def _foreign_row(copy: Copy, flaw: str) -> tuple[str, ...]:
+    owner = (copy.cluster or "unknown", copy.uuid or "none")
+    return moment(copy.at_s), *owner, size(copy.size_bytes), flaw or "verified"
+
+
+def _row(copy: Copy, flaw: str, why: str) -> tuple[str, ...]:
+    state = flaw or "verified"
+    state += ", off site" if copy.offsite_s else ""
+    return (
+        moment(copy.at_s),
+        _content(copy).replace(f" since {copy.parent}", ""),  # the name is too wide
+        size(copy.size_bytes),
+        "not frozen" if copy.frozen_s is None else f"frozen {duration(copy.frozen_s)}",
+        state,
+        why,
     )
-    _, answer = remote.relayed(where, words, streams.environ)
-    if not answer.strip():
-        raise Refused(f"the backup on {where} gave no answer")
-    created = CREATED.read(answer, f"the answer of the backup on {where}")
-    if not created.copies:
-        raise Refused(created.failures.get(guest, f"the backup on {where} failed"))
-    return created.copies[0]
 
 
-def other_node(guest: str, streams: Streams) -> str:
-    """Return the other node on which the guest runs, "" if it runs here or nowhere."""
-    from vmha.agents import pacemaker
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster import observed
+def _settings(backup: Backup) -> str:
+    """Return how often a guest is copied, and what is kept, as a phrase."""
+    counts = (
+        (backup.keep_last if backup.keep_last > 1 else 0, "last"),
+        (backup.keep_daily, "daily"),
+        (backup.keep_weekly, "weekly"),
+        (backup.keep_monthly, "monthly"),
+    )
+    keeps = " + ".join(f"{count} {name}" for count, name in counts if count)
+    rpo = duration(backup.allowed_age_s, exact=True)
+    return (
+        f"every {duration(backup.every_h * HOUR, exact=True)}, keep "
+        f"{keeps or 'the last'}, RPO {rpo}"
+    )
 
-    deadline = Deadline(ANSWERS_S)
-    where = observed.look(deadline, streams.environ).where(guest)
-    own = pacemaker.Cluster(streams.environ).node_name(deadline)
-    return where if where and where != own else ""
+
+def _content(copy: Copy) -> str:
+    """Return what is in a copy, as a phrase."""
+    what = f"changes since {copy.parent}" if copy.parent else f"full ({copy.reason})"
+    return f"{what}, without {copy.left_out}" if copy.left_out else what
+
+
+def _summary(copy: Copy) -> str:
+    """Return what was copied, as a phrase."""
+    frozen = "crash-consistent (not frozen)"
+    if copy.frozen_s is not None:
+        frozen = f"frozen for {duration(copy.frozen_s)}"
+    state = copy.damage or "verified"
+    return f"{copy.name}, {_content(copy)}, {size(copy.size_bytes)}, {frozen}, {state}"

@@ -1,42 +1,23 @@
-"""``vmha clone``, and ``vmha backup restore --as``: a new guest beside an existing one.
-
-The second one is called by ``backup``. Both end in the same: a guest from a copy, with
-its own identity, in the cluster.
-"""
+"""``vmha clone``; ``vmha backup restore --as`` shares its options and its printer."""
 
 from __future__ import annotations
 
 import argparse
-import os
-import signal
 from contextlib import suppress
 from ipaddress import ip_address, ip_interface
-from pathlib import Path
-from typing import NoReturn
 
-from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster.interruption import Terminated
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import consent, disks, terminal
 from vmha.heartbeat.command.resize import count, mib
-from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.sizes import of_mib
 from vmha.heartbeat.text.times import both
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from lxml import etree
-
-    from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.clone.beside import NewGuest, Wishes
-    from vmha.heartbeat.backup.clone.inside import Network
+    from vmha.heartbeat.api.clone import CloneResult
     from vmha.heartbeat.backup.clone.joining import Newcomer
-    from vmha.heartbeat.backup.clone.resource import Wanted
-    from vmha.heartbeat.backup.store import Store
-    from vmha.heartbeat.cluster.definitions import File, Persistent
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.records.copies import Copy
-    from vmha.heartbeat.render.model import Backup
+    from vmha.heartbeat.operation.runner import Outcome
 
 DESCRIPTION = """\
 Make a new guest from a copy of another one, and add it to the cluster. It gets another
@@ -54,12 +35,6 @@ EXAMPLES = """\
   vmha clone web1 web2 --address 192.0.2.7/24 --gateway 192.0.2.1 --dns 192.0.2.53
   vmha clone db1 db1-test --cpu 2 --memory 4096 --at '2026-12-16 20:00+01:00'"""
 AT = "this time, such as '2026-12-16 20:00+01:00'; UTC without an offset"
-
-NO = 1
-ANSWERS_S = 60.0
-FORECAST_S = 600.0
-STARTS_S = 300.0
-USUAL = "qemu:///system"
 RENEWED = "virt-sysprep gave it a new host name, SSH host keys and machine id."
 SAME = "It may still have the original's host name, SSH host keys and machine id: {}."
 SEEDED = "If it has cloud-init, that now renews these, and sets the IP address."
@@ -90,6 +65,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_common(parser)
     parser.add_argument("--json", action="store_true", help="print JSON")
     consent.add(parser)
+    disks.add_dry_run(parser)
 
 
 def _address(text: str) -> str:
@@ -100,23 +76,10 @@ def _address(text: str) -> str:
     raise argparse.ArgumentTypeError(f"{text!r} is not accepted: {accepted}")
 
 
-def _network(arguments: argparse.Namespace) -> Network | None:
-    from vmha.heartbeat.backup.clone.inside import MAKES_ISO, Network
-
-    gateway, dns = str(arguments.gateway or ""), tuple(map(str, arguments.dns or ()))
-    if not arguments.address:
-        if gateway or dns:
-            raise BadUsage("--gateway and --dns need --address", "--address")
-        return None
-    if not os.path.exists(MAKES_ISO):
-        raise CannotDo("--address needs the package xorriso on this node", "--address")
-    return Network(arguments.address, gateway, dns)
-
-
 def add_common(parser: argparse._ActionsContainer, forces: str = "") -> None:
     """Declare what a restore beside the original has as well."""
-    disks = "where its disks go (default: next to those of the original)"
-    parser.add_argument("--disks", metavar="FOLDER", default="", help=disks)
+    folder = "where its disks go (default: next to those of the original)"
+    parser.add_argument("--disks", metavar="FOLDER", default="", help=folder)
     connected = (
         "plug its network cards in; only if DHCP or cloud-init gives it new addresses"
     )
@@ -126,183 +89,40 @@ def add_common(parser: argparse._ActionsContainer, forces: str = "") -> None:
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
-    """Make a copy, or take an older one, and a guest of it."""
-    from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.clone.beside import Wishes
-    from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.command import backup, restoring
+    """Make the guest; 1 if that is refused, or it does not start."""
+    from vmha.heartbeat.api import clone as api
 
-    network = _network(arguments)
-    if arguments.foreign and not arguments.at:
-        raise BadUsage("--foreign needs --at: a fresh copy is the guest's own", "--at")
-    _check(arguments.name, streams)
-    guest = arguments.guest
-    cib = Configuration(Cluster(streams.environ).read(Deadline(ANSWERS_S)))
-    store = backup.chosen_guests(cib, [guest])[guest]
-    if arguments.name in cib.primitives:
-        raise CannotDo(f"there is already a guest {arguments.name}", "NEW")
-    if arguments.at:
-        copy = restoring.chosen(store, arguments.at, arguments.foreign)
-    else:
-        copy = _fresh(store, streams)
-    wishes = Wishes(
-        arguments.name,
-        arguments.disks,
-        arguments.cpu,
-        arguments.memory,
-        arguments.connected,
-        network,
+    gateway, dns = str(arguments.gateway or ""), tuple(map(str, arguments.dns or ()))
+    if (gateway or dns) and not arguments.address:
+        raise BadUsage("--gateway and --dns need --address", "--address")
+    network = arguments.address and api.Network(arguments.address, gateway, dns)
+    size = (arguments.cpu, arguments.memory)
+    wishes = api.Wishes(
+        arguments.name, arguments.disks, *size, arguments.connected, network
     )
-    return _create(copy, store.settings, wishes, arguments, streams)
+    wanted = api.BackupChoice(arguments.at, arguments.foreign)
+    context = terminal.context(arguments, streams, lambda p: _plan(p.details, streams))
+    allowed = terminal.consent(arguments, streams)
+    outcome = api.clone(context, arguments.guest, wanted, wishes, allowed)
+    return _ended(outcome, arguments, streams)
 
 
-def _fresh(store: Store, streams: Streams) -> Copy:
-    """Copy the running guest; raises Refused."""
-    from vmha.heartbeat.command import backup
+def restore_as(arguments: argparse.Namespace, streams: Streams) -> int:
+    """Do the same for the arguments of ``vmha backup restore --as``."""
+    from vmha.heartbeat.api import clone as api
 
-    streams.progress(f"{store.guest}: making a fresh copy")
-    try:
-        arguments = argparse.Namespace(full=False)
-        copy = backup.copied(store, arguments, streams)
-    except Refused as error:
-        raise Refused(f"{error}; --at takes an older copy") from error
-    if copy.damage:
-        raise Refused(f"the fresh copy is damaged: {copy.damage}")
-    return copy
-
-
-def restore_beside(
-    store: Store, arguments: argparse.Namespace, streams: Streams
-) -> int:
-    """Make a guest ``arguments.new`` of the copy that ``arguments.at`` names."""
-    from vmha.heartbeat.backup.clone.beside import Wishes
-    from vmha.heartbeat.command import restoring
-
-    _check(arguments.new, streams)
-    copy = restoring.chosen(store, arguments.at, arguments.foreign)
-    wishes = Wishes(arguments.new, arguments.disks, is_connected=arguments.connected)
-    return _create(copy, store.settings, wishes, arguments, streams, is_clone=False)
+    wishes = api.Wishes(
+        arguments.new, arguments.disks, is_connected=arguments.connected
+    )
+    wanted = api.BackupChoice(arguments.at, arguments.foreign)
+    context = terminal.context(arguments, streams, lambda p: _plan(p.details, streams))
+    allowed = terminal.consent(arguments, streams)
+    outcome = api.restore_as(context, arguments.guests[0], wanted, wishes, allowed)
+    return _ended(outcome, arguments, streams)
 
 
-def _check(name: str, streams: Streams) -> None:
-    from vmha.heartbeat.clusterfile import schema
-
-    if streams.environ.get("CIB_file"):
-        text = "CIB_file names a saved configuration, and a new guest needs the cluster"
-        raise CannotDo(text, "CIB_file")
-    if os.geteuid() != 0:
-        raise CannotDo("a new guest needs root: its disks are written")
-    accepted = schema.refused_guest_name(name)
-    if accepted:
-        raise BadUsage(f"{name!r} is not accepted: give {accepted}", "NEW")
-
-
-def _create(
-    copy: Copy,
-    settings: Backup,
-    wishes: Wishes,
-    arguments: argparse.Namespace,
-    streams: Streams,
-    is_clone: bool = True,
-) -> int:
-    """Plan the guest, ask, and make it; 1 if the forecast or a person refuses."""
-    from vmha.agents.cib import Configuration
-    from vmha.agents.protocol.files import name_for
-    from vmha.heartbeat.backup.clone import beside
-    from vmha.heartbeat.backup.clone.joining import Newcomer
-    from vmha.heartbeat.backup.hold import held
-    from vmha.heartbeat.cluster.live import Cluster
-
-    place = Path(settings.folder, name_for(copy.guest), copy.name)
-    document = Cluster(streams.environ).read(Deadline(ANSWERS_S))
-    given = Configuration(document).parameters(copy.guest) or {}
-    guest = beside.planned(copy, place, wishes, given.get("hypervisor") or USUAL)
-    _check_room(guest, copy, settings)
-    where, parameters = _definition(Configuration(document), copy.guest, guest, wishes)
-    wanted = _wanted(Configuration(document), copy.guest, guest, wishes, parameters)
-    wanted = wanted._replace(is_backed_up=is_clone)
-    streams.progress("asking Pacemaker's scheduler")
-    against = _objections(document, copy.guest, wanted, streams)
-    if not arguments.json:
-        _describe(copy, guest, wanted, streams)
-    if against and not arguments.force:
-        return _refused(against, arguments, streams)
-    if not consent.is_given(f"Make {wishes.name}?", arguments, streams):
-        streams.say("nothing was changed")
-        return NO
-    newcomer = Newcomer(copy.guest, guest, where, wanted, is_clone)
-    with held(place.parent, copy.name):
-        return _made(newcomer, arguments, streams)
-
-
-def _check_room(guest: NewGuest, copy: Copy, settings: Backup) -> None:
-    from vmha.heartbeat.backup.clone import beside
-    from vmha.heartbeat.records import copies
-
-    known = copies.read(settings.folder, Deadline(ANSWERS_S), copy.guest)
-    needed = copies.ancestors(copy, known.get(copy.guest, []))
-    if needed is None:
-        raise Refused(f"a copy that {copy.name} needs is missing")
-    beside.check_room(guest, needed)
-
-
-def _definition(
-    cib: Configuration, original: str, guest: NewGuest, wishes: Wishes
-) -> tuple[File | Persistent, dict[str, str]]:
-    """Return where the definition goes, as the original's, and the parameter for it."""
-    from vmha.heartbeat.cluster.definitions import File, Persistent
-
-    given = cib.parameters(original) or {}
-    if given.get("config"):
-        former = given["config"]
-        path = os.path.join(os.path.dirname(former), f"{wishes.name}.xml")
-        return File(path, former), {"config": path}
-    uri = given.get("hypervisor") or USUAL
-    return Persistent(guest.uuid, uri), {"domain": wishes.name}
-
-
-def _wanted(
-    cib: Configuration,
-    original: str,
-    guest: NewGuest,
-    wishes: Wishes,
-    parameters: dict[str, str],
-) -> Wanted:
-    """Return the resource; it needs as much beyond its own size as the original."""
-    from vmha.heartbeat.backup.clone.resource import Wanted
-    from vmha.heartbeat.clusterfile import sizes
-    from vmha.heartbeat.forecast.guests import size
-
-    own = sizes.of_xml(guest.xml, "the new definition")
-    cpu, memory_mib = size(cib, original)
-    if wishes.cpu is not None or not cpu:
-        cpu = own.cpu
-    if wishes.memory_mib is not None or not memory_mib:
-        memory_mib = own.memory_mib
-    return Wanted(wishes.name, parameters, cpu, memory_mib)
-
-
-def _objections(
-    document: etree._Element, original: str, wanted: Wanted, streams: Streams
-) -> list[str]:
-    from vmha.agents.cib import Configuration
-    from vmha.heartbeat.backup.clone import resource
-    from vmha.heartbeat.command.plan import shown
-    from vmha.heartbeat.corosync import qdevice
-    from vmha.heartbeat.forecast import newcomer
-    from vmha.heartbeat.forecast.failures import Forecast
-
-    deadline = Deadline(FORECAST_S)
-    is_saved = bool(streams.environ.get("CIB_file"))
-    members = set(Configuration(document).members) if is_saved else None
-    votes = qdevice.own_quorum(deadline, members)
-    now = Forecast(document, votes, deadline)
-    then = now.of(resource.added(document, original, wanted))
-    found = newcomer.objections(now, then, wanted.name, progress=shown(streams))
-    return list(found)
-
-
-def _describe(copy: Copy, guest: NewGuest, wanted: Wanted, streams: Streams) -> None:
+def _plan(new: Newcomer, streams: Streams) -> None:
+    copy, guest, wanted = new.copy, new.guest, new.wanted
     streams.line(f"{wanted.name}, from the copy {copy.name} of {copy.guest}:")
     streams.line(f"  taken at {both(copy.at_s)}")
     streams.line(f"  processors: {wanted.cpu}, memory: {of_mib(wanted.memory_mib)}")
@@ -312,48 +132,29 @@ def _describe(copy: Copy, guest: NewGuest, wanted: Wanted, streams: Streams) -> 
         streams.line(f"  without {lacking}")
 
 
-def _refused(
-    against: list[str], arguments: argparse.Namespace, streams: Streams
+def _ended(
+    outcome: Outcome[Newcomer, CloneResult],
+    arguments: argparse.Namespace,
+    streams: Streams,
 ) -> int:
+    if outcome.refusals and arguments.json:
+        streams.json({"done": False, "refused": [r.text for r in outcome.refusals]})
+        return terminal.NO
+    if outcome.refusals:
+        return terminal.refused(outcome.refusals, streams)
+    if outcome.result is None:
+        return disks.dry_run(outcome.plan, arguments, streams)
+    name, guest = outcome.plan.details.wanted.name, outcome.plan.details.guest
+    node, same = outcome.result
     if arguments.json:
-        streams.json({"done": False, "refused": against})
-        return NO
-    for one in against:
-        streams.say(f"refused: {one}")
-    streams.say("nothing was changed; --force makes the guest all the same")
-    return NO
-
-
-def _hang_up(*_: object) -> NoReturn:
-    raise Terminated
-
-
-def _made(new: Newcomer, arguments: argparse.Namespace, streams: Streams) -> int:
-    """Make the guest, and wait until it runs."""
-    from vmha.agents import pacemaker
-    from vmha.heartbeat.backup.clone import joining
-    from vmha.heartbeat.cluster.live import Cluster
-    from vmha.heartbeat.cluster.remote import Nodes
-
-    # A closed terminal ends it like Ctrl-C, unless nohup(1) forbids it.
-    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
-        signal.signal(signal.SIGHUP, _hang_up)
-    name, environ = new.wanted.name, streams.environ
-    own = pacemaker.Cluster(environ).node_name(Deadline(ANSWERS_S))
-    same = joining.join(new, Cluster(environ), Nodes(own, environ), streams.progress)
-    streams.progress(f"{name}: waiting for its start")
-    node = joining.started(name, environ, Deadline(STARTS_S))
-    if arguments.json:
-        lacks = list(new.guest.lacks)
-        answer = {"guest": name, "uuid": new.guest.uuid, "node": node, "lacks": lacks}
+        answer = {"guest": name, "uuid": guest.uuid, "node": node, "lacks": guest.lacks}
         streams.json({"done": bool(node), **answer, "sysprep": not same})
-        return int(not node)
-    if not node:
+    elif not node:
         streams.say(f"{name} is in the cluster, but does not run: vmha explain {name}")
-        return NO
-    streams.line(f"{name} runs on {node}.")
-    streams.line(SAME.format(same) if same else RENEWED)
-    streams.line(SEEDED if any(one.texts for one in new.guest.files) else SAME_ADDRESS)
-    if not arguments.connected:
-        streams.line(UNPLUGGED)
-    return 0
+    else:
+        streams.line(f"{name} runs on {node}.")
+        streams.line(SAME.format(same) if same else RENEWED)
+        streams.line(SEEDED if any(f.texts for f in guest.files) else SAME_ADDRESS)
+        if not arguments.connected:
+            streams.line(UNPLUGGED)
+    return int(not node)

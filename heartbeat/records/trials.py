@@ -12,12 +12,12 @@ from __future__ import annotations
 import fcntl
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from vmha.agents.protocol.files import write_atomically
 from vmha.agents.protocol.formats import BadRecord
+from vmha.heartbeat.cluster.locks import lock_on_storage
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.text.record import Record
 
@@ -156,8 +156,7 @@ def add(folder: Path, trial: Trial) -> None:
     """
     path = folder / FILE
     with (folder / LOCK).open("ab") as lock:  # another cluster may use the folder
-        with suppress(OSError):  # storage without locks
-            fcntl.flock(lock, fcntl.LOCK_EX)
+        lock_on_storage(lock, fcntl.LOCK_EX)
         text = path.read_text("utf-8", "backslashreplace") if path.exists() else ""
         history = History(text, path)
         entries = [*history.entries, (_line(trial._asdict()), trial)]

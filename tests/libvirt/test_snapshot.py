@@ -151,7 +151,7 @@ def test_no_node_can_start_a_guest_whose_revert_was_killed_until_it_is_repeated(
 
     @contextmanager
     def stopped(is_whole: Callable[[], bool]) -> Iterator[None]:
-        """Stop and start the guest as Pacemaker does (``cluster.downtime``)."""
+        """Stop and start the guest as Pacemaker does (``backup.downtime``)."""
         assert resource.call(alpha, "stop", STARTS_S).code == 0
         yield
         assert is_whole()

@@ -7,6 +7,7 @@ the guest already: then its disks are in use.
 
 from __future__ import annotations
 
+import os
 from typing import Callable, NamedTuple
 
 from vmha.agents.cib import Configuration
@@ -14,21 +15,26 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import beside, inside, resource
-from vmha.heartbeat.cluster import definitions, observed
+from vmha.heartbeat.backup.definition import URI
+from vmha.heartbeat.cluster import definitions
+from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.cluster.live import Moved, raised
+from vmha.heartbeat.clusterfile import sizes
+from vmha.heartbeat.forecast.guests import size
+from vmha.heartbeat.records.copies import Copy, ancestors
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from vmha.heartbeat.backup.clone.beside import NewGuest
+    from vmha.heartbeat.backup.clone.beside import NewGuest, Wishes
     from vmha.heartbeat.backup.clone.resource import Wanted
-    from vmha.heartbeat.cluster.definitions import File, Persistent
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation.context import Context
 
 ANSWERS_S = 60.0
 SPREADS_S = 120.0
+STARTS_S = 300.0
 POLL_S = 1.0
 STARTED = "Started"
 TRIES = 10  # the status changes all the time, and each change needs the newest one
@@ -40,11 +46,40 @@ class Newcomer(NamedTuple):
     A restored guest is no clone: nothing inside it is changed.
     """
 
-    original: str
+    copy: Copy
     guest: NewGuest
     place: File | Persistent
     wanted: Wanted
     is_clone: bool = False
+
+
+def planned(
+    cib: Configuration, store: Store, copy: Copy, wishes: Wishes, is_clone: bool
+) -> Newcomer:
+    """Return the guest that a copy can become; raises Refused.
+
+    It is defined as the original is, and needs as much beyond its own size.
+    """
+    given = cib.parameters(copy.guest) or {}
+    uri = given.get("hypervisor") or URI
+    guest = beside.planned(copy, store.folder / copy.name, wishes, uri)
+    chain = ancestors(copy, store.read())
+    if chain is None:
+        raise Refused(f"a copy that {copy.name} needs is missing")
+    beside.check_room(guest, chain)
+    place: File | Persistent = Persistent(guest.uuid, uri)
+    parameters = {"domain": wishes.name}
+    if former := given.get("config"):
+        path = os.path.join(os.path.dirname(former), f"{wishes.name}.xml")
+        place, parameters = File(path, former), {"config": path}
+    own = sizes.of_xml(guest.xml, "the new definition")
+    cpu, memory_mib = size(cib, copy.guest)
+    if wishes.cpu is not None or not cpu:
+        cpu = own.cpu
+    if wishes.memory_mib is not None or not memory_mib:
+        memory_mib = own.memory_mib
+    wanted = resource.Wanted(wishes.name, parameters, cpu, memory_mib, is_clone)
+    return Newcomer(copy, guest, place, wanted, is_clone)
 
 
 def join(
@@ -79,7 +114,7 @@ def _add(new: Newcomer, cluster: Cluster) -> None:
         before = cluster.read(Deadline(ANSWERS_S))
         if new.wanted.name in Configuration(before).primitives:
             return  # only the answer to the last try was lost
-        after = raised(resource.added(before, new.original, new.wanted))
+        after = raised(resource.added(before, new.copy.guest, new.wanted))
         try:
             cluster.change(before, after, Deadline(ANSWERS_S))
         except (Moved, Unreachable):
@@ -97,13 +132,14 @@ def _is_missing(name: str, cluster: Cluster) -> bool:
     return name not in cib.primitives
 
 
-def started(name: str, environ: Mapping[str, str], deadline: Deadline) -> str:
+def started(context: Context, name: str) -> str:
     """Wait until Pacemaker has started the guest; return its node, "" if it has not."""
-    while not deadline.expired():
-        seen = observed.look(Deadline(ANSWERS_S), environ)
-        state = seen.resources.get(name)
-        is_up = state is not None and state.role == STARTED and not state.is_failed
-        if state is not None and is_up and state.nodes:
-            return state.nodes[0]
-        deadline.sleep(POLL_S)
-    return ""
+    nodes: list[str] = []
+
+    def is_up() -> bool:
+        state = context.state(context.deadline(ANSWERS_S)).resources.get(name)
+        if state and state.role == STARTED and not state.is_failed:
+            nodes.extend(state.nodes)
+        return bool(nodes)
+
+    return nodes[0] if context.deadline(STARTS_S).until(is_up, POLL_S) else ""

@@ -9,12 +9,11 @@ copy, which chooses its base by ``chain.base`` and gets its folder from ``hold.b
 
 from __future__ import annotations
 
-import fcntl
 import math
 import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Callable
 
@@ -45,19 +44,6 @@ ANSWERS_S = 20.0
 
 class NotHere(Refused):
     """The guest does not run on this node."""
-
-
-@contextmanager
-def alone(say: Callable[[str], None], lock: str = LOCK) -> Iterator[None]:
-    """Wait until no other backup runs on this node, and keep others waiting."""
-    os.makedirs(os.path.dirname(lock), mode=0o755, exist_ok=True)
-    with open(lock, "w", encoding="utf-8") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            say("waiting for another backup on this node")
-            fcntl.flock(file, fcntl.LOCK_EX)
-        yield
 
 
 def runs_here(guest: str) -> bool:

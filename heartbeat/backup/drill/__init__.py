@@ -1,5 +1,6 @@
 """Restore drills: ``vmha backup drill``.
 
+- ``series``     the drills of one run, and their records
 - ``trial``      a drill from end to end
 - ``isolation``  shuts the guest in; pure
 - ``enclosure``  its network, which leads nowhere

@@ -1,6 +1,6 @@
 """A restore drill: boots a copy where it reaches nobody, and throws it away.
 
-Called by ``vmha backup drill``. The guest boots from overlays above the copy's images,
+Called by ``series``. The guest boots from overlays above the copy's images,
 which it gets as read-only devices (``loop``). It has another identity, a network that
 leads nowhere, and a folder of this node for what it writes. libvirt destroys it when
 this process ends, also if it is killed; the next drill clears what is left then.
@@ -8,11 +8,8 @@ this process ends, also if it is killed; the next drill clears what is left then
 
 from __future__ import annotations
 
-import fcntl
-import os
 import shutil
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Callable
 
@@ -50,18 +47,6 @@ class CannotBoot(Refused):
     """The copy cannot even be started."""
 
 
-@contextmanager
-def alone(lock: str = LOCK) -> Iterator[None]:
-    """Keep other drills of this node out; raises Refused if one runs."""
-    os.makedirs(os.path.dirname(lock), mode=0o755, exist_ok=True)
-    with open(lock, "w", encoding="utf-8") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise Refused("another restore drill runs on this node") from None
-        yield
-
-
 def available_mib() -> int:
     """Return the memory that this node has available (proc(5), meminfo)."""
     lines = Path("/proc/meminfo").read_text("ascii").splitlines()
@@ -70,7 +55,7 @@ def available_mib() -> int:
 
 
 class Trials:
-    """The drills of this node, one after the other; ``alone`` must be held."""
+    """The drills of this node, one after the other; ``LOCK`` must be held."""
 
     def __init__(
         self, connection: Connection, enclosure: Enclosure, root: Path = FOLDER

@@ -6,16 +6,15 @@ or does not answer: it names that node.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from vmha.agents import pacemaker
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.operation.context import Context
 
 ANSWERS_S = 60.0
 
@@ -61,9 +60,8 @@ class Hosts(NamedTuple):
         return sorted({*self.names} - {*names})
 
 
-def of_cluster(environ: Mapping[str, str]) -> Hosts:
+def of_cluster(context: Context) -> Hosts:
     """Return the nodes as Pacemaker sees them now; raises AgentError."""
-    own = pacemaker.Cluster(environ).node_name(Deadline(ANSWERS_S))
-    states = observed.look(Deadline(ANSWERS_S), environ).nodes
+    states = context.state(context.deadline(ANSWERS_S)).nodes
     online = [name for name, state in states.items() if state.is_online]
-    return Hosts(Nodes(own, environ), list(states), online)
+    return Hosts(context.nodes, list(states), online)

@@ -48,9 +48,9 @@ from vmha.heartbeat.records.restores import (
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.heartbeat.backup.downtime import Downtime
     from vmha.heartbeat.backup.restore.hosts import Hosts
     from vmha.heartbeat.backup.store import Store
-    from vmha.heartbeat.cluster.downtime import Downtime
     from vmha.heartbeat.records.copies import Copy
 
 LOCK = "restore.lock"
@@ -98,6 +98,10 @@ class Restoring:
     def is_held(self) -> bool:
         """Return whether a command has stopped the guest and not released it."""
         return self._downtime.is_held()
+
+    def is_anew(self) -> bool:
+        """Return whether the last action has restored a guest that had no disks."""
+        return self._now.phase is Phase.RESTORED and not self._now.has_former
 
     def is_stuck(self) -> bool:
         """Return whether there is an open exchange, or a damaged record.

@@ -36,7 +36,7 @@ class Reverting:
     """The reverts of one guest; ``paths`` are its images.
 
     ``stopped`` keeps the guest stopped on all nodes while the context is open
-    (``cluster.downtime``).
+    (``backup.downtime``).
     """
 
     def __init__(
@@ -46,12 +46,8 @@ class Reverting:
         self._stopped = stopped
         self._say = say
 
-    def revert(self, wanted: Snapshot) -> Snapshot:
-        """Revert to a snapshot; return the one that has what the guest had until now.
-
-        Raises Refused. The guest then runs on as it was, or stays stopped if its disks
-        do not belong together; the text says which.
-        """
+    def check(self, wanted: Snapshot) -> None:
+        """Raise Refused if the images cannot be reverted to a snapshot."""
         if wanted.missing:
             raise Refused(
                 f"nothing was changed: snapshot {wanted.name} does not have disk "
@@ -67,6 +63,14 @@ class Reverting:
             obstacle = stored.obstacle(path)
             if obstacle:
                 raise Refused(f"nothing was changed: {obstacle}")
+
+    def revert(self, wanted: Snapshot) -> Snapshot:
+        """Revert to a snapshot; return the one that has what the guest had until now.
+
+        Raises Refused. The guest then runs on as it was, or stays stopped if its disks
+        do not belong together; the text says which.
+        """
+        self.check(wanted)
         self._say("stopping the guest")
         lock = Path(f"{os.path.realpath(self._paths[0])}.vmha-lock")
         with exclusive(lock), self._stopped(self._is_whole):

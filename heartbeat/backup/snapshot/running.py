@@ -92,14 +92,7 @@ class RunningGuest:
         ``parameters`` are those of its resource. ``is_patient``: it may stand still for
         longer than a moment.
         """
-        images = self._images(parameters)
-        known = snapshot.read({disk: image.tags for disk, image in images.items()})
-        if any(one.name == name for one in known):
-            raise Refused(f"{self.guest} has a snapshot {name} already")
-        expected_s = snapshot.standstill_s(sum(i.size_bytes for i in images.values()))
-        if expected_s > LONGEST_S or (expected_s > PATIENT_S and not is_patient):
-            raise Refused(_too_long(self.guest, expected_s))
-        self._check_idle()
+        images = self.check(name, parameters, is_patient)
         made = Snapshot(name, time.time(), ends_s)
         guard = Safeguard(self.guest, self._record, NO_BACKUP)
         with guard.frozen(self._backups, say):
@@ -108,6 +101,20 @@ class RunningGuest:
             stood_s = time.monotonic() - began_s
         guard.done()
         return Made(made, stood_s, guard.frozen_s is not None)
+
+    def check(
+        self, name: str, parameters: Mapping[str, str], is_patient: bool
+    ) -> dict[str, Image]:
+        """Return the images for ``create``, or raise Refused; nothing is changed."""
+        images = self._images(parameters)
+        known = snapshot.read({disk: image.tags for disk, image in images.items()})
+        if any(one.name == name for one in known):
+            raise Refused(f"{self.guest} has a snapshot {name} already")
+        expected_s = snapshot.standstill_s(sum(i.size_bytes for i in images.values()))
+        if expected_s > LONGEST_S or (expected_s > PATIENT_S and not is_patient):
+            raise Refused(_too_long(self.guest, expected_s))
+        self._check_idle()
+        return images
 
     def delete(self, wanted: Snapshot) -> None:
         """Delete a snapshot; the guest keeps all that it has written since."""

@@ -16,7 +16,7 @@ import sys
 import tempfile
 import traceback
 import uuid
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -89,8 +89,10 @@ def _import_all():
     """Spare each command's process the time for its imports."""
     for module in pkgutil.walk_packages(backup.__path__, f"{backup.__name__}."):
         importlib.import_module(module.name)
-    for name in ("backup", "restoring", "explain", "status", "tables"):
+    for name in ("backup", "explain", "status", "tables"):
         importlib.import_module(f"vmha.heartbeat.command.{name}")
+    with suppress(ModuleNotFoundError):  # the release that wrote the ``recording``
+        importlib.import_module("vmha.heartbeat.api.backup.restore")
 
 
 class Site:

@@ -23,8 +23,9 @@ from vmha.agents import pacemaker
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.process import Result
+from vmha.heartbeat import command
 from vmha.heartbeat.cluster import live, observed, remote
-from vmha.heartbeat.command import downtime
 
 
 def install(site, node):
@@ -59,19 +60,22 @@ def install(site, node):
             raise Refused(done.stderr)
         return done.stdout.strip()
 
-    def relayed(other, words, _):
-        answer = site.vmha(*words.split(), node=other)
-        sys.stderr.write(answer.said)
-        return answer.code, answer.out
+    def call(_, other, words, _deadline, progress):
+        answer = site.vmha(*words, node=other)
+        progress(answer.said)
+        return Result(answer.code, answer.out, "")
 
     pacemaker.answer = crm_resource
     pacemaker.Cluster.node_name = lambda *_: node
     live.Cluster.read = lambda *_: etree.fromstring(site.cib())
     live.Cluster.is_idle = lambda *_: True
     observed.look = lambda *_: _observed(site)
-    remote.Nodes.run, remote.relayed = ssh, relayed
-    downtime.dependents = lambda *_: []
-    sys.modules["vmha.heartbeat.cluster.downtime"].POLL_S = 0.0
+    remote.Nodes.run, remote.Nodes.call = ssh, call
+    if relay := sys.modules.get("vmha.heartbeat.api.backup.relay"):  # not in 2b4736ed
+        relay.dependents = lambda *_: []
+        sys.modules["vmha.heartbeat.backup.downtime"].POLL_S = 0.0
+    else:
+        importlib.import_module(".downtime", command.__name__).dependents = lambda *_: []
     _install_libvirt(site)
 
 

@@ -138,7 +138,7 @@ class Images:
 
     @contextmanager
     def stopped(self, is_whole: Callable[[], bool]) -> Iterator[None]:
-        """Behave as ``cluster.downtime`` does."""
+        """Behave as ``backup.downtime`` does."""
         try:
             yield
         except Killed:

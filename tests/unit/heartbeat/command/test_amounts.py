@@ -5,10 +5,6 @@ from importlib import import_module
 
 import pytest
 
-from vmha.heartbeat.cluster import remote
-from vmha.heartbeat.command import snapshot
-from vmha.heartbeat.command.streams import Streams
-
 ADDRESS = "address web 192.0.2.1 192.0.2.2"
 
 
@@ -71,13 +67,3 @@ def test_a_slip_or_an_amount_past_the_limit_is_refused(line, text, capsys):
     with pytest.raises(SystemExit):
         parsed(line, text)
     assert f"argument {line.split()[-1]}: " in capsys.readouterr().err
-
-
-@pytest.mark.parametrize(("text", "relayed"), [("1h30m", "2h"), ("31 days", "744h")])
-def test_another_node_gets_the_time_of_a_snapshot_in_hours(text, relayed, monkeypatch):
-    """2b4736ed reads up to four digits with h, d or w."""
-    sent = []
-    monkeypatch.setattr(remote, "relayed", lambda *call: (sent.append(call[1]), ""))
-    arguments = parsed("snapshot create web before --for", text)
-    snapshot._relayed("n2", arguments, Streams(None, None, {}))
-    assert sent == [f"snapshot create web before --for {relayed}"]

@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-import io
 import json
-from pathlib import Path
-from typing import Any
+from types import SimpleNamespace
 
 import pytest
+from lab.clusters.context import FakeContext
 from lxml import etree
 
-from vmha.heartbeat.backup.create import node
-from vmha.heartbeat.cluster import remote
-from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.command import backup, clone, main
-from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.records.copies import CopiedDisk, Copy
+from vmha.heartbeat.command import clone, main
 
 CIB = """\
 <cib><configuration><resources>
@@ -24,60 +18,43 @@ CIB = """\
 </meta_attributes></primitive></resources></configuration><status/></cib>"""
 
 
-@pytest.fixture(autouse=True)
-def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Root on the node of db1, which has no copy yet."""
+@pytest.fixture
+def ask(tmp_path):
+    """Run ``vmha backup`` as root on a cluster whose guest db1 has no copy yet."""
     document = etree.fromstring(CIB.format(tmp_path))
-    monkeypatch.setattr(Cluster, "read", lambda *_: document)
-    monkeypatch.setattr(backup, "other_node", lambda *_: "")
-    monkeypatch.setattr("os.geteuid", lambda: 0)
+    context = FakeContext(SimpleNamespace(read=lambda _: document))
 
+    def run(*words):
+        code, out, _ = context.vmha("backup", *words, "--json")
+        return code, json.loads(out)
 
-def ask(*words: str) -> tuple[int, Any]:
-    """Return the exit code and the answer of ``vmha backup``."""
-    out = io.StringIO()
-    code = main.run(["backup", *words, "--json"], Streams(out, io.StringIO(), {}))
-    return code, json.loads(out.getvalue())
+    return run
 
 
 @pytest.mark.parametrize("option", ["--disks=/srv/check", "--connected"])
-def test_a_forgotten_as_does_not_replace_the_disks_of_the_original(option: str) -> None:
+def test_a_forgotten_as_does_not_replace_the_disks_of_the_original(option, ask):
     code, answer = ask("restore", "db1", option, "--yes")
     assert (code, answer["errors"][0]["path"]) == (2, "--as")
 
 
-def test_an_empty_new_name_does_not_replace_the_disks_of_the_original() -> None:
+def test_an_empty_new_name_does_not_replace_the_disks_of_the_original(ask):
     code, answer = ask("restore", "db1", "--as", "", "--yes")
     assert (code, answer["errors"][0]["path"]) == (2, "NEW")
 
 
 @pytest.mark.parametrize("at", ["2026-16-12", "2026-02-30", "2026-12-16 25:00"])
-def test_an_impossible_time_does_not_choose_a_copy(at: str) -> None:
+def test_an_impossible_time_does_not_choose_a_copy(at, ask):
     code, answer = ask("restore", "db1", "--at", at, "--yes")
     assert (code, answer["errors"][0]["path"]) == (2, "--at")
 
 
 @pytest.mark.parametrize("action", ["send", "fetch"])
-def test_without_an_off_site_repository_a_transfer_is_no_success(action: str) -> None:
+def test_without_an_off_site_repository_a_transfer_is_no_success(action, ask):
     assert ask(action)[0] == 2
 
 
-def test_without_a_copy_verify_is_no_success() -> None:
+def test_without_a_copy_verify_is_no_success(ask):
     assert ask("verify", "db1") == (1, {"copies": []})
-
-
-def test_a_copy_that_another_node_has_made_is_a_success(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    disk = CopiedDisk("vda", "vda.qcow2", "/srv/db1.qcow2", "qcow2", 1 << 20)
-    copy = Copy("db1", "2026-12-17T000000Z", 1.0, "n2", (disk,), 1 << 20)
-    with monkeypatch.context() as there:
-        there.setattr(backup, "copied", lambda *_: copy)
-        code, answer = ask("create", "db1")
-    monkeypatch.setattr(node, "runs_here", lambda _: False)
-    monkeypatch.setattr(backup, "other_node", lambda *_: "n2")
-    monkeypatch.setattr(remote, "relayed", lambda *_: (code, json.dumps(answer)))
-    assert ask("create", "db1") == (0, answer)
 
 
 def test_clone_takes_memory_as_resize_does() -> None:

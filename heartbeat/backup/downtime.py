@@ -8,37 +8,40 @@ run, and another one makes the agent refuse every start (``render.marks``).
 
 from __future__ import annotations
 
-import signal
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Callable
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import observed
-from vmha.heartbeat.cluster.live import ENVIRONMENT, Cluster
+from vmha.heartbeat.cluster.interruption import uninterrupted
+from vmha.heartbeat.cluster.live import ENVIRONMENT
+from vmha.heartbeat.operation.claim import Terms
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.runner import claimed
+from vmha.heartbeat.records import event
 from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held
 from vmha.heartbeat.text.durations import duration
 
-ANSWERS_S = 30.0
 POLL_S = 0.5
 STOPS_S = 1200.0
 STARTS_S = 600.0
+LONGEST_S = 24 * 3600.0  # a large block device is written meanwhile
 IDLE_LOOKS = 20
 STARTED, STOPPED = "Started", "Stopped"
 TARGET_ROLE = "target-role"
 NONE = "none"
-_POSTPONED = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 
 
 class Downtime:
     """Stops a guest on all nodes and starts it again, by Pacemaker's own means."""
 
-    def __init__(self, guest: str, environ: Mapping[str, str]) -> None:
+    def __init__(self, context: Context, guest: str) -> None:
         self._guest = guest
-        self._caller = environ
+        self._context = context
+        environ = context.environ
         self._environ = {n: environ[n] for n in ENVIRONMENT if n in environ}
 
     def ban(self) -> str:
@@ -55,7 +58,7 @@ class Downtime:
         It has not if it is still disabled, or if its start has failed. An older agent
         does not know the ban.
         """
-        state, seen = self._state(), observed.look(Deadline(ANSWERS_S), self._environ)
+        state, seen = self._state(), self._look()
         failed = {(one.resource, one.operation) for one in seen.failures}
         is_down = _is_stopped(state.target_role) or (self._guest, "start") in failed
         return bool(state.nodes) or not (is_down and self.ban())
@@ -82,10 +85,23 @@ class Downtime:
         ``command`` is what finishes the work after a kill, without "vmha". The guest is
         released only if ``is_whole`` returns True: its disks belong together. Raises
         Refused if Pacemaker does not stop it; it then runs on.
+
+        The claim is held meanwhile. A node that writes the disks of a stopped guest
+        looks empty, and maintenance could reboot it.
         """
+        context = self._context
+        with claimed(context, "restore", Terms(LONGEST_S)):
+            if not context.is_saved:
+                # No refusal: a guest with a damaged disk may keep Pacemaker busy.
+                context.cluster.settle(context.deadline())
+                name = " ".join(command.split()[:2])
+                context.record(event.COMMAND, self._guest, result=event.STOP, text=name)
+            yield from self._stopped(is_whole, command)
+
+    def _stopped(self, is_whole: Callable[[], bool], command: str) -> Iterator[None]:
         self.check_free(command.split(maxsplit=1)[0])
         before = self._role_before()
-        with _postponed():
+        with uninterrupted(with_children=True):
             try:
                 self._set(BEFORE, before or NONE)
                 self._set(TARGET_ROLE, STOPPED)
@@ -104,13 +120,13 @@ class Downtime:
         """Start a guest that a killed command has left stopped, if it was to run."""
         if self.is_held():
             before = self._role_before()
-            with _postponed():
+            with uninterrupted(with_children=True):
                 self._return_to(before)
             self._await_start()
 
     def _meta(self) -> dict[str, str]:
         """Return the guest's own meta attributes, without those of its group."""
-        cib = Configuration(Cluster(self._environ).read(Deadline(ANSWERS_S)))
+        cib = Configuration(self._context.cluster.read(self._context.deadline()))
         return cib.pairs(cib.sources(self._guest), "meta_attributes")
 
     def _role_before(self) -> str:
@@ -127,16 +143,19 @@ class Downtime:
         """Let the guest start; failed starts with its previous disks do not count."""
         self._set(EXCHANGE, "")
         with suppress(AgentError):
-            seen = observed.look(Deadline(ANSWERS_S), self._environ)
+            seen = self._look()
             if any(one.resource == self._guest for one in seen.failures):
                 # Without --force, all resources of its group are refreshed.
                 words = ["crm_resource", "--refresh", "--force", "-r", self._guest]
-                pacemaker.answer(words, Deadline(ANSWERS_S), self._environ)
+                pacemaker.answer(words, self._context.deadline(), self._environ)
         self._set(TARGET_ROLE, role)
         self._set(BEFORE, "")
 
+    def _look(self) -> observed.Observed:
+        return self._context.state(self._context.deadline())
+
     def _state(self) -> observed.ResourceState:
-        seen = observed.look(Deadline(ANSWERS_S), self._environ)
+        seen = self._look()
         state = seen.resources.get(self._guest)
         if state is None:
             raise Refused(f"the cluster has no resource {self._guest}")
@@ -157,23 +176,21 @@ class Downtime:
             if name not in self._meta():
                 return  # Pacemaker 3.0 would fail
             change = ["--delete-parameter", name]
-        pacemaker.answer([*words, *change], Deadline(ANSWERS_S), self._environ)
+        pacemaker.answer([*words, *change], self._context.deadline(), self._environ)
 
     def _await_stop(self) -> None:
-        deadline = Deadline(STOPS_S)
-        while not self._is(STOPPED):
-            if deadline.expired():
-                raise Refused(
-                    f"{self._guest}: it has not stopped within {duration(STOPS_S)}"
-                )
-            deadline.sleep(POLL_S)
+        deadline = self._context.deadline(STOPS_S)
+        if not deadline.until(lambda: self._is(STOPPED), POLL_S):
+            raise Refused(
+                f"{self._guest}: it has not stopped within {duration(STOPS_S)}"
+            )
 
     def _await_start(self) -> None:
         """Wait until the guest runs, or Pacemaker does not try any more."""
-        deadline, idle = Deadline(STARTS_S), 0
+        deadline, idle = self._context.deadline(STARTS_S), 0
         is_to_run = not _is_stopped(self._state().target_role)
         while is_to_run and not self._is(STARTED):
-            is_idle = Cluster(self._environ).is_idle(Deadline(ANSWERS_S))
+            is_idle = self._context.cluster.is_idle(self._context.deadline())
             idle = idle + 1 if is_idle else 0
             if deadline.expired() or idle > IDLE_LOOKS:
                 raise Refused(
@@ -190,13 +207,3 @@ class Downtime:
 
 def _is_stopped(role: str) -> bool:
     return role.lower() == STOPPED.lower()
-
-
-@contextmanager
-def _postponed() -> Iterator[None]:
-    """Hold back the signals that a person or systemd sends to end a command."""
-    signal.pthread_sigmask(signal.SIG_BLOCK, _POSTPONED)
-    try:
-        yield
-    finally:
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _POSTPONED)

@@ -1,0 +1,69 @@
+"""``vmha backup create``, by hand or by its timer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.api.backup.relay import Route, other_node
+from vmha.heartbeat.api.backup.selection import named_stores
+from vmha.heartbeat.backup.create import node
+from vmha.heartbeat.backup.safeguard import GaveWay, thaw_marked
+from vmha.heartbeat.backup.store import Store
+from vmha.heartbeat.cluster.locks import locked
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.runner import require_root
+from vmha.heartbeat.records.copies import CREATED, Copy
+
+
+class BackupAttempt(NamedTuple):
+    """The new backup of a guest, or the ``reason`` why there is none."""
+
+    guest: str
+    copy: Copy | None
+    is_failed: bool
+    reason: str = ""
+
+
+def create(
+    context: Context,
+    guests: Sequence[str],
+    only_due: bool = False,
+    is_full: bool = False,
+) -> Iterator[BackupAttempt]:
+    """Back up guests one after the other, and yield each result at once."""
+    if only_due:
+        thaw_marked(context.notice)
+    if not (stores := named_stores(context, guests, only_due)):
+        return
+    require_root(context, "backup create")
+    for guest in node.due_here(stores, context.notice) if only_due else stores:
+        try:
+            copy = back_up(context, stores[guest], is_full)
+        except AgentError as error:
+            # The timer tries again what gave way: its service has not failed.
+            is_postponed = only_due and isinstance(error, (GaveWay, node.NotHere))
+            yield BackupAttempt(guest, None, not is_postponed, str(error))
+        else:
+            yield BackupAttempt(guest, copy, bool(copy.damage))
+
+
+def back_up(context: Context, store: Store, is_full: bool = False) -> Copy:
+    """Back up a guest on the node where it runs; raises AgentError."""
+    guest, say = store.guest, context.progress
+    if node.runs_here(guest):
+        with locked(node.LOCK, "waiting for another backup on this node", say):
+            return node.back_up(store, say, "it was asked for" if is_full else "")
+    where = other_node(context, guest)
+    if not where:
+        raise Refused("it does not run, so there is nothing new to copy")
+    say(f"{guest}: copying on {where}")
+    words = ["backup", "create", "--json", *["--full"] * is_full, guest]
+    answer = Route(where, words).relay(context).answer
+    if not answer.strip():
+        raise Refused(f"the backup on {where} gave no answer")
+    created = CREATED.read(answer, f"the answer of the backup on {where}")
+    if not created.copies:
+        raise Refused(created.failures.get(guest, f"the backup on {where} failed"))
+    return created.copies[0]

@@ -1,0 +1,192 @@
+"""``vmha backup restore``, ``confirm`` and ``revert``.
+
+``backup.restore`` has the journal. A restore that was killed is resumed by the same
+command, and undone by ``revert``.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.api.backup import selection
+from vmha.heartbeat.api.backup.relay import (
+    DiskOperation,
+    DiskOutcome,
+    Route,
+    other_node,
+)
+from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.backup.restore import hosts
+from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
+from vmha.heartbeat.backup.restore.plan import disks_of_others
+from vmha.heartbeat.backup.restore.restoring import Restoring
+from vmha.heartbeat.backup.store import whose
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.errors import BadUsage
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Plan
+from vmha.heartbeat.records.copies import Copy
+from vmha.heartbeat.text import times
+from vmha.heartbeat.text.durations import duration
+
+
+class RestoreResult(NamedTuple):
+    """``is_anew``: the guest's disks were lost, so no previous ones are kept."""
+
+    guest: str
+    copy: str | None
+    notes: tuple[str, ...]
+    took_s: float
+    is_anew: bool
+
+
+def restore(
+    context: Context,
+    guest: str,
+    wanted: selection.BackupChoice,
+    consent: Consent,
+    wants_json: bool = False,
+) -> DiskOutcome[RestoreResult]:
+    """Give a guest the disks of a backup; --force gives up an interrupted restore."""
+    return Restore(guest, consent, wants_json, wanted).run(context)
+
+
+def confirm(
+    context: Context, guest: str, consent: Consent, wants_json: bool = False
+) -> DiskOutcome[RestoreResult]:
+    """Delete the disks that a guest had before its restore."""
+    return ConfirmRestore(guest, consent, wants_json).run(context)
+
+
+def revert(
+    context: Context, guest: str, consent: Consent, wants_json: bool = False
+) -> DiskOutcome[RestoreResult]:
+    """Give a guest the disks that it had before its restore."""
+    return RevertRestore(guest, consent, wants_json).run(context)
+
+
+class _RestoreOperation(DiskOperation[RestoreResult]):
+    def _open(self, context: Context) -> Route:
+        """Find the guest's store, its state machine and its node."""
+        guest = self.guest
+        self._store = selection.named_stores(context, [guest])[guest]
+        others = partial(disks_of_others, selection.configuration(context), guest)
+        downtime, nodes = Downtime(context, guest), hosts.of_cluster(context)
+        self._machine = Restoring(
+            self._store, downtime, nodes, others, context.progress
+        )
+        return Route(other_node(context, guest), [*self.name.split(), guest, "--yes"])
+
+    def _ending(self, route: Route, question: str) -> Plan[Route]:
+        """Plan a confirm or a revert; a real one reads the journal under its lock."""
+        if self.consent.is_dry_run and self._machine.state() is None:
+            raise Refused(f"there is no restore to {self.name.split()[1]}")
+        return self._planned(route, question.format(self.guest))
+
+    def _timed(
+        self, action: Callable[[], tuple[str, ...]], copy: str | None = None
+    ) -> RestoreResult:
+        began_s = time.monotonic()
+        notes = action()
+        took_s = round(time.monotonic() - began_s, 1)
+        return RestoreResult(self.guest, copy, notes, took_s, self._machine.is_anew())
+
+
+class ConfirmRestore(_RestoreOperation):
+    """Accepts a restore."""
+
+    name = "backup confirm"
+
+    def plan(self, context: Context) -> Plan[Route]:
+        """Find the node that deletes the previous disks."""
+        question = "Delete the disks that {} had before the restore?"
+        return self._ending(self._open(context), question)
+
+    def _work(self, context: Context) -> RestoreResult:
+        return self._timed(self._machine.confirm)
+
+
+class RevertRestore(_RestoreOperation):
+    """Undoes a restore, also an interrupted one."""
+
+    name = "backup revert"
+
+    def plan(self, context: Context) -> Plan[Route]:
+        """Find the node, and what else the guest's stop affects."""
+        route = self._open(context)
+        self._warn_of_stop(context, route.node)
+        question = "Stop {} and undo the restore? What it has written since is lost."
+        return self._ending(route, question)
+
+    def _work(self, context: Context) -> RestoreResult:
+        return self._timed(self._machine.revert)
+
+
+@dataclass
+class Restore(_RestoreOperation):
+    """Begins a restore, or finishes the interrupted one of the same backup."""
+
+    wanted: selection.BackupChoice
+    name = "backup restore"
+
+    def plan(self, context: Context) -> Plan[Route]:
+        """Choose the backup. The other node gets its name, never the time."""
+        selection.latest_s(self.wanted.at)
+        route, guest = self._open(context), self.guest
+        self._is_forced = "--force" in self.consent.overrides
+        if self._is_forced and not self._machine.is_stuck():
+            raise BadUsage(
+                f"{guest} has no interrupted restore that --force could give up; for a "
+                "new guest add --as NAME",
+                "--as",
+            )
+        before = None if self._is_forced else self._machine.state()
+        self._copy: Copy | None = None  # None: the interrupted restore is finished
+        if before and (why := obstacle(guest, before)):
+            is_left = can_finish(before) and (before.is_open or self._machine.is_held())
+            if not (is_left and self._means(before.copy)):
+                facts = {"guest": guest, "copy": before.copy}
+                return Plan(route, "", None, [Refusal("unfinished", why, facts=facts)])
+            self._name = before.copy
+            question = f"Finish the interrupted restore of {guest} from {before.copy}?"
+        else:
+            self._copy = selection.named_backup(self._store, *self.wanted)
+            self._name, question = self._copy.name, self._question(context, self._copy)
+            if self._is_reviewed and not (route.node or self._is_forced):
+                for note in self._machine.plan(self._copy).notes:
+                    context.notice(f"warning: {note}")
+        self._warn_of_stop(context, route.node)
+        flags = ["--foreign"] * self.wanted.is_foreign + ["--force"] * self._is_forced
+        route = route._replace(words=[*route.words, "--at", self._name, *flags])
+        return self._planned(route, question, copy=self._name)
+
+    def _means(self, name: str) -> bool:
+        if self.wanted.at in ("", name):
+            return True
+        return selection.named_backup(self._store, *self.wanted).name == name
+
+    def _question(self, context: Context, copy: Copy) -> str:
+        age, is_own = (
+            duration(context.now_s() - copy.at_s),
+            self._store.owner.owns(copy),
+        )
+        foreign = "" if is_own else f" It is a copy of {whose(copy)}."
+        return (
+            f"The copy {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
+            f"{foreign}\nStop {self.guest} and restore its disks from it?"
+        )
+
+    def _work(self, context: Context) -> RestoreResult:
+        return self._timed(self._restore, self._name)
+
+    def _restore(self) -> tuple[str, ...]:
+        if self._copy is None:
+            return self._machine.finish(self._name)
+        is_own = self._store.owner.owns(self._copy)
+        notes = self._machine.restore(self._copy, self._is_forced)
+        return notes if is_own else (*notes, f"the copy is of {whose(self._copy)}")

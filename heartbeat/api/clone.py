@@ -1,0 +1,126 @@
+"""``vmha clone`` and ``vmha backup restore --as``: a new guest from a backup."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.api.backup import selection
+from vmha.heartbeat.api.backup.create import back_up
+from vmha.heartbeat.api.backup.selection import BackupChoice
+from vmha.heartbeat.backup.clone import joining, resource
+from vmha.heartbeat.backup.clone.beside import Wishes
+from vmha.heartbeat.backup.clone.inside import MAKES_ISO, Network
+from vmha.heartbeat.backup.clone.joining import Newcomer
+from vmha.heartbeat.backup.hold import held
+from vmha.heartbeat.backup.store import Store
+from vmha.heartbeat.clusterfile import schema
+from vmha.heartbeat.forecast.newcomer import objections
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.records.copies import Copy
+
+__all__ = ["BackupChoice", "Network", "Wishes", "clone", "restore_as"]
+FORECAST_S = 600.0
+ASKING = "asking Pacemaker's scheduler"
+
+
+class CloneResult(NamedTuple):
+    """Where the new guest runs, and why virt-sysprep has not renewed it; or ""."""
+
+    node: str
+    not_renewed: str
+
+
+def clone(
+    context: Context, guest: str, wanted: BackupChoice, wishes: Wishes, consent: Consent
+) -> Outcome[Newcomer, CloneResult]:
+    """Clone a guest from a fresh backup, unless an older one is wanted.
+
+    A dry run makes no backup, and plans with the newest one.
+    """
+    if wishes.network and not os.path.exists(MAKES_ISO):
+        raise CannotDo("--address needs the package xorriso on this node", "--address")
+    if wanted.is_foreign and not wanted.at:
+        raise BadUsage("--foreign needs --at: a fresh copy is the guest's own", "--at")
+    is_fresh = not (wanted.at or consent.is_dry_run)
+    return runner.run(Clone(guest, wanted, wishes, is_fresh), context, consent)
+
+
+def restore_as(
+    context: Context, guest: str, wanted: BackupChoice, wishes: Wishes, consent: Consent
+) -> Outcome[Newcomer, CloneResult]:
+    """Make a guest whose disks equal a backup, and which is not backed up itself."""
+    operation = Clone(guest, wanted, wishes, is_clone=False, name="backup restore --as")
+    return runner.run(operation, context, consent)
+
+
+@dataclass
+class Clone(Operation[Newcomer, CloneResult]):
+    """Takes no claim: it may copy for hours, and then changes the CIB in one step."""
+
+    guest: str
+    wanted: BackupChoice
+    wishes: Wishes
+    is_fresh: bool = False
+    is_clone: bool = True
+    name: str = "clone"
+
+    def plan(self, context: Context) -> Plan[Newcomer]:
+        """Plan the guest from its backup, which is made first if it is to be fresh."""
+        name = self.wishes.name
+        if accepted := schema.refused_guest_name(name):
+            raise BadUsage(f"{name!r} is not accepted: give {accepted}", "NEW")
+        store = selection.named_stores(context, [self.guest])[self.guest]
+        self._require_unused_name(context)
+        if self.is_fresh:
+            copy = _fresh_backup(context, store)
+        else:
+            copy = selection.named_backup(store, *self.wanted)
+        view = context.view(FORECAST_S)
+        new = joining.planned(view.cib, store, copy, self.wishes, self.is_clone)
+
+        def progress(done: int, count: int) -> None:
+            context.progress(f"{ASKING}: {done} of {count} failures")
+
+        context.progress(ASKING)
+        then = view.forecast.of(resource.added(view.document, copy.guest, new.wanted))
+        against = objections(view.forecast, then, name, progress=progress)
+        refusals = [Refusal("forecast", text, "--force") for text in against]
+        facts = {"guest": name, "copy": copy.name, "lacks": new.guest.lacks}
+        facts["files"] = [file.path for file in new.guest.files]
+        return Plan(new, f"Make {name}?", None, refusals, facts)
+
+    def look_again(self, context: Context, plan: Plan[Newcomer]) -> Sequence[Refusal]:
+        """Check the name; the paths are checked again before they are written."""
+        self._require_unused_name(context)
+        return ()
+
+    def execute(self, context: Context, plan: Plan[Newcomer]) -> CloneResult:
+        """Make the guest, and wait until it runs."""
+        new, name = plan.details, self.wishes.name
+        with held(new.guest.place.parent, new.copy.name):
+            same = joining.join(new, context.cluster, context.nodes, context.progress)
+        context.progress(f"{name}: waiting for its start")
+        return CloneResult(joining.started(context, name), same)
+
+    def _require_unused_name(self, context: Context) -> None:
+        if self.wishes.name in selection.configuration(context).primitives:
+            raise CannotDo(f"there is already a guest {self.wishes.name}", "NEW")
+
+
+def _fresh_backup(context: Context, store: Store) -> Copy:
+    context.progress(f"{store.guest}: making a fresh copy")
+    try:
+        copy = back_up(context, store)
+    except Refused as error:
+        raise Refused(f"{error}; --at takes an older copy") from error
+    if copy.damage:
+        raise Refused(f"the fresh copy is damaged: {copy.damage}")
+    return copy

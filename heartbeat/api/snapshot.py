@@ -1,0 +1,204 @@
+"""``vmha snapshot``: one function for each action."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Sequence
+from functools import partial
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.api.backup.relay import (
+    DiskOperation,
+    DiskOutcome,
+    Result,
+    Route,
+    other_node,
+)
+from vmha.heartbeat.api.backup.selection import configuration, named_guests
+from vmha.heartbeat.backup.create.node import runs_here
+from vmha.heartbeat.backup.definition import disks_of
+from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.backup.snapshot import running, stored
+from vmha.heartbeat.backup.snapshot.reverting import Reverting
+from vmha.heartbeat.backup.snapshot.snapshot import NAME, Snapshot, problems
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.runner import Consent, Plan, require_root
+from vmha.heartbeat.text import durations
+from vmha.heartbeat.text.times import stamp
+
+LONGEST_S = 31 * 86400.0
+
+
+class SnapshotRequest(NamedTuple):
+    """A guest's snapshot. A new one is named after the time and kept 7d by default."""
+
+    guest: str
+    name: str | None = None
+    kept: str | None = None
+    wants_json: bool = False
+
+
+def create(
+    context: Context, request: SnapshotRequest, consent: Consent
+) -> DiskOutcome[running.Made]:
+    """Make a snapshot of a running guest; --yes accepts a longer standstill."""
+    return CreateSnapshot(request, consent).run(context)
+
+
+def delete(
+    context: Context, request: SnapshotRequest, consent: Consent
+) -> DiskOutcome[Snapshot]:
+    """Delete a snapshot of a running guest."""
+    return DeleteSnapshot(request, consent).run(context)
+
+
+def revert(
+    context: Context, request: SnapshotRequest, consent: Consent
+) -> DiskOutcome[tuple[Snapshot, float]]:
+    """Revert a guest; the result is the snapshot that undoes it, and the seconds."""
+    return RevertSnapshot(request, consent).run(context)
+
+
+def expire(context: Context) -> tuple[dict[str, list[str]], dict[str, str]]:
+    """Delete this node's expired snapshots; return them and the failures by guest."""
+    require_root(context, "snapshot")
+    return running.expire(context.now_s())
+
+
+def snapshots(
+    context: Context, guests: Sequence[str]
+) -> tuple[dict[str, list[Snapshot]], dict[str, str]]:
+    """Return by guest its snapshots, and why some cannot be read."""
+    require_root(context, "snapshot")
+    cib, readable, failures = configuration(context), {}, {}
+    for guest in named_guests(cib, guests):
+        try:
+            known = stored.snapshots(disks_of(guest, cib.parameters(guest) or {}))
+            readable[guest] = [snapshot for snapshot in known if not snapshot.problem]
+            if reason := problems(known):
+                failures[guest] = reason
+        except AgentError as error:
+            failures[guest] = str(error)
+    return readable, failures
+
+
+class _SnapshotOperation(DiskOperation[Result]):
+    def __init__(self, request: SnapshotRequest, consent: Consent) -> None:
+        super().__init__(request.guest, consent, request.wants_json)
+        self._request = request
+
+    def _open(self, context: Context, *flags: str) -> Route:
+        """Check the names, and find the guest's node."""
+        cib, guest, name = configuration(context), self.guest, self._request.name
+        named_guests(cib, [guest])
+        self._parameters = cib.parameters(guest) or {}
+        self._name = stamp(context.now_s()) if name is None else name
+        if not NAME.fullmatch(self._name):
+            raise BadUsage(
+                f"{name!r} is not a valid name: use up to 64 letters, digits and "
+                ". _ -, with a letter or digit first",
+                "NAME",
+            )
+        node = "" if runs_here(guest) else other_node(context, guest)
+        return Route(node, [*self.name.split(), guest, self._name, *flags])
+
+    def _among(self, known: Sequence[Snapshot]) -> Snapshot:
+        for snapshot in known:
+            if snapshot.name == self._name:
+                if snapshot.problem:
+                    raise CannotDo(snapshot.problem)
+                return snapshot
+        names = ", ".join(snapshot.name for snapshot in known) or "none"
+        text = f"guest {self.guest} has no snapshot {self._name} (it has: {names})"
+        raise BadUsage(text, "NAME")
+
+
+class CreateSnapshot(_SnapshotOperation[running.Made]):
+    """Has QEMU make a snapshot of all disks in one step."""
+
+    name = "snapshot create"
+
+    def plan(self, context: Context) -> Plan[Route]:
+        """Check the request; a dry run also makes the checks of the work itself."""
+        self._kept_h = _kept_h(self._request.kept)
+        self._is_patient = "--yes" in self.consent.overrides
+        kept = ["--for", f"{self._kept_h}h"] if self._request.kept else []
+        route = self._open(context, *["--yes"] * self._is_patient, *kept)
+        if self.consent.is_dry_run and not route.node:
+            with running.opened(self.guest) as guest:
+                guest.check(self._name, self._parameters, self._is_patient)
+        return self._planned(route, name=self._name, kept_h=self._kept_h)
+
+    def _work(self, context: Context) -> running.Made:
+        kept_s = self._kept_h * durations.HOUR
+        ends_s = float(int(context.now_s()) + kept_s)  # stored in whole seconds
+        with running.opened(self.guest) as guest:
+            return guest.create(
+                self._name, ends_s, self._parameters, self._is_patient, context.notice
+            )
+
+
+class DeleteSnapshot(_SnapshotOperation[Snapshot]):
+    """Has QEMU delete a snapshot from each disk."""
+
+    name = "snapshot delete"
+
+    def plan(self, context: Context) -> Plan[Route]:
+        """Check the request; a dry run also looks for the snapshot."""
+        route = self._open(context)
+        if self.consent.is_dry_run and not route.node:
+            with running.opened(self.guest) as guest:
+                self._among(guest.snapshots())
+        return self._planned(route, name=self._name)
+
+    def _work(self, context: Context) -> Snapshot:
+        with running.opened(self.guest) as guest:
+            wanted = self._among(guest.snapshots())
+            guest.delete(wanted)
+        return wanted
+
+
+class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
+    """Stops a guest and reverts its disks; the same command resumes a killed one."""
+
+    name = "snapshot revert"
+
+    def plan(self, context: Context) -> Plan[Route]:
+        """Find the snapshot, and what else the guest's stop affects."""
+        route, guest = self._open(context, "--yes"), self.guest
+        disks = disks_of(guest, self._parameters)
+        self._wanted = self._among(stored.snapshots(disks))
+        command = f"{self.name} {guest} {self._name}"
+        stopped = partial(Downtime(context, guest).stopped, command=command)
+        paths = [disk.source for disk in disks]
+        self._reverting = Reverting(paths, stopped, context.progress)
+        if self.consent.is_dry_run:
+            self._reverting.check(self._wanted)
+        self._warn_of_stop(context, route.node)
+        age = durations.duration(context.now_s() - self._wanted.made_s)
+        question = f"Stop {guest} and revert its disks to {self._name} ({age} old)?"
+        return self._planned(route, question, name=self._name)
+
+    def _work(self, context: Context) -> tuple[Snapshot, float]:
+        began_s = time.monotonic()
+        return self._reverting.revert(self._wanted), time.monotonic() - began_s
+
+
+def _kept_h(text: str | None) -> int:
+    """Return for how long a snapshot is kept; raises BadUsage.
+
+    It is rounded up to hours, since an older vmha on the guest's node reads no less.
+    """
+    try:
+        kept_s = durations.read(text or "7d")
+    except ValueError:
+        kept_s = 0.0
+    if not 0 < kept_s <= LONGEST_S:
+        raise BadUsage(
+            f"{text!r} is not a valid duration: give 12h, 3d or 2w, at most 31d",
+            "--for",
+        )
+    return math.ceil(kept_s / durations.HOUR)

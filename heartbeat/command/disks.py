@@ -1,0 +1,64 @@
+"""What ``backup``, ``snapshot`` and ``clone`` share: dry runs, relayed answers."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shlex
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.command import terminal
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    from vmha.heartbeat.api.backup.relay import DiskOutcome, Result
+    from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.operation.runner import Plan
+
+
+def add_dry_run(parser: argparse.ArgumentParser) -> None:
+    """Declare --dry-run."""
+    parser.add_argument("--dry-run", action="store_true", help="only show the plan")
+
+
+def dry_run(plan: Plan[Any], arguments: argparse.Namespace, streams: Streams) -> int:
+    """End a dry run."""
+    if arguments.json:
+        streams.json({"dry_run": True, **plan.facts})
+    else:
+        streams.line("dry run: nothing was changed")
+    return 0
+
+
+def ended(
+    outcome: DiskOutcome[Result],
+    show: Callable[[Result, argparse.Namespace, Streams], None],
+    arguments: argparse.Namespace,
+    streams: Streams,
+) -> int:
+    """Print an outcome, and return the exit code; ``show`` prints a local result."""
+    from vmha.heartbeat.api.backup.relay import Relayed
+    from vmha.heartbeat.operation.runner import DECLINED
+
+    if DECLINED in outcome.refusals:
+        return terminal.refused(outcome.refusals, streams)
+    if outcome.refusals:
+        raise Refused(outcome.refusals[0].text)  # these subcommands exit with 2
+    result, (node, words) = outcome.result, outcome.plan.details
+    if result is None:
+        if not arguments.json:
+            where = f"{node} would check the disks and" if node else "This node would"
+            streams.line(f"{where} run: vmha {shlex.join(words)}")
+        return dry_run(outcome.plan, arguments, streams)
+    if not isinstance(result, Relayed):
+        show(result, arguments, streams)
+        return 0
+    try:
+        streams.json(json.loads(result.answer))
+    except ValueError:  # an answer for people, or none
+        for line in result.answer.splitlines():
+            streams.line(line)
+    return result.exit_code
