@@ -11,10 +11,10 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.backup import selection
 from vmha.heartbeat.api.backup.create import back_up
 from vmha.heartbeat.api.backup.selection import BackupChoice
-from vmha.heartbeat.backup.clone import joining, resource
-from vmha.heartbeat.backup.clone.beside import Wishes
-from vmha.heartbeat.backup.clone.inside import MAKES_ISO, Network
-from vmha.heartbeat.backup.clone.joining import Newcomer
+from vmha.heartbeat.backup.clone import register, resource
+from vmha.heartbeat.backup.clone.new_guest import CloneOptions
+from vmha.heartbeat.backup.clone.register import Newcomer
+from vmha.heartbeat.backup.clone.sysprep import MAKES_ISO, Network
 from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.clusterfile import schema
@@ -26,7 +26,7 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records.copies import Copy
 
-__all__ = ["BackupChoice", "Network", "Wishes", "clone", "restore_as"]
+__all__ = ["BackupChoice", "CloneOptions", "Network", "clone", "restore_as"]
 FORECAST_S = 600.0
 ASKING = "asking Pacemaker's scheduler"
 
@@ -39,25 +39,35 @@ class CloneResult(NamedTuple):
 
 
 def clone(
-    context: Context, guest: str, wanted: BackupChoice, wishes: Wishes, consent: Consent
+    context: Context,
+    guest: str,
+    wanted: BackupChoice,
+    options: CloneOptions,
+    consent: Consent,
 ) -> Outcome[Newcomer, CloneResult]:
     """Clone a guest from a fresh backup, unless an older one is wanted.
 
     A dry run makes no backup, and plans with the newest one.
     """
-    if wishes.network and not os.path.exists(MAKES_ISO):
+    if options.network and not os.path.exists(MAKES_ISO):
         raise CannotDo("--address needs the package xorriso on this node", "--address")
     if wanted.is_foreign and not wanted.at:
         raise BadUsage("--foreign needs --at: a fresh copy is the guest's own", "--at")
     is_fresh = not (wanted.at or consent.is_dry_run)
-    return runner.run(Clone(guest, wanted, wishes, is_fresh), context, consent)
+    return runner.run(Clone(guest, wanted, options, is_fresh), context, consent)
 
 
 def restore_as(
-    context: Context, guest: str, wanted: BackupChoice, wishes: Wishes, consent: Consent
+    context: Context,
+    guest: str,
+    wanted: BackupChoice,
+    options: CloneOptions,
+    consent: Consent,
 ) -> Outcome[Newcomer, CloneResult]:
     """Make a guest whose disks equal a backup, and which is not backed up itself."""
-    operation = Clone(guest, wanted, wishes, is_clone=False, name="backup restore --as")
+    operation = Clone(
+        guest, wanted, options, is_clone=False, name="backup restore --as"
+    )
     return runner.run(operation, context, consent)
 
 
@@ -67,14 +77,14 @@ class Clone(Operation[Newcomer, CloneResult]):
 
     guest: str
     wanted: BackupChoice
-    wishes: Wishes
+    options: CloneOptions
     is_fresh: bool = False
     is_clone: bool = True
     name: str = "clone"
 
     def plan(self, context: Context) -> Plan[Newcomer]:
         """Plan the guest from its backup, which is made first if it is to be fresh."""
-        name = self.wishes.name
+        name = self.options.name
         if accepted := schema.refused_guest_name(name):
             raise BadUsage(f"{name!r} is not accepted: give {accepted}", "NEW")
         store = selection.named_stores(context, [self.guest])[self.guest]
@@ -84,7 +94,7 @@ class Clone(Operation[Newcomer, CloneResult]):
         else:
             copy = selection.named_backup(store, *self.wanted)
         view = context.view(FORECAST_S)
-        new = joining.planned(view.cib, store, copy, self.wishes, self.is_clone)
+        new = register.planned(view.cib, store, copy, self.options, self.is_clone)
 
         def progress(done: int, count: int) -> None:
             context.progress(f"{ASKING}: {done} of {count} failures")
@@ -104,15 +114,15 @@ class Clone(Operation[Newcomer, CloneResult]):
 
     def execute(self, context: Context, plan: Plan[Newcomer]) -> CloneResult:
         """Make the guest, and wait until it runs."""
-        new, name = plan.details, self.wishes.name
+        new, name = plan.details, self.options.name
         with held(new.guest.place.parent, new.copy.name):
-            same = joining.join(new, context.cluster, context.nodes, context.progress)
+            same = register.join(new, context.cluster, context.nodes, context.progress)
         context.progress(f"{name}: waiting for its start")
-        return CloneResult(joining.started(context, name), same)
+        return CloneResult(register.started(context, name), same)
 
     def _require_unused_name(self, context: Context) -> None:
-        if self.wishes.name in selection.configuration(context).primitives:
-            raise CannotDo(f"there is already a guest {self.wishes.name}", "NEW")
+        if self.options.name in selection.configuration(context).primitives:
+            raise CannotDo(f"there is already a guest {self.options.name}", "NEW")
 
 
 def _fresh_backup(context: Context, store: Store) -> Copy:

@@ -43,7 +43,7 @@ class SnapshotRequest(NamedTuple):
 
 def create(
     context: Context, request: SnapshotRequest, consent: Consent
-) -> DiskOutcome[running.Made]:
+) -> DiskOutcome[running.NewSnapshot]:
     """Make a snapshot of a running guest; --yes accepts a longer standstill."""
     return CreateSnapshot(request, consent).run(context)
 
@@ -116,7 +116,7 @@ class _SnapshotOperation(DiskOperation[Result]):
         raise BadUsage(text, "NAME")
 
 
-class CreateSnapshot(_SnapshotOperation[running.Made]):
+class CreateSnapshot(_SnapshotOperation[running.NewSnapshot]):
     """Has QEMU make a snapshot of all disks in one step."""
 
     name = "snapshot create"
@@ -132,7 +132,7 @@ class CreateSnapshot(_SnapshotOperation[running.Made]):
                 guest.check(self._name, self._parameters, self._is_patient)
         return self._planned(route, name=self._name, kept_h=self._kept_h)
 
-    def _work(self, context: Context) -> running.Made:
+    def _work(self, context: Context) -> running.NewSnapshot:
         kept_s = self._kept_h * durations.HOUR
         ends_s = float(int(context.now_s()) + kept_s)  # stored in whole seconds
         with running.opened(self.guest) as guest:

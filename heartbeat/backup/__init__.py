@@ -42,7 +42,7 @@ What they share:
 - ``disks``         which disks are copied, and libvirt's XML for the job; pure
 - ``identity``      makes the definition of a copy that of another guest; pure
 - ``access``        places where a guest's QEMU may create and open files
-- ``safeguard``     freezes a guest under a ``guard``, which thaws it if we die
+- ``freeze``        freezes a guest under a ``guard``, which thaws it if we die
 
 The copies' records are read by ``records.copies``, their age by ``records.protection``;
 how guests are backed up is in the CIB (``render.backup``). The guest never waits for

@@ -1,6 +1,6 @@
 """Places where a guest's QEMU may create and open files.
 
-Called by ``copying`` and ``trial``. QEMU is not root, and AppArmor or SELinux confine
+Called by ``copying`` and ``boot``. QEMU is not root, and AppArmor or SELinux confine
 it. libvirt gives it the files that a definition or a job names, but neither the folders
 above them nor a place for a socket.
 """

@@ -1,6 +1,6 @@
 """Watches over a backup from outside: thaws the guest and ends the job if it dies.
 
-A program of its own, started by ``safeguard``. It reads what the backup does from
+A program of its own, started by ``freeze``. It reads what the backup does from
 standard input: "freezing", "frozen", "thawed", "done"; until the first word nothing has
 begun. If the input ends before "done", or the guest stays frozen for too long, it asks
 libvirt itself, until that has worked or its time is over. A frozen guest looks alive

@@ -1,6 +1,6 @@
 """Gives a guest's definition a new identity: a copy must never pass for the original.
 
-Pure. Called by ``beside`` and ``trial``. With the old UUID a copy would look like the
+Pure. Called by ``new_guest`` and ``boot``. With the old UUID a copy would look like the
 guest itself to the agents, and with the old addresses to the network. What belongs to
 the original or to the host is taken out: disks that several guests share, devices of
 the host, folders, sockets, ports. Source of the format: libvirt's domain XML.

@@ -11,5 +11,5 @@ the bitmaps of old backups. Called by every capability. Decides nothing.
 For operations that change where guests run: ``refusal`` says why none may begin now,
 ``claim`` lets one run at a time, ``unchanged`` notices other administrators, ``arming``
 changes a node with a timer that repairs it, ``interruption`` lets a signal wait,
-``failures`` removes those that an operation has caused.
+``locks`` has the file locks, ``failures`` removes those that an operation has caused.
 """

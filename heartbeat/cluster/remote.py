@@ -87,25 +87,6 @@ def vmha(
     return result.stdout
 
 
-def relayed(node: str, subcommand: str, environ: Mapping[str, str]) -> tuple[int, str]:
-    """Run ``vmha SUBCOMMAND`` on a node for as long as it takes.
-
-    What it says beside its answer goes to our standard error. Returns its exit code and
-    its answer.
-    """
-    import subprocess
-
-    _refuse_if_saved(node, environ)
-    done = subprocess.run(
-        words(node, f"vmha {subcommand}"),
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        env=passed(environ),
-        check=False,
-    )
-    return done.returncode, done.stdout.decode(errors="replace")
-
-
 class Nodes:
     """vmha on other nodes, and shell scripts on all: on ``own`` without ssh.
 

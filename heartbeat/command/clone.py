@@ -15,7 +15,7 @@ from vmha.heartbeat.text.times import both
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.clone import CloneResult
-    from vmha.heartbeat.backup.clone.joining import Newcomer
+    from vmha.heartbeat.backup.clone.register import Newcomer
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.runner import Outcome
 
@@ -97,13 +97,13 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         raise BadUsage("--gateway and --dns need --address", "--address")
     network = arguments.address and api.Network(arguments.address, gateway, dns)
     size = (arguments.cpu, arguments.memory)
-    wishes = api.Wishes(
+    options = api.CloneOptions(
         arguments.name, arguments.disks, *size, arguments.connected, network
     )
     wanted = api.BackupChoice(arguments.at, arguments.foreign)
     context = terminal.context(arguments, streams, lambda p: _plan(p.details, streams))
     allowed = terminal.consent(arguments, streams)
-    outcome = api.clone(context, arguments.guest, wanted, wishes, allowed)
+    outcome = api.clone(context, arguments.guest, wanted, options, allowed)
     return _ended(outcome, arguments, streams)
 
 
@@ -111,13 +111,13 @@ def restore_as(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do the same for the arguments of ``vmha backup restore --as``."""
     from vmha.heartbeat.api import clone as api
 
-    wishes = api.Wishes(
+    options = api.CloneOptions(
         arguments.new, arguments.disks, is_connected=arguments.connected
     )
     wanted = api.BackupChoice(arguments.at, arguments.foreign)
     context = terminal.context(arguments, streams, lambda p: _plan(p.details, streams))
     allowed = terminal.consent(arguments, streams)
-    outcome = api.restore_as(context, arguments.guests[0], wanted, wishes, allowed)
+    outcome = api.restore_as(context, arguments.guests[0], wanted, options, allowed)
     return _ended(outcome, arguments, streams)
 
 

@@ -12,7 +12,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from vmha.heartbeat.backup.snapshot.running import Made
+    from vmha.heartbeat.backup.snapshot.running import NewSnapshot
     from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
     from vmha.heartbeat.command.streams import Streams
 
@@ -82,7 +82,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     return disks.ended(api.revert(*asked), _reverted, arguments, streams)
 
 
-def _created(made: Made, arguments: argparse.Namespace, streams: Streams) -> None:
+def _created(
+    made: NewSnapshot, arguments: argparse.Namespace, streams: Streams
+) -> None:
     guest, snapshot = arguments.guest, made.snapshot
     if arguments.json:
         state = {"stood_s": round(made.stood_s, 2), "is_frozen": made.is_frozen}

@@ -14,7 +14,6 @@ heeds it any more.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import time
 from typing import NamedTuple
@@ -24,6 +23,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import arming
 from vmha.heartbeat.cluster.interruption import uninterrupted
+from vmha.heartbeat.cluster.locks import try_lock
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -118,15 +118,6 @@ class Claim:
     def _close(self) -> None:
         os.close(self._file)
         self._file = -1
-
-
-def try_lock(file: int) -> bool:
-    """Lock a file; return False if somebody else has it."""
-    try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
 
 
 def rivals(found: Mapping[str, str], own: str, now_s: float) -> dict[str, str]:

@@ -15,7 +15,7 @@ from vmha.heartbeat.backup.downtime import Downtime
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 
-NEWEST, DB2 = clone.BackupChoice(), clone.Wishes("db2")
+NEWEST, DB2 = clone.BackupChoice(), clone.CloneOptions("db2")
 RELAYED = {
     "backup restore db1 --yes": f"backup restore db1 --yes --at {NAME}",
     "snapshot revert db1 update --yes": "snapshot revert db1 update --yes",

@@ -152,7 +152,7 @@ def test_no_other_node_is_contacted(monkeypatch):
     monkeypatch.setattr(remote, "SSH", "/bin/true")
     saved = {"CIB_file": "saved.xml"}
     for contact in (
-        lambda: remote.relayed("n2", "backup restore a --yes", saved),
+        lambda: remote.Nodes("n1", saved).call("n2", ["backup"], deadline(), "", print),
         lambda: remote.vmha("n2", "node-facts", saved, deadline()),
         lambda: remote.Nodes("n1", saved).run("n2", "true", deadline()),
     ):

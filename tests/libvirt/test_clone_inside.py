@@ -20,7 +20,7 @@ from lab.images.cache import CACHE, scratch
 from lab.images.guest import Image
 from lab.waiting import until
 
-from vmha.heartbeat.backup.clone import beside, inside
+from vmha.heartbeat.backup.clone import new_guest, sysprep
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 if TYPE_CHECKING:
@@ -96,10 +96,12 @@ def told(host: Host, name: str, xml: str) -> list[str]:
     ]
 
 
-def cloned(folder: Path, wishes: beside.Wishes) -> beside.NewGuest:
+def cloned(folder: Path, options: new_guest.CloneOptions) -> new_guest.NewGuest:
     disk = CopiedDisk("vda", "vda.qcow2", str(folder / "vda.qcow2"), "qcow2", 0)
-    guest = beside.planned(Copy("web1", "c1", 0.0, "alpha", (disk,), 0), folder, wishes)
-    beside.make(guest, print)
+    guest = new_guest.planned(
+        Copy("web1", "c1", 0.0, "alpha", (disk,), 0), folder, options
+    )
+    new_guest.make(guest, print)
     return guest
 
 
@@ -111,8 +113,8 @@ def test_cloud_init_and_virt_sysprep_each_make_a_clone_another_machine(
     installed(folder)
     original = told(alpha, "web1", (folder / "domain.xml").read_text())
 
-    network = inside.Network("192.0.2.7/24", "192.0.2.1", ("192.0.2.53",))
-    guest = cloned(folder, beside.Wishes("web2", network=network))
+    network = sysprep.Network("192.0.2.7/24", "192.0.2.1", ("192.0.2.53",))
+    guest = cloned(folder, new_guest.CloneOptions("web2", network=network))
     seeded = told(alpha, "web2", guest.xml)
     assert (seeded[0], seeded[-1]) == ("web2", network.address)
     assert not {*seeded} & {*original}
@@ -120,9 +122,9 @@ def test_cloud_init_and_virt_sysprep_each_make_a_clone_another_machine(
     tools = root.base("bookworm", Progress(sys.stderr), wanted=TOOLS)
     (folder / "sysprep").write_text(CHROOT.format(tools=tools, CACHE=CACHE))
     (folder / "sysprep").chmod(0o755)
-    monkeypatch.setattr(inside, "SYSPREP", str(folder / "sysprep"))
-    guest = cloned(folder, beside.Wishes("web3"))
-    assert inside.sysprep("web3", guest.images) == ""
+    monkeypatch.setattr(sysprep, "SYSPREP", str(folder / "sysprep"))
+    guest = cloned(folder, new_guest.CloneOptions("web3"))
+    assert sysprep.renew("web3", guest.images) == ""
     prepared = told(alpha, "web3", guest.xml)
     assert prepared[0] == "web3"
     assert not {*prepared[:-1]} & {*original}

@@ -13,7 +13,7 @@ from lab.stock import USER
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
-from vmha.heartbeat.backup.clone import beside
+from vmha.heartbeat.backup.clone import new_guest
 from vmha.heartbeat.backup.disks import Disk
 from vmha.heartbeat.backup.snapshot import stored
 from vmha.heartbeat.backup.snapshot.reverting import Reverting
@@ -177,8 +177,8 @@ def test_it_is_copied_and_its_copy_starts_in_a_drill_and_as_a_clone(
     vmha(alpha, "backup", "drill", guest.name, "--script", "/bin/true")
 
     folder = "" if kind == "volume" else str(tmp_path)
-    new = beside.planned(copy, place, beside.Wishes("clone", folder))
-    beside.make(new, print, verification.checked(place.parent, name, print))
+    new = new_guest.planned(copy, place, new_guest.CloneOptions("clone", folder))
+    new_guest.make(new, print, verification.checked(place.parent, name, print))
     (image,) = new.images
     assert content(image) == ({0, 1, 2} if "chain" in kind else {1, 2})
     assert any("encryption" in one for one in new.lacks) == ("luks" in kind)

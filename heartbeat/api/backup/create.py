@@ -9,7 +9,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.backup.relay import Route, other_node
 from vmha.heartbeat.api.backup.selection import named_stores
 from vmha.heartbeat.backup.create import node
-from vmha.heartbeat.backup.safeguard import GaveWay, thaw_marked
+from vmha.heartbeat.backup.freeze import GaveWay, thaw_marked
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.operation.context import Context

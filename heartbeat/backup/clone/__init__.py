@@ -1,8 +1,8 @@
 """New guests from copies: ``vmha clone`` and ``vmha backup restore --as``.
 
-- ``beside``    the disks and the definition of the new guest
+- ``new_guest`` the disks and the definition of the new guest
 - ``sizing``    its processors and memory; pure
-- ``inside``    its host name, keys and address: virt-sysprep, cloud-init
+- ``sysprep``   its host name, keys and address: virt-sysprep, cloud-init
 - ``resource``  its resource, made after the original's; pure
-- ``joining``   brings it into the cluster
+- ``register``  brings it into the cluster
 """

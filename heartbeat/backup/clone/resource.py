@@ -30,7 +30,7 @@ KEPT = (f"{PREFIX}backup-",)
 """Of vmha's own meta attributes: the others are about the original's start and size."""
 
 
-class Wanted(NamedTuple):
+class NewResource(NamedTuple):
     """The new resource: its name, changed parameters, and what it needs."""
 
     name: str
@@ -40,7 +40,9 @@ class Wanted(NamedTuple):
     is_backed_up: bool = True
 
 
-def added(document: etree._Element, original: str, wanted: Wanted) -> etree._Element:
+def added(
+    document: etree._Element, original: str, wanted: NewResource
+) -> etree._Element:
     """Return the CIB with the new guest; raises Refused if that cannot be done."""
     cib = Configuration(document)
     if wanted.name in {one.get("id") for one in document.iter() if one.get("id")}:
@@ -60,7 +62,7 @@ def added(document: etree._Element, original: str, wanted: Wanted) -> etree._Ele
     return made
 
 
-def _primitive(cib: Configuration, original: str, wanted: Wanted) -> Primitive:
+def _primitive(cib: Configuration, original: str, wanted: NewResource) -> Primitive:
     parameters = cib.parameters(original)
     if parameters is None:
         raise Refused(f"rules decide on the parameters of {original}")

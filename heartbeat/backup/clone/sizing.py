@@ -1,6 +1,6 @@
 """Gives the definition of a new guest other processors and other memory. Pure.
 
-Called by ``beside``. The sockets stay, because licences count them and Windows uses
+Called by ``new_guest``. The sockets stay, because licences count them and Windows uses
 only a few. Limits stay where they still fit. Source: libvirt's domain XML, "CPU model
 and topology", "CPU Tuning", "Memory Tuning".
 """

@@ -20,8 +20,8 @@ from vmha.heartbeat.backup import access, disks, hold, images
 from vmha.heartbeat.backup.create import chain, export, state
 from vmha.heartbeat.backup.create.export import Export
 from vmha.heartbeat.backup.definition import resolved
+from vmha.heartbeat.backup.freeze import GaveWay
 from vmha.heartbeat.backup.progress import SPARE_BYTES, Watch
-from vmha.heartbeat.backup.safeguard import GaveWay
 from vmha.heartbeat.backup.work import Stalled, Work
 from vmha.heartbeat.cluster.checkpoints import PREFIX, keep_only
 from vmha.heartbeat.records.copies import (
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from vmha.agents.hypervisor.backups import Backups
     from vmha.heartbeat.backup.disks import Disk
-    from vmha.heartbeat.backup.safeguard import Safeguard
+    from vmha.heartbeat.backup.freeze import Safeguard
 
 SCRATCH = "/var/lib/vmha/backup"
 SOCKET = "vmha.sock"  # no longer than libvirt's monitor.sock beside it

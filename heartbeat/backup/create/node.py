@@ -28,7 +28,7 @@ from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import schedule
 from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.create.pruning import prune
-from vmha.heartbeat.backup.safeguard import Safeguard
+from vmha.heartbeat.backup.freeze import Safeguard
 from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records

@@ -1,9 +1,9 @@
 """Restore drills: ``vmha backup drill``.
 
 - ``series``     the drills of one run, and their records
-- ``trial``      a drill from end to end
+- ``boot``       a drill from end to end
 - ``isolation``  shuts the guest in; pure
-- ``enclosure``  its network, which leads nowhere
+- ``network``    its network, which leads nowhere
 - ``loop``       shows the copy's images as read-only devices
 - ``life``       waits for a sign of life
 """

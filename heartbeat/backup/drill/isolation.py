@@ -1,6 +1,6 @@
 """The definition with which a copy boots for a restore drill, shut in. Pure.
 
-Called by ``trial`` after ``identity`` has made it another guest. Its network cards end
+Called by ``boot`` after ``identity`` has made it another guest. Its network cards end
 at a bridge that leads nowhere; its disks are overlays above read-only devices; it takes
 no processors and no memory that are reserved for others. Its QEMU runs as the user that
 libvirt is configured with.

@@ -1,6 +1,6 @@
 """Waits for a sign of life of a guest that was just started in a restore drill.
 
-Called by ``trial``. The guest agent, or a program of the user, can say that the guest
+Called by ``boot``. The guest agent, or a program of the user, can say that the guest
 is well. Without either it is only known that it runs and reads its disks, and that is
 what the result says.
 """

@@ -1,6 +1,6 @@
 """Shows a file as a read-only block device (loop(4)).
 
-Called by ``trial``. libvirt gives a guest's QEMU the device, and so neither the owner
+Called by ``boot``. libvirt gives a guest's QEMU the device, and so neither the owner
 nor the label of the file changes. The kernel removes the device when the last process
 closes it, so a killed drill leaves none. ``losetup`` cannot make such a device.
 """

@@ -12,9 +12,9 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import schedule, verification
 from vmha.heartbeat.backup.create.node import runs_here
 from vmha.heartbeat.backup.definition import URI
-from vmha.heartbeat.backup.drill.enclosure import Enclosure
+from vmha.heartbeat.backup.drill.boot import LOCK, Trials, available_mib
 from vmha.heartbeat.backup.drill.life import Result, Sign
-from vmha.heartbeat.backup.drill.trial import LOCK, Trials, available_mib
+from vmha.heartbeat.backup.drill.network import Enclosure
 from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.locks import locked

@@ -9,13 +9,13 @@ import os
 import time
 from pathlib import Path
 
-from vmha.heartbeat.backup.restore.plan import Plan
+from vmha.heartbeat.backup.restore.plan import RestorePlan
 from vmha.heartbeat.backup.restore.version1 import DEVICE
 from vmha.heartbeat.records.copies import name_of
 from vmha.heartbeat.records.restores import FILE, Kind, RestoreRecord
 
 
-def give_up(record: RestoreRecord, plan: Plan) -> list[str]:
+def give_up(record: RestoreRecord, plan: RestorePlan) -> list[str]:
     """Rename the previous images and the record; return notes. Raises OSError."""
     suffix, folder = f"given-up-{name_of(time.time())}", record.folder.parent
     moves = {

@@ -54,7 +54,7 @@ class Source(NamedTuple):
     options: str = ""
 
 
-class Plan(NamedTuple):
+class RestorePlan(NamedTuple):
     """A restore that can be done; ``notes`` say what is not as the user may expect.
 
     ``lost`` is where the copy's ``definition`` goes, None if the guest has its own.
@@ -79,7 +79,7 @@ class Planner:
         self._needed_bytes = RECORD_BYTES
         self._notes = [f"the copy lacks {copy.left_out}"] if copy.left_out else []
 
-    def plan(self, other_disks: OtherDisks, is_forced: bool) -> Plan:
+    def plan(self, other_disks: OtherDisks, is_forced: bool) -> RestorePlan:
         """Return the plan; raises OSError or AgentError.
 
         ``is_forced``: previous images of an interrupted restore will be put aside.
@@ -104,7 +104,9 @@ class Planner:
                     "have the guest's newest data: move it away"
                 )
         sources += [*self._nvram(now), *self._tpm(then, now)]
-        return Plan(tuple(sources), tuple(self._notes), declared_uuid(now), text, lost)
+        return RestorePlan(
+            tuple(sources), tuple(self._notes), declared_uuid(now), text, lost
+        )
 
     def _lost_definition(self, then: Document, uri: str) -> File | Persistent | None:
         """Return the place of the guest's definition if no node has one."""

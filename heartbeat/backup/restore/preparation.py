@@ -11,11 +11,11 @@ from pathlib import Path
 
 from vmha.heartbeat.backup import images, verification
 from vmha.heartbeat.backup.progress import Say, Watch
-from vmha.heartbeat.backup.restore.plan import Plan
+from vmha.heartbeat.backup.restore.plan import RestorePlan
 from vmha.heartbeat.records.restores import Kind
 
 
-def prepare(plan: Plan, folder: Path, name: str, say: Say) -> None:
+def prepare(plan: RestorePlan, folder: Path, name: str, say: Say) -> None:
     """Write them from a copy, whose checksums are compared meanwhile.
 
     Raises OSError or AgentError.

@@ -33,7 +33,7 @@ from vmha.heartbeat.backup.restore import abandon, version1
 from vmha.heartbeat.backup.restore.exchange import DeviceSteps, ImageSteps, Steps
 from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
-from vmha.heartbeat.backup.restore.plan import OtherDisks, Plan, Planner
+from vmha.heartbeat.backup.restore.plan import OtherDisks, Planner, RestorePlan
 from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.records.restores import (
@@ -117,7 +117,7 @@ class Restoring:
             return True
         return restore is not None and restore.is_open
 
-    def plan(self, copy: Copy, is_forced: bool = False) -> Plan:
+    def plan(self, copy: Copy, is_forced: bool = False) -> RestorePlan:
         """Return what a new restore would do; nothing is changed."""
         planner = Planner(self._store, copy, self._record.folder, self._hosts)
         with _failing("nothing was changed"):

@@ -24,7 +24,7 @@ from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import clock, disks
 from vmha.heartbeat.backup.create.node import NotHere
 from vmha.heartbeat.backup.definition import resolved
-from vmha.heartbeat.backup.safeguard import Safeguard
+from vmha.heartbeat.backup.freeze import Safeguard
 from vmha.heartbeat.backup.snapshot import snapshot, stored
 from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
 from vmha.heartbeat.text.durations import duration
@@ -44,7 +44,7 @@ NO_BACKUP = "no backup"
 Say = Callable[[str], None]
 
 
-class Made(NamedTuple):
+class NewSnapshot(NamedTuple):
     """A new snapshot, and for how long the guest stood still.
 
     ``is_frozen``: its file systems were, so the snapshot has no half-written files.
@@ -86,7 +86,7 @@ class RunningGuest:
         parameters: Mapping[str, str],
         is_patient: bool,
         say: Say,
-    ) -> Made:
+    ) -> NewSnapshot:
         """Make a snapshot; raises Refused, mostly before anything is tried.
 
         ``parameters`` are those of its resource. ``is_patient``: it may stand still for
@@ -100,7 +100,7 @@ class RunningGuest:
             self._snapshots.create(made.tag, [image.node for image in images.values()])
             stood_s = time.monotonic() - began_s
         guard.done()
-        return Made(made, stood_s, guard.frozen_s is not None)
+        return NewSnapshot(made, stood_s, guard.frozen_s is not None)
 
     def check(
         self, name: str, parameters: Mapping[str, str], is_patient: bool

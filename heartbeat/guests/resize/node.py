@@ -17,6 +17,7 @@ from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.vm import configuration
 from vmha.agents.vm.presence import identity as identities
+from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.guests.resize import cards, slots
 from vmha.heartbeat.guests.resize.cards import BRIDGE, NETWORK, Networks
 from vmha.heartbeat.guests.resize.change import Definition, Presence
@@ -27,7 +28,6 @@ from vmha.heartbeat.guests.resize.definition import (
     parse,
 )
 from vmha.heartbeat.guests.resize.live import Live, disks
-from vmha.heartbeat.operation.claim import try_lock
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 LOCK = "/run/vmha/size.lock"
-POLL_S = 0.5
 FILE_S = 5.0
 
 
@@ -47,11 +46,7 @@ def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
     If a command is killed, a step may still be on its way here while the change is
     already taken back. The locked file has the operation that was undone last.
     """
-    os.makedirs(os.path.dirname(LOCK), mode=0o700, exist_ok=True)
-    file = os.open(LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    try:
-        if not deadline.until(lambda: try_lock(file), POLL_S):
-            raise Refused("an earlier step has not ended yet")
+    with locked(LOCK, "an earlier step has not ended yet", deadline=deadline) as file:
         undone = os.pread(file, 200, 0).decode(errors="replace")
         if undoes:
             os.truncate(file, 0)
@@ -59,8 +54,6 @@ def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
         elif undone == operation:
             raise Refused("this change was already undone")
         yield
-    finally:
-        os.close(file)
 
 
 class Guest:

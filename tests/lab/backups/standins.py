@@ -75,7 +75,8 @@ def install(site, node):
         relay.dependents = lambda *_: []
         sys.modules["vmha.heartbeat.backup.downtime"].POLL_S = 0.0
     else:
-        importlib.import_module(".downtime", command.__name__).dependents = lambda *_: []
+        released = importlib.import_module(".downtime", command.__name__)
+        released.dependents = lambda *_: []
     _install_libvirt(site)
 
 

@@ -15,7 +15,7 @@ from lab.operations import Case
 from vmha.agents import pacemaker
 from vmha.agents.protocol.process import Result
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup.clone import inside
+from vmha.heartbeat.backup.clone import sysprep
 from vmha.heartbeat.backup.snapshot import running, stored
 from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
@@ -44,7 +44,7 @@ class Protected(FakeContext):
         self.home, self.calls, self.answer = "n1", [], Result(0, "", "")
         monkeypatch.setattr(pacemaker, "answer", self._crm_resource)
         monkeypatch.setattr(RecordStore, "read", lambda *_: None)
-        monkeypatch.setattr(inside, "SYSPREP", "")
+        monkeypatch.setattr(sysprep, "SYSPREP", "")
         run("qemu-img", "create", "-f", "qcow2", self.image, BLOCK)
         run("qemu-io", "-c", f"write -P {THEN} 0 {BLOCK}", self.image)
         self.copy = self._back_up(cluster_name)
@@ -148,7 +148,7 @@ def _in_qemu(folder, monkeypatch, action, name, names_after):
     def create(name, ends_s, *_):
         context.effect("create")
         snapshots[name] = Snapshot(name, context.now_s(), ends_s)
-        return running.Made(snapshots[name], 0.1, True)
+        return running.NewSnapshot(snapshots[name], 0.1, True)
 
     def delete(snapshot):
         context.effect("delete")

@@ -13,7 +13,7 @@ import pytest
 from lab.checkout.source import ROOT
 
 from vmha.heartbeat.backup import guard
-from vmha.heartbeat.backup.safeguard import START
+from vmha.heartbeat.backup.freeze import START
 
 UUID, SOCKET = "11111111-1111-4111-8111-111111111111", "/run/nbd.sock"
 LONG_S = 120.0

@@ -7,9 +7,9 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.clone.resource import Wanted, added
+from vmha.heartbeat.backup.clone.resource import NewResource, added
 
-NEW = Wanted("web2", {"config": "/srv/web2.xml"}, 2, 1024)
+NEW = NewResource("web2", {"config": "/srv/web2.xml"}, 2, 1024)
 CIB = """<cib><configuration><crm_config/><nodes/><resources>
 <primitive id="web1" class="ocf" provider="vmha" type="VirtualMachine">
  <instance_attributes id="web1-i">

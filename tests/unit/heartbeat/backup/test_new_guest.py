@@ -9,8 +9,8 @@ import pytest
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.clone import beside, inside
-from vmha.heartbeat.backup.clone.beside import Wishes, planned
+from vmha.heartbeat.backup.clone import new_guest, sysprep
+from vmha.heartbeat.backup.clone.new_guest import CloneOptions, planned
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 DEFINITION = """<domain type='kvm'><name>db1</name><memory>1048576</memory>
@@ -31,7 +31,7 @@ def copy(folder: Path, source: str) -> Copy:
 def test_the_new_disks_are_next_to_those_of_the_original(tmp_path: Path) -> None:
     original = tmp_path / "db1.img"
     original.touch()
-    made = planned(copy(tmp_path, str(original)), tmp_path / "c1", Wishes("db2"))
+    made = planned(copy(tmp_path, str(original)), tmp_path / "c1", CloneOptions("db2"))
     (file,) = made.files
     assert (file.path, file.like) == (f"{tmp_path}/db2-vda.qcow2", str(original))
     root = etree.fromstring(made.xml)
@@ -42,30 +42,30 @@ def test_the_new_disks_are_next_to_those_of_the_original(tmp_path: Path) -> None
 def test_a_disk_that_is_no_file_needs_a_folder(tmp_path: Path) -> None:
     one = copy(tmp_path, "/dev/no-such/volume")
     with pytest.raises(Refused, match="--disks"):
-        planned(one, tmp_path / "c1", Wishes("db2"))
-    made = planned(one, tmp_path / "c1", Wishes("db2", str(tmp_path)))
+        planned(one, tmp_path / "c1", CloneOptions("db2"))
+    made = planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
     assert made.files[0].path == f"{tmp_path}/db2-vda.qcow2"
     Path(made.files[0].path).touch()
     with pytest.raises(Refused, match="exists already"):
-        planned(one, tmp_path / "c1", Wishes("db2", str(tmp_path)))
+        planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
 
 
 def test_storage_of_other_guests_is_not_filled(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     one = copy(tmp_path, "")
-    made = planned(one, tmp_path / "c1", Wishes("db2", str(tmp_path)))
-    monkeypatch.setattr(beside, "SPARE_BYTES", 0)
-    beside.check_room(made, [one])
+    made = planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
+    monkeypatch.setattr(new_guest, "SPARE_BYTES", 0)
+    new_guest.check_room(made, [one])
     with pytest.raises(Refused, match="GiB free"):
-        beside.check_room(made, [one._replace(size_bytes=2**60)])
+        new_guest.check_room(made, [one._replace(size_bytes=2**60)])
 
 
 def sized(folder, definition, **size):
     """Return the definition of a clone with another size, and what it lacks."""
     one = copy(folder, "")
     (folder / "c1/domain.xml").write_text(definition)
-    made = planned(one, folder / "c1", Wishes("db2", str(folder), **size))
+    made = planned(one, folder / "c1", CloneOptions("db2", str(folder), **size))
     return etree.fromstring(made.xml), " / ".join(made.lacks)
 
 
@@ -130,11 +130,13 @@ def test_the_state_and_the_keys_that_a_new_guest_does_not_get_are_named(tmp_path
 
 
 def test_a_disk_that_appears_while_the_question_is_open_stays(tmp_path: Path) -> None:
-    made = planned(copy(tmp_path, ""), tmp_path / "c1", Wishes("db2", str(tmp_path)))
+    made = planned(
+        copy(tmp_path, ""), tmp_path / "c1", CloneOptions("db2", str(tmp_path))
+    )
     disk = Path(made.files[0].path)
     disk.write_text("of a clone from another terminal")
     with pytest.raises(Refused):
-        beside.make(made, print)
+        new_guest.make(made, print)
     assert disk.read_text() == "of a clone from another terminal"
 
 
@@ -145,20 +147,24 @@ def test_nothing_is_left_if_the_copy_turns_out_to_be_damaged(tmp_path, monkeypat
         assert [one.name for one in tmp_path.glob("db2*")] == ["db2-vda.qcow2.vmha-new"]
         raise Refused("damaged")
 
-    made = planned(copy(tmp_path, ""), tmp_path / "c1", Wishes("db2", str(tmp_path)))
-    monkeypatch.setattr(beside.images, "copy", lambda *a, **_: Path(a[2]).touch())
+    made = planned(
+        copy(tmp_path, ""), tmp_path / "c1", CloneOptions("db2", str(tmp_path))
+    )
+    monkeypatch.setattr(new_guest.images, "copy", lambda *a, **_: Path(a[2]).touch())
     with pytest.raises(Refused, match="damaged"):
-        beside.make(made, print, checked())
+        new_guest.make(made, print, checked())
     assert not list(tmp_path.glob("db2*"))
 
 
 def test_a_seed_is_for_one_guest_and_its_first_card(tmp_path: Path) -> None:
     one, place = copy(tmp_path, ""), tmp_path / "c1"
-    wishes = Wishes("db2", str(tmp_path), network=inside.Network("192.0.2.7/24"))
-    made = planned(one, place, wishes)
+    options = CloneOptions(
+        "db2", str(tmp_path), network=sysprep.Network("192.0.2.7/24")
+    )
+    made = planned(one, place, options)
     seed, (mac,) = made.files[-1], etree.fromstring(made.xml).iter("mac")
     assert seed.path in made.xml
     assert seed.path not in made.images
     assert str(mac.get("address")) in seed.texts["network-config"]
     (place / "domain.xml").write_text(made.xml)
-    assert seed.path not in planned(one, place, Wishes("db3", str(tmp_path))).xml
+    assert seed.path not in planned(one, place, CloneOptions("db3", str(tmp_path))).xml

@@ -28,7 +28,7 @@ from vmha.heartbeat.text.sizes import of_mib
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.hypervisor.connection import Connection
-    from vmha.heartbeat.backup.drill.enclosure import Enclosure
+    from vmha.heartbeat.backup.drill.network import Enclosure
     from vmha.heartbeat.records.copies import Copy
 
 FOLDER = Path("/var/lib/vmha/trials")

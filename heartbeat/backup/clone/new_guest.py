@@ -16,7 +16,7 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import disks, identity, images, verification
-from vmha.heartbeat.backup.clone import inside
+from vmha.heartbeat.backup.clone import sysprep
 from vmha.heartbeat.backup.clone.sizing import sized
 from vmha.heartbeat.backup.definition import URI, resolved
 from vmha.heartbeat.backup.images import NEW
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 
-class Wishes(NamedTuple):
+class CloneOptions(NamedTuple):
     """What is to be different in the new guest; None and "": as in the original.
 
     ``folder`` takes the images. Without ``is_connected`` its network cards are
@@ -46,7 +46,7 @@ class Wishes(NamedTuple):
     cpu: int | None = None
     memory_mib: int | None = None
     is_connected: bool = False
-    network: inside.Network | None = None
+    network: sysprep.Network | None = None
 
 
 class File(NamedTuple):
@@ -77,29 +77,29 @@ class NewGuest(NamedTuple):
         return [one.path for one in self.files if one.path.endswith(images.COPIED)]
 
 
-def planned(copy: Copy, place: Path, wishes: Wishes, uri: str = URI) -> NewGuest:
+def planned(copy: Copy, place: Path, options: CloneOptions, uri: str = URI) -> NewGuest:
     """Return the guest that a copy in ``place`` can become; raises Refused."""
     definition = verification.definition(copy, place)
     original = document.parse(definition, copy.guest)
-    files = [_image(copy, place, disk, wishes) for disk in _found(copy, original, uri)]
+    files = [_image(copy, place, disk, options) for disk in _found(copy, original, uri)]
     nvram = ""
     if (place / NVRAM).exists():
         former = firmware.nvram_path(original)
         folder = os.path.dirname(former) or firmware.NVRAM_FOLDER
-        nvram = os.path.join(folder, f"{wishes.name}_VARS.fd")
+        nvram = os.path.join(folder, f"{options.name}_VARS.fd")
         files.append(File(str(place / NVRAM), nvram, former))
     own = {disk.target: one.path for disk, one in zip(copy.disks, files)}
-    who = identity.new(wishes.name, own, nvram)
+    who = identity.new(options.name, own, nvram)
     seed = ""
-    if wishes.network:
-        seed = os.path.join(os.path.dirname(files[0].path), f"{wishes.name}-seed.iso")
-        files.append(File("", seed, files[0].like, inside.seed(who, wishes.network)))
+    if options.network:
+        seed = os.path.join(os.path.dirname(files[0].path), f"{options.name}-seed.iso")
+        files.append(File("", seed, files[0].like, sysprep.seed(who, options.network)))
     _check_free(files)
     renewed = identity.renewed(definition, who)
     xml, lost = sized(
-        inside.with_seed(renewed.xml, seed), wishes.cpu, wishes.memory_mib
+        sysprep.with_seed(renewed.xml, seed), options.cpu, options.memory_mib
     )
-    if not wishes.is_connected:
+    if not options.is_connected:
         xml = identity.link_down(xml)
     lacks = (*renewed.lacks, *_left_behind(original, own, nvram), *lost)
     return NewGuest(who.uuid, xml, tuple(files), lacks, place)
@@ -131,9 +131,9 @@ def _check_free(files: Sequence[File]) -> None:
             raise Refused(f"{one.path} exists already: choose another name")
 
 
-def _image(copy: Copy, place: Path, disk: CopiedDisk, wishes: Wishes) -> File:
+def _image(copy: Copy, place: Path, disk: CopiedDisk, options: CloneOptions) -> File:
     """Return the file of a disk, next to the original's image."""
-    folder, target, original = wishes.folder, disk.target, disk.source
+    folder, target, original = options.folder, disk.target, disk.source
     if not folder and not (original and os.path.isfile(original)):
         raise Refused(
             f"disk {target} of the original is {original or 'on the network'}: no "
@@ -141,10 +141,10 @@ def _image(copy: Copy, place: Path, disk: CopiedDisk, wishes: Wishes) -> File:
         )
     folder = folder or os.path.dirname(original)
     like = original if os.path.isfile(original) else folder
-    path = os.path.join(folder, f"{wishes.name}-{target}.{images.COPIED}")
+    path = os.path.join(folder, f"{options.name}-{target}.{images.COPIED}")
     origin = copy.origins.get(disk.file)
-    options = origin.options if origin else ""
-    return File(str(place / disk.file), path, like, options=options)
+    image_options = origin.options if origin else ""
+    return File(str(place / disk.file), path, like, options=image_options)
 
 
 def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
@@ -193,7 +193,7 @@ def _write(file: File, new: str, say: Callable[[str], None]) -> None:
     else:
         with images.written(new):
             if file.texts:
-                inside.write_seed(file.texts, new)
+                sysprep.write_seed(file.texts, new)
             else:
                 shutil.copyfile(file.source, new)
     if os.path.isfile(file.like):

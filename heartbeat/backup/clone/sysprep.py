@@ -100,7 +100,7 @@ def write_seed(files: Mapping[str, str], path: str) -> None:
         raise Refused(f"{path} cannot be written: {' '.join(done.stderr.split())}")
 
 
-def sysprep(guest: str, paths: Sequence[str]) -> str:
+def renew(guest: str, paths: Sequence[str]) -> str:
     """Renew host name, host keys and machine id in images that nobody uses.
 
     Returns why that was not done, "" if it was. Raises Unreachable if it never ends.

@@ -14,7 +14,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.backup import verification
-from vmha.heartbeat.backup.clone import beside, inside, resource
+from vmha.heartbeat.backup.clone import new_guest, resource, sysprep
 from vmha.heartbeat.backup.definition import URI
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.cluster.definitions import File, Persistent
@@ -25,8 +25,8 @@ from vmha.heartbeat.records.copies import Copy, ancestors
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.backup.clone.beside import NewGuest, Wishes
-    from vmha.heartbeat.backup.clone.resource import Wanted
+    from vmha.heartbeat.backup.clone.new_guest import CloneOptions, NewGuest
+    from vmha.heartbeat.backup.clone.resource import NewResource
     from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.cluster.remote import Nodes
@@ -49,12 +49,12 @@ class Newcomer(NamedTuple):
     copy: Copy
     guest: NewGuest
     place: File | Persistent
-    wanted: Wanted
+    wanted: NewResource
     is_clone: bool = False
 
 
 def planned(
-    cib: Configuration, store: Store, copy: Copy, wishes: Wishes, is_clone: bool
+    cib: Configuration, store: Store, copy: Copy, options: CloneOptions, is_clone: bool
 ) -> Newcomer:
     """Return the guest that a copy can become; raises Refused.
 
@@ -62,23 +62,23 @@ def planned(
     """
     given = cib.parameters(copy.guest) or {}
     uri = given.get("hypervisor") or URI
-    guest = beside.planned(copy, store.folder / copy.name, wishes, uri)
+    guest = new_guest.planned(copy, store.folder / copy.name, options, uri)
     chain = ancestors(copy, store.read())
     if chain is None:
         raise Refused(f"a copy that {copy.name} needs is missing")
-    beside.check_room(guest, chain)
+    new_guest.check_room(guest, chain)
     place: File | Persistent = Persistent(guest.uuid, uri)
-    parameters = {"domain": wishes.name}
+    parameters = {"domain": options.name}
     if former := given.get("config"):
-        path = os.path.join(os.path.dirname(former), f"{wishes.name}.xml")
+        path = os.path.join(os.path.dirname(former), f"{options.name}.xml")
         place, parameters = File(path, former), {"config": path}
     own = sizes.of_xml(guest.xml, "the new definition")
     cpu, memory_mib = size(cib, copy.guest)
-    if wishes.cpu is not None or not cpu:
+    if options.cpu is not None or not cpu:
         cpu = own.cpu
-    if wishes.memory_mib is not None or not memory_mib:
+    if options.memory_mib is not None or not memory_mib:
         memory_mib = own.memory_mib
-    wanted = resource.Wanted(wishes.name, parameters, cpu, memory_mib, is_clone)
+    wanted = resource.NewResource(options.name, parameters, cpu, memory_mib, is_clone)
     return Newcomer(copy, guest, place, wanted, is_clone)
 
 
@@ -91,20 +91,20 @@ def join(
     """
     names = [*Configuration(cluster.read(Deadline(ANSWERS_S))).members]
     copy = new.guest.place
-    beside.make(new.guest, say, verification.checked(copy.parent, copy.name, say))
+    new_guest.make(new.guest, say, verification.checked(copy.parent, copy.name, say))
     spread = (nodes, names, new.place, new.guest.xml)
     unchanged = "a restore changes nothing"
     try:
         if new.is_clone:
             say(f"{new.wanted.name}: renewing host name, host keys and machine id")
-            unchanged = inside.sysprep(new.wanted.name, new.guest.images)
+            unchanged = sysprep.renew(new.wanted.name, new.guest.images)
         say(f"{new.wanted.name}: writing its definition on every node")
         definitions.spread(*spread, Deadline(SPREADS_S))
         _add(new, cluster)
     except BaseException:
         if _is_missing(new.wanted.name, cluster):
             definitions.withdraw(*spread, Deadline(SPREADS_S))
-            beside.remove(new.guest)
+            new_guest.remove(new.guest)
         raise
     return unchanged
 

@@ -1,6 +1,6 @@
 """A network for restore drills that leads nowhere, not even to this node.
 
-Called by ``trial``. It is a Linux bridge that is never switched on. Such a bridge
+Called by ``boot``. It is a Linux bridge that is never switched on. Such a bridge
 passes no frame from one port to another, and none to the node itself: with one that is
 on, a guest reaches the node's own addresses, and the answers leave through the
 production network. The guest's network cards have a carrier all the same.
