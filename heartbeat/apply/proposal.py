@@ -60,6 +60,34 @@ class Proposal(NamedTuple):
         """The version of the CIB that this was made for."""
         return version(self.before)
 
+    def as_json(self) -> dict[str, object]:
+        """Return the answer for programs."""
+        return {
+            "version": self.version,
+            "changes": [
+                {"kind": c.kind, "subject": c.subject, "details": list(c.details)}
+                for c in self.changes
+            ],
+            "actions": [
+                {
+                    "kind": a.kind,
+                    "guest": a.resource,
+                    "from": a.source or None,
+                    "to": a.target or None,
+                    "reason": a.reason,
+                }
+                for a in self.actions
+            ],
+            "kept": list(self.kept),
+            "conflicts": [
+                {"subject": c.subject, "text": c.sentence, "option": c.option or None}
+                for c in self.conflicts
+            ],
+            "objections": list(self.reasons),
+            "against": list(self.reasons),  # the former name
+            "warnings": list(self.warnings),
+        }
+
 
 def propose(
     live: etree._Element,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import difference
+from vmha.heartbeat.command import difference, terminal
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -32,15 +32,13 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the difference."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.clusterfile.reading import read
+    from vmha.heartbeat.api.diff import Scope, diff
 
-    file = read(arguments.file)
-    deadline = Deadline(arguments.timeout)
-    live = difference.configuration(arguments, streams, deadline)
-    proposal = difference.of(live, file, deadline, arguments, streams)
+    context = terminal.context(arguments, streams)
+    scope = Scope(arguments.adopt, arguments.remove)
+    proposal = diff(context, arguments.file, scope, arguments.cib, arguments.timeout)
     if arguments.json:
-        streams.json(difference.as_json(proposal))
+        streams.json(proposal.as_json())
     else:
         difference.show(proposal, streams, arguments.verbose)
     return 1 if proposal.changes or proposal.conflicts else 0

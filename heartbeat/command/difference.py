@@ -1,22 +1,21 @@
-"""What diff, apply and undo share: the cluster they speak of, and how they show it."""
+"""What diff, apply and undo share: their options, and how they show a change."""
 
 from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import amounts
+from vmha.heartbeat.command import amounts, consent, terminal
 from vmha.heartbeat.command.streams import Streams
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from lxml import etree
-
-    from vmha.agents.protocol.deadline import Deadline
+    from vmha.heartbeat.api.apply import ChangeOutcome, Limits
     from vmha.heartbeat.apply.proposal import Proposal
     from vmha.heartbeat.forecast.scheduler import Action
-    from vmha.heartbeat.render.model import ClusterFile
+    from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.operation.runner import Consent, Plan
 
 TIMEOUT_S = 120.0
 ADDED = "added"
@@ -58,50 +57,54 @@ def add_timeout(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def configuration(
-    arguments: argparse.Namespace, streams: Streams, deadline: Deadline
-) -> etree._Element:
-    """Return the CIB of --cib, or the live one; raises AgentError."""
-    from vmha.heartbeat.cluster import saved
-    from vmha.heartbeat.cluster.live import Cluster, parsed
-
-    if getattr(arguments, "cib", None) is None:
-        return Cluster(streams.environ).read(deadline)
-    return parsed(saved.text(arguments.cib, deadline), arguments.cib)
+def add_change(parser: argparse.ArgumentParser, force: str) -> None:
+    """Declare how a change is made; ``force`` is the help of --force."""
+    parser.add_argument("--force", action="store_true", help=force)
+    consent.add(parser)
+    parser.add_argument("--dry-run", action="store_true", help="only show the change")
+    text = "wait up to S (seconds, or as 5m) until Pacemaker has finished"
+    parser.add_argument("--wait", type=amounts.wait, metavar="S", help=text)
+    add_output(parser)
 
 
-def of(
-    live: etree._Element,
-    file: ClusterFile,
-    deadline: Deadline,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> Proposal:
-    """Return what applying the file would do, with the objections of the nodes.
+def add_edit(parser: argparse.ArgumentParser) -> None:
+    """Declare the cluster file that is edited, and how the change is made."""
+    text = "the cluster file (default: %(default)s)"
+    parser.add_argument("--file", metavar="PATH", default="vmha.yaml", help=text)
+    add_change(parser, "do it despite the objections")
 
-    A saved CIB may be of another cluster: then the files of this machine do not count.
-    """
-    from vmha.agents.cib import Configuration
-    from vmha.agents.pacemaker import Cluster
-    from vmha.heartbeat.apply import passwords
-    from vmha.heartbeat.apply.proposal import propose
-    from vmha.heartbeat.cluster.remote import Nodes
 
-    found = propose(
-        live, file, deadline, arguments.adopt, arguments.remove, streams.progress
+def request(
+    arguments: argparse.Namespace, streams: Streams
+) -> tuple[Context, Limits, Consent]:
+    """Return the first arguments of each function that changes the configuration."""
+    from vmha.heartbeat.api.apply import Limits
+
+    def show_plan(plan: Plan[Proposal | None]) -> None:
+        if plan.details:
+            show(plan.details, streams, arguments.verbose)
+
+    return (
+        terminal.context(arguments, streams, show_plan),
+        Limits(arguments.timeout, arguments.wait),
+        terminal.consent(arguments, streams),
     )
-    if "CIB_file" in streams.environ or getattr(arguments, "cib", None) is not None:
-        return found
-    before, after = Configuration(found.before), Configuration(found.after)
-    files = passwords.new_files(before, after)
-    if not files:
-        return found
-    nodes = Nodes(Cluster({}).node_name(deadline), streams.environ)
-    required = passwords.must_answer(Configuration(live), after)
-    lacking, unasked = passwords.ask(files, before.members, nodes, deadline, required)
-    for warning in unasked:
-        streams.say(f"warning: {warning}")
-    return found._replace(reasons=(*found.reasons, *lacking), warnings=tuple(unasked))
+
+
+def ended(
+    outcome: ChangeOutcome, key: str, arguments: argparse.Namespace, streams: Streams
+) -> int:
+    """Report the end of a change; ``key`` says in JSON whether it is in place."""
+    if not arguments.json:
+        terminal.refused(outcome.refusals, streams)
+    problem = outcome.result or ""
+    if problem:
+        streams.say(f"the change was made, but {problem}: see vmha status and crm_mon")
+    is_made = outcome.result is not None or outcome.plan.is_empty
+    if arguments.json:
+        result = {key: is_made, "done": is_made and not problem, "problem": problem}
+        streams.json({**result, **outcome.plan.facts})
+    return terminal.NO if outcome.refusals or problem else 0
 
 
 def show(proposal: Proposal, streams: Streams, verbose: bool = False) -> None:
@@ -166,32 +169,3 @@ def told(action: Action) -> str:
     place = action.source or action.target
     where = f" on {place}" if place else ""
     return f"{action.kind} {action.resource}{where}{because}"
-
-
-def as_json(proposal: Proposal) -> dict[str, object]:
-    """Return the answer for programs."""
-    return {
-        "version": proposal.version,
-        "changes": [
-            {"kind": c.kind, "subject": c.subject, "details": list(c.details)}
-            for c in proposal.changes
-        ],
-        "actions": [
-            {
-                "kind": a.kind,
-                "guest": a.resource,
-                "from": a.source or None,
-                "to": a.target or None,
-                "reason": a.reason,
-            }
-            for a in proposal.actions
-        ],
-        "kept": list(proposal.kept),
-        "conflicts": [
-            {"subject": c.subject, "text": c.sentence, "option": c.option or None}
-            for c in proposal.conflicts
-        ],
-        "objections": list(proposal.reasons),
-        "against": list(proposal.reasons),  # the former name
-        "warnings": list(proposal.warnings),
-    }

@@ -108,7 +108,7 @@ def span(times_s: list[float]) -> str:
 
 
 def _forecast(plan: DrillPlan, streams: Streams) -> None:
-    from vmha.heartbeat.command import shares
+    from vmha.heartbeat.forecast import locks
 
     wanted, fault = plan.prediction, plan.fault
     parts = [f"{guest} → {node}" for guest, node in sorted(wanted.starts.items())]
@@ -120,7 +120,7 @@ def _forecast(plan: DrillPlan, streams: Streams) -> None:
         outage = span([*wanted.outage_s.values()])
         about = "at least" if None in wanted.lock_wait_s.values() else "about"
         paragraph(streams, f"Expected outage of each: {about} {outage}.")
-        for sentence in shares.waits(plan.now.locked):
+        for sentence in locks.waits(plan.now.locked):
             paragraph(streams, sentence)
         _sla_left(plan.sla_left_s, streams)
     if wanted.lost and plan.now.has_watchdog:

@@ -202,8 +202,8 @@ def _check(names: Sequence[str]) -> None:
 
 def _show(site: Site, streams: Streams) -> None:
     """Tell what was found."""
-    from vmha.heartbeat.command import shares
     from vmha.heartbeat.command.tables import paragraph
+    from vmha.heartbeat.forecast import locks
     from vmha.heartbeat.setup import notes
 
     for one in site.machines:
@@ -217,7 +217,8 @@ def _show(site: Site, streams: Streams) -> None:
     for note in notes.of_site(site):
         paragraph(streams, note)
     for share in site.locking:
-        shares.advise(streams, share, "guests")
+        for line in locks.advice(share, "guests"):
+            streams.line(line)
 
 
 def _work(
@@ -360,8 +361,8 @@ def _may_switch_off(
 def _outcome(
     site: Site, wait_s: int | None, arguments: argparse.Namespace, streams: Streams
 ) -> None:
-    from vmha.heartbeat.command import shares
     from vmha.heartbeat.command.tables import headline, paragraph
+    from vmha.heartbeat.forecast import locks
     from vmha.heartbeat.setup import tiebreak
 
     headline(streams, "The cluster runs, and its fencing is proven.", "green")
@@ -374,10 +375,11 @@ def _outcome(
             "important guests. If the two lose each other, the one with these guests "
             "survives.",
         )
-    for sentence in shares.waits({one: ["guests"] for one in site.locking}):
+    for sentence in locks.waits({one: ["guests"] for one in site.locking}):
         paragraph(streams, sentence)
     if not any(one.shares for one in site.machines):
-        shares.advise_before_mount(streams)
+        for line in locks.advice_before_mount():
+            streams.line(line)
     if os.path.exists(arguments.file):
         text = f"Its cluster file is {arguments.file}: copy it to a node, and run"
         paragraph(streams, f"{text} vmha add FILE.xml there for each guest.")

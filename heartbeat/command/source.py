@@ -165,10 +165,10 @@ def _live(streams: Streams) -> Source:
 def _waits(cib: Configuration, is_saved: bool, deadline: Deadline) -> list[str]:
     """Say which guests wait for locks; this machine's mounts are not a saved CIB's."""
     from vmha.heartbeat.cluster import disks
-    from vmha.heartbeat.command import shares
+    from vmha.heartbeat.forecast import locks
     from vmha.heartbeat.forecast.guests import AGENTS
 
     if is_saved:
         named = disks.configured(cib).values()
-        return [shares.sentence(one, "guests") for one in named if one]
-    return shares.waits(disks.of_guests(cib, cib.of_agents(AGENTS), deadline))
+        return [locks.sentence(one, "guests") for one in named if one]
+    return locks.waits(disks.of_guests(cib, cib.of_agents(AGENTS), deadline))

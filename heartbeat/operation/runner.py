@@ -105,12 +105,12 @@ def run(
     _require_finished(operation, context)
     plan = operation.plan(context)
     context.report(Event(PLAN, operation.name, plan.question, plan.facts, plan))
-    if refusals := _standing(context, plan.refusals, consent):
+    if refusals := standing(context, plan.refusals, consent):
         return Outcome(REFUSED, plan, refusals)
     if consent.is_dry_run or plan.is_empty:
         return Outcome(PLANNED, plan)
     if plan.question and not consent.agrees(plan.question):
-        return Outcome(REFUSED, plan, _standing(context, [DECLINED], consent))
+        return Outcome(REFUSED, plan, standing(context, [DECLINED], consent))
     with _alone(operation, context, plan.claim):
         _require_finished(operation, context)
         try:
@@ -118,7 +118,7 @@ def run(
         except Refused as error:
             _report(context, Refusal("outdated", str(error)))
             raise
-        if refusals := _standing(context, new, consent):
+        if refusals := standing(context, new, consent):
             return Outcome(REFUSED, plan, refusals)
         return Outcome(EXECUTED, plan, result=operation.execute(context, plan))
 
@@ -182,18 +182,18 @@ def claimed(context: Context, name: str, claim: Terms | None) -> Iterator[None]:
         yield
 
 
-def _standing(
+def standing(
     context: Context, refusals: Sequence[Refusal], consent: Consent
 ) -> list[Refusal]:
     """Report and return the refusals that the caller has not overridden."""
-    standing = [
+    left = [
         refusal
         for refusal in dict.fromkeys(refusals)
         if not (refusal.override and refusal.override in consent.overrides)
     ]
-    for refusal in standing:
+    for refusal in left:
         _report(context, refusal)
-    return standing
+    return left
 
 
 def _refusing(context: Context, refusal: Refusal) -> Refused:

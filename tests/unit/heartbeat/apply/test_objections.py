@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-import argparse
-import io
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
+from lab.clusters.context import FakeContext
 from lab.clusters.examples import THREE
 from lxml import etree
 
-from vmha.agents import cib, pacemaker
+from vmha.agents import cib
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.api import diff
 from vmha.heartbeat.apply import objections, passwords, proposal
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.clusterfile.reading import parse
-from vmha.heartbeat.command import difference
-from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.render.marks import MAINTENANCE, POWER
 
 if TYPE_CHECKING:
@@ -109,13 +108,13 @@ def test_diff_has_that_objection_on_a_node_but_not_for_a_saved_cib(
     texts = written(), written(new=str(tmp_path / "missing"))
     live, then = map(etree.fromstring, texts)
     found = proposal.Proposal(live, then, (), (), (), (), ())
-    monkeypatch.setattr(proposal, "propose", lambda *_: found)
-    monkeypatch.setattr(pacemaker.Cluster, "node_name", lambda *_: "n1")
-    arguments = argparse.Namespace(adopt=False, remove=False, cib=saved)
-    streams = Streams(io.StringIO(), io.StringIO(), environ)
-    shown = difference.of(
-        live, parse(THREE, "vmha.yaml"), Deadline(60), arguments, streams
-    )
+    monkeypatch.setattr(diff, "propose", lambda *_: found)
+    context = FakeContext(SimpleNamespace(read=lambda _: live), Nodes("n1", {}))
+    context.is_saved = bool(environ)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "vmha.yaml").write_text(THREE)
+    (tmp_path / "saved.xml").write_text(texts[0])
+    shown = diff.diff(context, "vmha.yaml", diff.Scope(), saved, 60)
     assert bool(shown.reasons) == is_shown
 
 
@@ -139,12 +138,9 @@ def test_fencing_is_not_replaced_while_an_online_node_cannot_be_asked(
     texts = written(**had).replace("</cib>", status), written(new="/b")
     live, then = map(etree.fromstring, texts)
     found = proposal.Proposal(live, then, (), (), (), (), ())
-    monkeypatch.setattr(proposal, "propose", lambda *_: found)
-    monkeypatch.setattr(pacemaker.Cluster, "node_name", lambda *_: "n2")
-    monkeypatch.setattr(Nodes, "run", refuse)
-    arguments = argparse.Namespace(adopt=False, remove=False, cib=None)
-    said = io.StringIO()
+    monkeypatch.setattr(diff, "propose", lambda *_: found)
+    context = FakeContext(nodes=SimpleNamespace(own="n2", run=refuse))
     file = parse(THREE, "vmha.yaml")
-    shown = difference.of(live, file, Deadline(60), arguments, Streams(said, said, {}))
+    shown = diff.compared(context, live, file, diff.Scope(), Deadline(60))
     assert bool(shown.reasons) == objects
-    assert ("warning" in said.getvalue()) != objects
+    assert ("notice" in context.codes("progress")) != objects

@@ -1,21 +1,16 @@
-"""The wait for a dead node's locks in words, and the commands that shorten it.
+"""The wait for a dead node's locks in words, and the commands that shorten it. Pure.
 
-Called by setup, add, plan and drill. vmha never logs in to a storage server.
+vmha never logs in to a storage server.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
+
 from vmha.heartbeat.cluster import shares
-from vmha.heartbeat.command.tables import paragraph
+from vmha.heartbeat.cluster.shares import Share
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.text.durations import duration
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from vmha.heartbeat.cluster.shares import Share
-    from vmha.heartbeat.command.streams import Streams
 
 DEFAULT_LEASE_S = 90  # of Linux's server
 _VERBS = {shares.LOCAL: "does not wait", shares.UNKNOWN: "may wait"}
@@ -37,37 +32,35 @@ def waits(found: Mapping[Share, list[str]]) -> list[str]:
     ]
 
 
-def advise(streams: Streams, share: Share, guests: str) -> None:
-    """Write what a share means for a failover, and what would be better."""
+def advice(share: Share, guests: str) -> Iterator[str]:
+    """Yield what a share means for a failover, and what would be better."""
     said = sentence(share, guests)
     if share.locks in (shares.UNTIL_BOOT, shares.LOCAL):
         said += " Mount it with vers=4.2 (docs/storage.md)."
-    paragraph(streams, said)
+    yield said
     if share.has_long_lease:
-        _shorten(streams, share.source.partition(":/")[0], share.wait_s or 0)
+        yield from _shorten(share.source.partition(":/")[0], share.wait_s or 0)
 
 
-def advise_before_mount(streams: Streams) -> None:
-    """Write what to do about the lease of an NFS server that is not mounted yet."""
-    paragraph(
-        streams,
+def advice_before_mount() -> Iterator[str]:
+    """Yield what to do about the lease of an NFS server that is not mounted yet."""
+    yield (
         "If you put the guests on NFS, a failover also waits for the server's lease, "
-        f"by default {duration(DEFAULT_LEASE_S, exact=True)}.",
+        f"by default {duration(DEFAULT_LEASE_S, exact=True)}."
     )
-    _shorten(streams, "the NFS server", DEFAULT_LEASE_S)
+    yield from _shorten("the NFS server", DEFAULT_LEASE_S)
 
 
-def _shorten(streams: Streams, server: str, lease_s: int) -> None:
-    """Write the commands for the server, which has a lease of ``lease_s`` now.
+def _shorten(server: str, lease_s: int) -> Iterator[str]:
+    """Yield the commands for the server, which has a lease of ``lease_s`` now.
 
     After the restart, clients need as long as the old lease to reclaim their locks.
     """
-    paragraph(
-        streams,
+    yield (
         f"To shorten the lease to {duration(shares.SHORT_LEASE_S, exact=True)} for "
-        f"all its clients, run this on {server} (if it is not Linux: docs/storage.md):",
+        f"all its clients, run this on {server} (if it is not Linux: docs/storage.md):"
     )
     grace_s = max(lease_s, DEFAULT_LEASE_S)
     settings = rf"[nfsd]\nlease-time={shares.SHORT_LEASE_S}\ngrace-time={grace_s}\n"
-    streams.line(f"  printf '{settings}' >/etc/nfs.conf.d/vmha.conf")
-    streams.line("  systemctl restart nfs-server")
+    yield f"  printf '{settings}' >/etc/nfs.conf.d/vmha.conf"
+    yield "  systemctl restart nfs-server"

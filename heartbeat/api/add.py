@@ -1,0 +1,146 @@
+"""``vmha add``: a guest into the cluster and its file, after every node was asked."""
+
+from __future__ import annotations
+
+import os
+from typing import NamedTuple
+
+from vmha.agents.cib import Configuration
+from vmha.agents.domainxml import document, identity, needs
+from vmha.agents.domainxml.document import Document
+from vmha.agents.domainxml.identity import declared_name
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.files import read_text
+from vmha.heartbeat.api.apply import (
+    Apply,
+    ChangeOutcome,
+    ChangePlan,
+    Limits,
+    editable,
+)
+from vmha.heartbeat.api.diff import Scope
+from vmha.heartbeat.cluster import disks
+from vmha.heartbeat.cluster.site import QEMU
+from vmha.heartbeat.clusterfile import editing, reading, sizes, writing
+from vmha.heartbeat.clusterfile.schema import refused_guest_name
+from vmha.heartbeat.forecast import locks
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
+from vmha.heartbeat.render.model import ClusterFile, Guest, GuestClass
+from vmha.heartbeat.setup.guest import obstacles, storage
+from vmha.heartbeat.setup.names import present_as, resource_name
+from vmha.heartbeat.text.sizes import of_mib
+
+CONTAINERS = "lxc:///system"  # they never move live
+SSH = {"migration_transport": "ssh"}
+
+
+class NewGuest(NamedTuple):
+    """The path of a definition, and its name and class in the cluster."""
+
+    config: str
+    name: str | None = None
+    guest_class: str | None = None
+
+
+def add(
+    context: Context, limits: Limits, consent: Consent, path: str, wanted: NewGuest
+) -> ChangeOutcome:
+    """Ask the nodes, then change the cluster and the cluster file at ``path``."""
+    text, file = editable(path)
+    deadline = context.deadline(limits.timeout_s)
+    guest = _guest(wanted, file, context, deadline)
+    problems = [] if context.is_saved else _ask_nodes(context, file, guest, deadline)
+    refusals = [Refusal("cannot-run", problem, "--force") for problem in problems]
+    if standing := runner.standing(context, refusals, consent):
+        plan: ChangePlan = Plan(None, "", None, standing, {"objections": problems})
+        return Outcome(runner.REFUSED, plan, standing)
+    entry = writing.guest_entry(guest, file.classes)
+    try:
+        new = editing.with_guest(text, entry)
+    except editing.Unfit as error:
+        raise CannotDo(f"{error}; add {entry}", "--file") from error
+    changed = reading.parse(new, path)
+    _report_locks(guest, context, deadline)
+    size = f"processors: {guest.cpu}, memory: {of_mib(guest.memory_mib)}"
+    more = "" if file.guests else ", and the agents that watch guests and nodes"
+    context.stage(f"This adds {guest.name} ({size}){more}:")
+    operation = Apply(limits, changed, Scope(), edit=(text, new))
+    return runner.run(operation, context, consent)
+
+
+def _ask_nodes(
+    context: Context, file: ClusterFile, guest: Guest, deadline: Deadline
+) -> list[str]:
+    """Return why the guest could not run on a node; warn if it cannot move live."""
+    context.progress("asking every node whether it could run the guest")
+    names = [node.name for node in file.nodes]
+    problems, ties = obstacles(context.nodes, names, str(guest.config), deadline)
+    for tie in ties if guest.hypervisor != CONTAINERS else ():
+        context.notice(
+            f"warning: {guest.name} cannot move live, a move restarts it: {tie}"
+        )
+    return problems
+
+
+def _report_locks(guest: Guest, context: Context, deadline: Deadline) -> None:
+    """Say how long a failover of the guest would wait for its storage."""
+    xml = read_text(str(guest.config), deadline)
+    for share in disks.of_definition(xml, QEMU, disks.mounts(), deadline):
+        for line in locks.advice(share, guest.name):
+            context.stage(line)
+
+
+def _guest(
+    wanted: NewGuest,
+    file: ClusterFile,
+    context: Context,
+    deadline: Deadline,
+) -> Guest:
+    """Return the guest of a definition, as the cluster file is to have it."""
+    path = os.path.abspath(wanted.config)
+    text = read_text(path, deadline)
+    domain = document.parse(text, path)
+    name = _name(wanted.name, domain, file, deadline)
+    if wanted.guest_class not in (None, *file.classes):
+        known = ", ".join(file.classes) or "none"
+        text = f"there is no class {wanted.guest_class} (known: {known})"
+        raise CannotDo(text, "--class")
+    try:
+        size = sizes.of_xml(text, path)
+    except sizes.NoSize as error:
+        raise CannotDo(str(error), "FILE.xml") from error
+    cib = Configuration(context.cluster.read(deadline))
+    return Guest(
+        name,
+        size.cpu,
+        size.memory_mib,
+        config=path,
+        hypervisor=identity.hypervisor(domain),
+        guest_class=wanted.guest_class,
+        priority=file.classes.get(wanted.guest_class or "", GuestClass(0)).priority,
+        after=storage(cib, [path, *needs.of(domain).paths]),
+        options=SSH,
+    )
+
+
+def _name(
+    wanted: str | None, domain: Document, file: ClusterFile, deadline: Deadline
+) -> str:
+    """Return the guest's name in the cluster; raises CannotDo if it cannot have it."""
+    if present := present_as(domain, file.guests, deadline):
+        raise CannotDo(f"{file.path} already has the guest {present}", "FILE.xml")
+    name = resource_name(declared_name(domain)) if wanted is None else wanted
+    if accepted := refused_guest_name(name):
+        raise CannotDo(f"{name!r} is not accepted: give {accepted}", "--name")
+    for kind, entries in (("guest", file.guests), ("node", file.nodes)):
+        if any(entry.name == name for entry in entries):
+            raise CannotDo(
+                f"{file.path} already has the {kind} {name}: give a new guest another "
+                "name with --name",
+                "FILE.xml" if wanted is None else "--name",
+            )
+    return name
