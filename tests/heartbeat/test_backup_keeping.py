@@ -107,7 +107,7 @@ def test_a_time_chooses_by_the_moment_taken_and_a_name_exactly(site):
 def test_two_clusters_write_copies_into_one_folder_at_once(site, monkeypatch):
     now_s = time.time()
     monkeypatch.setattr(time, "time", lambda: now_s)
-    monkeypatch.setattr(hold, "_lock", lambda *_: True)  # storage without locks
+    monkeypatch.setattr(hold, "lock_on_storage", lambda *_: True)  # it has no locks
     with hold.begun(site.folder, FOREIGN, []) as theirs:
         with hold.begun(site.folder, OWN, []) as ours:
             assert ours != theirs

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 from lab.operations.backup import NAME, NOW, Protected
@@ -12,6 +13,8 @@ from vmha.agents.protocol.process import Result
 from vmha.heartbeat.api import clone
 from vmha.heartbeat.api.backup.restore import restore
 from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.backup.drill import series
+from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 
@@ -98,3 +101,17 @@ def test_a_new_guest_of_a_foreign_backup_needs_its_flag(make, tmp_path, monkeypa
 def test_a_fresh_backup_cannot_be_foreign(context):
     with pytest.raises(BadUsage, match="needs --at"):
         clone.clone(context, "db1", clone.BackupChoice("", True), DB2, UNATTENDED)
+
+
+def test_a_drill_runs_alone_and_its_failure_is_recorded(context, monkeypatch):
+    engine = SimpleNamespace(clear=list, run=lambda *_: (series.FAILED, "no sign"))
+    monkeypatch.setattr(series, "LOCK", str(context.folder / "lock"))
+    monkeypatch.setattr(series, "connect", lambda *_: None)
+    monkeypatch.setattr(series, "Trials", lambda *_: engine)
+    monkeypatch.setattr(series, "available_mib", lambda: 65536)
+    with locked(series.LOCK, ""):
+        assert context.vmha("backup", "drill", "db1")[0] == 2
+    assert context.vmha("backup", "drill")[:2] == (0, ""), "it does not run here"
+    assert context.vmha("backup", "drill", "db1")[:2] == (1, "db1: failed: no sign\n")
+    code, out, _ = context.vmha("backup", "drill", "--list")
+    assert (code, out.count("no sign")) == (0, 1)
