@@ -10,5 +10,5 @@
 - ``hosts``        the nodes, as far as a restore needs them
 - ``version1``     reads a restore that was begun with the first format
 
-The record is ``records.restores``. The guest is kept stopped by ``cluster.downtime``.
+The record is ``records.restores``. The guest is kept stopped by ``backup.downtime``.
 """
