@@ -11,8 +11,8 @@ from __future__ import annotations
 import argparse
 
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operation.errors import CannotDo
 
 DESCRIPTION = """\
 Find faults in a cluster before they affect a guest: fencing, quorum, capacity, rules,
@@ -54,12 +54,9 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Look, show, and return the exit code for a monitoring system."""
-    from vmha.heartbeat.cluster.saved import Unusable
-    from vmha.heartbeat.command.plan import shown as progress_of
-    from vmha.heartbeat.doctor import examination, shown
-    from vmha.heartbeat.doctor.catalogue import checks
-    from vmha.heartbeat.doctor.source import Request, gather
-    from vmha.heartbeat.history.alerts import delivery
+    from vmha.heartbeat.api.check import check
+    from vmha.heartbeat.doctor import shown
+    from vmha.heartbeat.doctor.source import Request
 
     if arguments.list:
         if arguments.json:
@@ -67,7 +64,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         else:
             for line in shown.listed(streams.width):
                 streams.line(line)
-        return examination.OK
+        return 0
     request = Request(
         arguments.file or "",
         arguments.cib or "",
@@ -75,36 +72,17 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         arguments.live,
         not arguments.no_ask,
     )
-    streams.progress("reading the cluster")
     try:
-        evidence = gather(
-            request,
-            streams.environ,
-            progress_of(streams),
-            lambda cib: delivery.of_nodes(
-                cib.root, [n for n in cib.nodes if n not in cib.down], streams.environ
-            ),
-        )
-    except Unusable as problem:
-        raise CannotDo(str(problem)) from problem
+        report, evidence = check(terminal.context(arguments, streams), request)
     except AgentError as problem:
-        # Monitoring must not read "critical" where nothing at all was seen.
-        return _unseen(problem, arguments, streams)
-    streams.progress("running the checks")
-    report = examination.examine(evidence, checks())
+        if arguments.json:
+            error = {"line": None, "path": "", "message": str(problem)}
+            streams.json({"errors": [error]})
+        streams.say(f"vmha check: {problem}")
+        return UNKNOWN  # monitoring must not read "critical" where nothing was seen
     if arguments.json:
         streams.json(shown.as_json(report))
     else:
         for line in shown.text(report, evidence, streams.width):
             streams.line(line)
     return report.exit_code
-
-
-def _unseen(
-    problem: AgentError, arguments: argparse.Namespace, streams: Streams
-) -> int:
-    if arguments.json:
-        error = {"line": None, "path": "", "message": str(problem)}
-        streams.json({"errors": [error]})
-    streams.say(f"vmha check: {problem}")
-    return UNKNOWN

@@ -6,15 +6,13 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text import times
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
+    from vmha.heartbeat.api.history import History
     from vmha.heartbeat.history.incident import Incident, Stage
-    from vmha.heartbeat.records.gathering import Gathered
 
 DESCRIPTION = """\
 Show what happened to nodes and guests, and how long each guest was down. With --last,
@@ -31,8 +29,6 @@ EXAMPLES = """\
   vmha history --last failover
   vmha history db1 --since 30d          # where it ran, and why it moved
   vmha history node2 --since "2026-12-17 03:00+01:00" --stages"""
-ANSWERS_S = 30.0
-WEEK, YEAR = "7d", "365d"
 LASTS = ("failover", "guest", "move", "drill")
 AGES = "30m, 1h30m, 7d, 4w, yesterday"
 SHOWN_ERROR_S = 0.05
@@ -64,99 +60,38 @@ def since(text: str) -> float:
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
-    """Gather what the nodes have recorded, and show the incidents in it."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.history import recent
+    """Show the incidents."""
+    from vmha.heartbeat.api.history import history
 
-    streams.progress("asking all nodes for their records")
     name, last = arguments.name or "", arguments.last or ""
-    # The last incident is mostly a recent one, and a year of logs takes long.
-    ages = (WEEK, YEAR) if last else (WEEK,)
-    for since_s in map(since, ages) if arguments.since is None else [arguments.since]:
-        first_s = recent.horizon_s(since_s, time.time())
-        found = recent.recorded(first_s, streams.environ, Deadline(ANSWERS_S))
-        every = select(found, name, last, time.time())
-        incidents = [one for one in every if recent.lasts_into(one, since_s)]
-        if incidents:
-            break
+    result = history(terminal.context(arguments, streams), name, last, arguments.since)
     if arguments.json:
-        streams.json(as_json(found, incidents))
+        streams.json(result.as_json())
     else:
-        _show(found, incidents, arguments, since_s, streams)
-    return 1 if arguments.last and not incidents else 0
+        _show(result, arguments, streams)
+    return terminal.NO if last and not result.incidents else 0
 
 
-def select(found: Gathered, name: str, last: str, now_s: float) -> Sequence[Incident]:
-    """Return the incidents that concern a guest or a node, or the last one of a kind.
-
-    Of a guest only its own part is shown. One that was deleted is still in the records.
-    """
-    from vmha.heartbeat.history.finding import incidents
-
-    known = {*found.nodes, *found.guests, *(e.subject for e in found.events)}
-    if name and name not in known:
-        raise CannotDo(f"the cluster has no node or guest {name}{_guess(name, known)}")
-    is_guest = name and name not in found.nodes
-    made = incidents(found.events, {name} if is_guest else found.guests, now_s)
-    if name:
-        made = [one for one in made if name in (*one.guests, *one.nodes, one.subject)]
-    if last:
-        made = [one for one in made if one.kind == last][-1:]
-    return made
-
-
-def _guess(name: str, known: set[str]) -> str:
-    from difflib import get_close_matches
-
-    near = get_close_matches(name, sorted(known), 1)
-    return f"; did you mean {near[0]}?" if near else ""
-
-
-def as_json(found: Gathered, incidents: Sequence[Incident]) -> dict[str, object]:
-    """Return the answer for programs; docs/history.md describes it."""
-    return {
-        "incidents": [
-            {
-                **one._asdict(),
-                "stages": [stage._asdict() for stage in one.stages],
-                "outages": [
-                    {**outage._asdict(), "planned": outage.is_planned}
-                    for outage in one.outages
-                ],
-            }
-            for one in incidents
-        ],
-        "unasked": dict(found.unasked),
-        "unread": dict(found.unread),
-    }
-
-
-def _show(
-    found: Gathered,
-    incidents: Sequence[Incident],
-    arguments: argparse.Namespace,
-    since_s: float,
-    streams: Streams,
-) -> None:
+def _show(history: History, arguments: argparse.Namespace, streams: Streams) -> None:
     from vmha.heartbeat.command.tables import paragraph
 
     is_whole = bool(arguments.last or arguments.stages)
-    for one in incidents:
-        streams.line(f"{times.moment(one.at_s)}  {one.sentence}")
+    for incident in history.incidents:
+        streams.line(f"{times.moment(incident.at_s)}  {incident.sentence}")
         if is_whole:
-            for line in stages(one):
+            for line in stages(incident):
                 streams.line(line)
-            if one.cause:
-                paragraph(streams, f"Cause: {one.cause}")
+            if incident.cause:
+                paragraph(streams, f"Cause: {incident.cause}")
             streams.line()
-    if not incidents:
+    if not history.incidents:
         what = f"No {arguments.last} is" if arguments.last else "Nothing is"
-        streams.line(f"{what} recorded since {times.moment(since_s)}.")
+        streams.line(f"{what} recorded since {times.moment(history.since_s)}.")
         if arguments.last not in (None, "drill"):
             streams.line("Failures that a drill has caused: vmha history --last drill")
-    for node, reason in found.unasked.items():
+    for node, reason in history.unasked.items():
         paragraph(streams, f"Some events may be missing. {node}: {reason}")
-    for source, reason in found.unread.items():
+    for source, reason in history.unread.items():
         paragraph(streams, f"Not read on {source}: {reason}")
 
 

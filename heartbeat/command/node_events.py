@@ -8,8 +8,7 @@ from __future__ import annotations
 import argparse
 import time
 
-from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.command import amounts, history
+from vmha.heartbeat.command import amounts, history, terminal
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -19,7 +18,6 @@ that cannot be read is under "unknown", with the reason. Nothing is changed."""
 EXAMPLES = """\
   vmha node-events --json --since 1798000000"""
 LIMIT_S = 20.0
-DAY_S = 86400.0
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -44,11 +42,8 @@ def _since(text: str) -> float:
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the events; 0 also where a source is unknown, for that is an answer."""
     began_s = time.time()
-    from vmha.heartbeat.records import node
+    from vmha.heartbeat.api.node_records import node_events
 
-    deadline = Deadline(arguments.limit)
-    since_s = began_s - DAY_S if arguments.since is None else arguments.since
-    place = node.here(deadline)
-    told = node.tell(since_s, place, deadline)
-    streams.json(node.as_json(told, place, began_s))
+    context = terminal.context(arguments, streams)
+    streams.json(node_events(context, arguments.since, arguments.limit, began_s))
     return 0

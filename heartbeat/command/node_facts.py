@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -19,7 +19,6 @@ no secret is shown."""
 EXAMPLES = """\
   vmha node-facts --json > node1.json
   vmha check --cib saved.xml --facts node1.json"""
-LIMIT_S = 9.0
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -35,11 +34,8 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the facts; 0 also where parts are unknown, for that is an answer."""
-    from vmha.heartbeat.doctor import facts
+    from vmha.heartbeat.api.node_records import node_facts
 
-    deadline = Deadline(LIMIT_S)
-    if arguments.config is not None:
-        streams.json(facts.of_definition(arguments.config, deadline))
-        return 0
-    streams.json(facts.gather(deadline))
+    context = terminal.context(arguments, streams)
+    streams.json(node_facts(context, arguments.config))
     return 0

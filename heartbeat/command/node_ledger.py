@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import argparse
 import sys
-import time
 
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operation.errors import CannotDo
 
 DESCRIPTION = """\
 Take lines of the ledger from standard input, and print all lines that this node has.
@@ -25,14 +24,9 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Take and give."""
-    from vmha.heartbeat.history.keeping import exchanged
-    from vmha.heartbeat.history.ledger import Ledger
+    from vmha.heartbeat.api.node_records import node_ledger
 
-    del arguments
-    texts = sys.stdin.read().splitlines()
-    try:
-        for line in exchanged(Ledger(), texts, time.time()):
-            streams.line(line)
-    except OSError as error:
-        raise CannotDo(f"the ledger cannot be written: {error}") from error
+    context = terminal.context(arguments, streams)
+    for line in node_ledger(context, sys.stdin.read().splitlines()):
+        streams.line(line)
     return 0

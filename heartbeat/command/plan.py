@@ -9,24 +9,18 @@ from __future__ import annotations
 import argparse
 from typing import NamedTuple
 
-from vmha.heartbeat.command import amounts, source
+from vmha.heartbeat.command import amounts, forecast, terminal
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.command.source import Source
-    from vmha.heartbeat.forecast.failures import Failures, Forecast, Progress
-    from vmha.heartbeat.forecast.outcome import Plan
+    from vmha.heartbeat.api.plan import Assessment
 
-OK = 0
-NOT_TOLERATED = 1
 RACK = "rack"
 MOST_FAILURES = 8
 LARGEST = 2**31 - 1
 """As in a cluster file (its schema's ``count``)."""
-LONGEST_S = 3600.0
-"""For all failures together; progress is shown, and Ctrl-C ends it."""
 
 DESCRIPTION = """\
 Show for every failure of a node which guests run again, which stay down and why, and
@@ -52,7 +46,7 @@ class Size(NamedTuple):
 
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
-    source.add(parser)
+    forecast.add(parser)
     parser.add_argument(
         "--failures",
         metavar="N|rack",
@@ -66,67 +60,36 @@ def add(parser: argparse.ArgumentParser) -> None:
         type=size_of,
         help="show how many more guests of this size fit",
     )
-    source.add_answer(parser)
+    forecast.add_answer(parser)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Plan, write the answer and return the exit code."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.command import report
-    from vmha.heartbeat.forecast import recovery
-    from vmha.heartbeat.forecast.fit import is_certain
+    from vmha.heartbeat.api.plan import plan
 
-    origin = source.read(arguments, streams)
-    streams.progress("asking Pacemaker's scheduler")
-    forecast = origin.forecast(Deadline(LONGEST_S))
-    progress = shown(streams)
-    examined = arguments.failures or max(1, origin.tolerate)
-    plan = origin.limited(forecast.promise(examined, progress))
-    plan = recovery.timed(plan, forecast.cib)
-    holds = _holds(plan, examined, origin.tolerate, forecast, progress)
-    plan = plan._replace(warnings=(*plan.warnings, *origin.warnings))
-    more = None
-    if arguments.fit is not None:  # no room is promised beside an outgrown guest
-        more = (
-            0 if origin.outgrown else _room(arguments.fit, origin, forecast, progress)
-        )
+    context, path = terminal.context(arguments, streams), forecast.path(arguments)
+    result = plan(context, path, arguments.tolerate, arguments.failures, arguments.fit)
     if arguments.json:
-        answer = plan.as_json()
-        if more is not None:
-            answer.update(fit=more, fit_is_certain=is_certain(more, plan, forecast))
-        streams.json(answer)
-        return OK if holds else NOT_TOLERATED
-    unit = RACK if examined == RACK else "node"
-    streams.line(f"{origin.name}: {report.size(forecast)}")
-    streams.line(report.verdict(plan, forecast, unit))
-    if not holds:
-        streams.line(f"Required: {origin.tolerate} (policy.tolerate).")
-    if more is not None:
+        streams.json(result.as_json())
+    else:
+        _show(result, arguments, streams)
+    return 0 if result.holds else terminal.NO
+
+
+def _show(result: Assessment, arguments: argparse.Namespace, streams: Streams) -> None:
+    unit = RACK if arguments.failures == RACK else "node"
+    streams.line(f"{result.source.name}: {forecast.size(result.forecast)}")
+    streams.line(forecast.verdict(result.plan, result.forecast, unit))
+    if not result.holds:
+        streams.line(f"Required: {result.source.tolerate} (policy.tolerate).")
+    if (more := result.fit) is not None:
         size = f"{arguments.fit.cpu} CPUs and {of_mib(arguments.fit.memory_mib)}"
         streams.line(f"{more} more guests of {size} fit while policy.tolerate holds.")
-    if time := report.recovery_time(plan):
+    if time := forecast.recovery_time(result.plan):
         streams.line(time)
     streams.line()
     title = "What each failure does to the guests"
-    report.details(streams, plan, title, is_whole=arguments.all)
-    return OK if holds else NOT_TOLERATED
-
-
-def shown(streams: Streams) -> Progress:
-    """Return a progress that tells people how many failures are decided."""
-
-    def progress(done: int, count: int) -> None:
-        streams.progress(f"asking Pacemaker's scheduler: {done} of {count} failures")
-
-    return progress
-
-
-def _room(size: Size, origin: Source, forecast: Forecast, progress: Progress) -> int:
-    """Return how many more guests of a size fit."""
-    from vmha.heartbeat.forecast.fit import fit
-
-    memory_mib = size.memory_mib + origin.overhead_mib
-    return fit(forecast, origin.tolerate, size.cpu, memory_mib, progress)
+    forecast.details(streams, result.plan, title, is_whole=arguments.all)
 
 
 def size_of(text: str) -> Size:
@@ -147,12 +110,3 @@ def _failures(text: str) -> int | str:
     raise argparse.ArgumentTypeError(
         f"{text!r} is neither a whole number from 1 to {MOST_FAILURES} nor rack"
     )
-
-
-def _holds(
-    plan: Plan, examined: Failures, wanted: int, forecast: Forecast, progress: Progress
-) -> bool:
-    """Return whether policy.tolerate holds, which speaks of nodes and not of racks."""
-    if wanted > 1 and (examined == RACK or int(examined) < wanted) and plan.tolerates:
-        plan = forecast.plan(wanted, progress)
-    return plan.tolerates >= wanted

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import argparse
-import time
 from typing import TYPE_CHECKING
 
-from vmha.heartbeat.command import amounts
+from vmha.heartbeat.command import amounts, terminal
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.durations import DAY, duration
 from vmha.heartbeat.text.times import moment
 
@@ -38,6 +36,12 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "guest", metavar="GUEST", nargs="?", help="the guest's resource"
     )
+    add_period(parser)
+    parser.add_argument("--json", action="store_true", help="print JSON")
+
+
+def add_period(parser: argparse.ArgumentParser) -> None:
+    """Declare --days and --target."""
     parser.add_argument(
         "--days", type=days, default=30.0, metavar="N", help="the period (default: 30)"
     )
@@ -48,7 +52,6 @@ def add(parser: argparse.ArgumentParser) -> None:
         metavar="PERCENT",
         help="how much of the time a guest has to be up (default: 99.95)",
     )
-    parser.add_argument("--json", action="store_true", help="print JSON")
 
 
 def days(text: str) -> float:
@@ -71,74 +74,21 @@ def percent(text: str) -> float:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the accounts of all guests, or the outages of one."""
-    from vmha.heartbeat.history import sla
-    from vmha.heartbeat.history.ledger import Ledger
+    from vmha.heartbeat.api.sla import sla
 
-    ledger, now_s = Ledger(), time.time()
-    found = ledger.read()
-    for error in found.unreadable:
-        streams.say(f"warning: outages may be missing: {error}")
-    accounts = sla.accounts(found, now_s, arguments.days, arguments.target)
-    if not accounts:
-        raise CannotDo(
-            "this node has no ledger of outages yet; vmha-ledger.timer writes it on "
-            "every node of a running cluster: systemctl start vmha-ledger.timer"
-        )
-    outages: list[Outage] = []
-    if arguments.guest:
-        accounts = [_of(arguments.guest, accounts)]
-        since_s = now_s - arguments.days * sla.DAY_S
-        own = found.outages.get(arguments.guest, [])
-        outages = [o for o in own if o.ended_s is None or o.ended_s > since_s]
-    age_s = now_s - ledger.copied_s()
+    context = terminal.context(arguments, streams)
+    result = sla(context, arguments.days, arguments.target, arguments.guest or "")
     if arguments.json:
-        streams.json(as_json(accounts, outages, arguments, age_s))
+        streams.json(result.as_json())
     else:
-        _show(accounts, arguments, streams)
-        _show_outages(outages, now_s, streams)
-        if age_s > sla.STALE_S:
+        _show(result.accounts, arguments, streams)
+        _show_outages(result.outages, result.now_s, streams)
+        if result.is_stale:
             streams.say(
                 f"warning: this node last got the other nodes' lines "
-                f"{duration(age_s)} ago; see journalctl -u vmha-ledger"
+                f"{duration(result.age_s)} ago; see journalctl -u vmha-ledger"
             )
-    return 0 if all(one.verdict == sla.MET for one in accounts) else 1
-
-
-def _of(guest: str, accounts: Sequence[Account]) -> Account:
-    for one in accounts:
-        if one.guest == guest:
-            return one
-    known = ", ".join(one.guest for one in accounts[:10])
-    raise CannotDo(f"the ledger has no guest {guest} (guests: {known})", "GUEST")
-
-
-def as_json(
-    accounts: Sequence[Account],
-    outages: Sequence[Outage],
-    arguments: argparse.Namespace,
-    age_s: float,
-) -> dict[str, object]:
-    """Return the accounts for programs; docs/sla.md describes it."""
-    return {
-        "days": arguments.days,
-        "target": arguments.target,
-        "allowed_s": round(accounts[0].allowed_s, 3),
-        "ledger_age_s": round(age_s, 3),
-        "guests": [
-            {
-                "guest": one.guest,
-                "verdict": one.verdict,
-                "period_s": round(one.period_s, 3),
-                "unplanned_s": round(one.unplanned_s, 3),
-                "planned_s": round(one.planned_s, 3),
-                "unknown_s": round(one.unknown_s, 3),
-                "left_s": round(one.left_s, 3),
-                "down_s": {cause: round(s, 3) for cause, s in one.down_s.items()},
-            }
-            for one in accounts
-        ],
-        "outages": [outage._asdict() for outage in outages],
-    }
+    return 0 if result.is_met else terminal.NO
 
 
 def _show(

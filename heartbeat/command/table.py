@@ -99,7 +99,7 @@ FAILURES: tuple[Subcommand, ...] = (
     Subcommand("history", "what happened to nodes and guests, how long, and why"),
     Subcommand("sla", "how long each guest was down, and what the target has left"),
     Subcommand("alerts", "who gets messages about failures; send a test message"),
-    Subcommand("report", "an HTML page for the person who pays", "reporting"),
+    Subcommand("report", "an HTML page for the person who pays"),
     Subcommand("metrics", "metrics for Prometheus"),
 )
 

@@ -9,19 +9,11 @@ from __future__ import annotations
 import argparse
 from typing import NamedTuple
 
+from vmha.heartbeat.command import forecast, terminal
 from vmha.heartbeat.command import plan as planning
-from vmha.heartbeat.command import source
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from vmha.heartbeat.command.source import Source
-    from vmha.heartbeat.forecast.failures import Forecast
-    from vmha.heartbeat.forecast.outcome import Outcome
-
-OK = 0
-NOT_SURVIVED = 1
 MOST_PRIORITY = 999_999
 
 DESCRIPTION = """\
@@ -50,7 +42,7 @@ class Sized(NamedTuple):
 
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
-    source.add(parser)
+    forecast.add(parser)
     one = parser.add_argument_group("the change, one of").add_mutually_exclusive_group(
         required=True
     )
@@ -78,100 +70,33 @@ def add(parser: argparse.ArgumentParser) -> None:
         default=0,
         help="the priority of the guest in --add",
     )
-    source.add_answer(parser)
+    forecast.add_answer(parser)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Answer for one change and return the exit code."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.command import report
+    from vmha.heartbeat.api import whatif as api
 
-    origin = source.read(arguments, streams)
-    streams.progress("asking Pacemaker's scheduler")
-    before = origin.forecast(Deadline(planning.LONGEST_S))
-    _check(arguments, before)
-    then, at_once = _changed(arguments, origin, before)
-    examined = max(1, origin.tolerate)
-    later = then.settled().plan(examined, planning.shown(streams))
-    changed = arguments.remove or getattr(arguments.resize, "name", None)
-    later = origin.limited(later, changed)
-    plan = later._replace(
-        failures=(at_once,),
-        reservation=then.reservation([at_once]),
-        warnings=(*later.warnings, *origin.warnings),
-    )
-    if arguments.json:
-        streams.json(plan.as_json())
-    else:
-        streams.line(f"{origin.name}: {report.size(before)}")
-        streams.line(f"Afterwards: {report.verdict(later, then, 'node')}")
-        streams.line()
-        title = "What the change does to the guests"
-        report.details(streams, plan, title, is_whole=arguments.all)
-    if at_once.down():
-        return NOT_SURVIVED
-    # A cluster that has just lost a node, or given one up for a while, is not asked to
-    # tolerate the next loss.
-    is_less = arguments.kill is not None or arguments.standby is not None
-    return OK if is_less or plan.tolerates >= origin.tolerate else NOT_SURVIVED
-
-
-def _changed(
-    arguments: argparse.Namespace, origin: Source, before: Forecast
-) -> tuple[Forecast, Outcome]:
-    """Return the forecast of the changed cluster, and what the change does at once."""
-    from vmha.heartbeat.forecast import changes
-    from vmha.heartbeat.render import scores
-
-    cib = before.document
-    if arguments.kill is not None:
-        lost = _names(arguments.kill, "--kill")
-        return before.without(lost)
-    if arguments.standby is not None:
-        nodes = _names(arguments.standby, "--standby")
-        then = before.of(changes.on_standby(cib, nodes))
-        return then, then.outcome(then.now, nodes)
-    if arguments.add is not None:
-        wanted: Sized = arguments.add
-        _check_name(wanted.name)
-        sizes = wanted.cpu or 0, (wanted.memory_mib or 0) + origin.overhead_mib
-        priority: int = arguments.priority
-        if origin.is_ours:
-            priority = min(scores.priority(priority), scores.UNMANAGED_PRIORITY - 1)
-        cib = changes.with_guests(cib, [wanted.name], *sizes, priority)
+    path = forecast.path(arguments)
+    if sized := arguments.add or arguments.resize:
+        kind = api.ADD if arguments.add else api.RESIZE
+        change = api.Change(kind, *sized)._replace(priority=arguments.priority)
     elif arguments.remove is not None:
-        cib = changes.without_guest(cib, arguments.remove)
+        change = api.Change(api.REMOVE, arguments.remove)
     else:
-        resized: Sized = arguments.resize
-        memory_mib = resized.memory_mib
-        needed = None if memory_mib is None else memory_mib + origin.overhead_mib
-        cib = changes.resized(cib, resized.name, resized.cpu, needed)
-    then = before.of(cib)
-    return then, then.outcome(then.now)
-
-
-def _check(arguments: argparse.Namespace, before: Forecast) -> None:
-    """Refuse a change that names what is not there, or is there already."""
-    nodes, guests = list(before.now.nodes), sorted(before.guests)
-    for option in ("kill", "standby"):
-        text = getattr(arguments, option)
-        for name in _names(text, f"--{option}") if text is not None else ():
-            if name not in nodes:
-                said = f"there is no node {name}{_guess(name, nodes)}"
-                raise CannotDo(said, f"--{option}")
-    if arguments.add is not None and arguments.add.name in before.cib.primitives:
-        raise CannotDo(f"there is already a guest {arguments.add.name}", "--add")
-    named = arguments.remove or getattr(arguments.resize, "name", None)
-    if named is not None and named not in guests:
-        said = f"there is no guest {named}{_guess(named, guests)}"
-        raise CannotDo(said, "--remove" if arguments.remove else "--resize")
-
-
-def _guess(name: str, known: list[str]) -> str:
-    """Say which names there are, and which is near."""
-    from vmha.heartbeat.clusterfile.guesses import Guesser, listed
-
-    return f"{Guesser().meant(name, known)} (known: {listed(known)})"
+        kind = api.STANDBY if arguments.kill is None else api.KILL
+        change = api.Change(kind, nodes=_names(getattr(arguments, kind), f"--{kind}"))
+    context = terminal.context(arguments, streams)
+    result = api.whatif(context, change, path, arguments.tolerate)
+    if arguments.json:
+        streams.json(result.plan.as_json())
+    else:
+        streams.line(f"{result.source.name}: {forecast.size(result.before)}")
+        verdict = forecast.verdict(result.later, result.after, "node")
+        streams.line(f"Afterwards: {verdict}\n")
+        title = "What the change does to the guests"
+        forecast.details(streams, result.plan, title, is_whole=arguments.all)
+    return 0 if result.holds else terminal.NO
 
 
 def _priority(text: str) -> int:
@@ -181,14 +106,6 @@ def _priority(text: str) -> int:
     raise argparse.ArgumentTypeError(
         f"{text!r} is not a whole number from -{MOST_PRIORITY} to {MOST_PRIORITY}"
     )
-
-
-def _check_name(name: str) -> None:
-    from vmha.heartbeat.clusterfile import schema
-
-    accepted = schema.refused_guest_name(name)
-    if accepted:
-        raise CannotDo(f"{name!r} is not accepted: give {accepted}", "--add")
 
 
 def _names(text: str, option: str) -> tuple[str, ...]:

@@ -2,5 +2,6 @@
 
 ``source`` collects the evidence, ``checks`` look at it, ``examination`` runs them and
 ``shown`` prints the report. ``overview``, ``placement`` and ``down`` answer for status
-and explain: what runs where, and why. Asks and explains; changes nothing.
+and explain: what runs where, and why. ``problems`` decides what status reports.
+Asks and explains; changes nothing.
 """

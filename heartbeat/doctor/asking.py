@@ -1,6 +1,6 @@
 """Asks the nodes for their facts: this one in this process, the others over ssh.
 
-Called by ``command.check``. As root, without prompts, known hosts only, all at the same
+Called by ``api.check``. As root, without prompts, known hosts only, all at the same
 time, and bounded. There is no daemon of ours: ssh runs ``vmha node-facts`` there. A
 node that did not answer is returned with the reason, never left out.
 """

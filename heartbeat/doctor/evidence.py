@@ -1,6 +1,6 @@
 """What the checks are given: a cluster file, a CIB, facts of nodes; each may be absent.
 
-Made by ``command.check`` from files, from the cluster and from ``asking``; read by the
+Made by ``api.check`` from files, from the cluster and from ``asking``; read by the
 checks. It holds what was seen and, for all else, why it was not.
 """
 

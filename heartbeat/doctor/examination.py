@@ -1,6 +1,6 @@
 """Runs the catalogue over the evidence and sorts what comes of it.
 
-Called by ``command.check``. Pure: everything that was to be asked has been asked.
+Called by ``api.check``. Pure: everything that was to be asked has been asked.
 """
 
 from __future__ import annotations

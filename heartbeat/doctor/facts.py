@@ -1,6 +1,6 @@
 """All that a node tells of itself: ``vmha node-facts``, and the own node's share.
 
-Called by ``command.node_facts`` on each node and by ``asking`` for this one. Parts are
+Called by ``api.node_records`` on each node and by ``asking`` for this one. Parts are
 asked at the same time; one that hangs or fails is null, with the reason under
 "unknown", and takes nothing from the others. Secrets never are in it.
 

@@ -1,6 +1,6 @@
 """Where the evidence comes from: files that were named, or the cluster of this node.
 
-Called by ``command.check``; here the effects are, and none in the checks.
+Called by ``api.check``; here the effects are, and none in the checks.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from vmha.heartbeat.forecast.failures import Forecast, loss_count, time_limit_s
 if TYPE_CHECKING:
     from vmha.heartbeat.forecast.failures import Progress
     from vmha.heartbeat.forecast.outcome import Plan
+    from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.render.model import ClusterFile
 
 NAME_ANSWERS_S = 5.0
@@ -45,9 +46,8 @@ class Request:
 
 
 def gather(
+    context: Context,
     request: Request,
-    environ: Mapping[str, str],
-    progress: Progress | None = None,
     undelivered: Callable[[Cib], tuple[str, ...]] | None = None,
 ) -> Evidence:
     """Return the evidence; raises AgentError or BadClusterFile for an unusable source.
@@ -56,8 +56,9 @@ def gather(
     that a cluster file would become. Unusable (an AgentError) is raised for a file that
     was named. ``undelivered`` asks a running cluster why alerts may not arrive.
     """
+    environ, progress = context.environ, context.forecast_progress
     is_live = request.live or not (request.file or request.cib or request.facts)
-    if is_live and "CIB_file" in environ:  # it stands for the running cluster
+    if is_live and context.is_saved:  # it stands for the running cluster
         request, is_live = (
             replace(request, cib=request.cib or environ["CIB_file"]),
             False,
@@ -69,7 +70,7 @@ def gather(
     answers: Mapping[str, Facts] = {}
     unasked: Mapping[str, str] = {}
     if asks:
-        own = asking.own_name(Deadline(NAME_ANSWERS_S))
+        own = asking.own_name(context.deadline(NAME_ANSWERS_S))
         nodes = [n for n in found.nodes if n not in (*given, *found.asleep)]
         answers, unasked = asking.ask(nodes, own, environ)
     plan, why_not = planned(found, file, {**answers, **given}, progress)

@@ -102,6 +102,11 @@ class Context:
         """Report what is being done now."""
         self.report(Event(PROGRESS, WORKING, text, facts))
 
+    def forecast_progress(self, done: int, count: int) -> None:
+        """Report how many failures a forecast has decided."""
+        text = f"asking Pacemaker's scheduler: {done} of {count} failures"
+        self.progress(text, done=done, count=count)
+
     def stage(self, text: str, stage: NamedTuple | None = None) -> None:
         """Report a step that has ended; the fields of ``stage`` are its facts."""
         facts = {} if stage is None else stage._asdict()

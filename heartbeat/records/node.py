@@ -1,6 +1,6 @@
 """What this node has written down: ``vmha node-events``, and the own node's share.
 
-Called by ``command.node_events`` on each node and by ``gathering`` for this one. Every
+Called by ``api.node_records`` on each node and by ``gathering`` for this one. Every
 source is read at the same time. One that is absent or hangs is under "unknown" with the
 reason, and takes nothing from the others.
 """

@@ -1,6 +1,6 @@
 """What a report is made from: the cluster now, the ledger, and the doctor's findings.
 
-Filled by ``command.reporting``, which may ask the doctor; the report itself may not.
+Filled by ``api.report``, which may ask the doctor; the report itself may not.
 """
 
 from __future__ import annotations

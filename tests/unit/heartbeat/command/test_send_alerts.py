@@ -1,23 +1,26 @@
 """The service for alerts starts with Pacemaker, before that answers."""
 
+from types import SimpleNamespace
+
 import pytest
-from unit.agents.world import Clock
+from lab.clusters.context import FakeContext
 
 from vmha.agents.pacemaker import DISCONNECTED, refusal
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.command.send_alerts import ANSWERS_S, own_name
+from vmha.heartbeat.api.alerts import own_name
 
 
 def name_if_pacemaker_answers_after(seconds):
-    clock = Clock()
+    context = FakeContext()
+    ready_s = context.now_s() + seconds
 
     def ask(_):
-        if clock.now_s < seconds:
+        if context.now_s() < ready_s:
             raise refusal("crm_node", DISCONNECTED, "not connected")
         return "node1"
 
-    return own_name(ask, Deadline(ANSWERS_S, clock, clock.sleep))
+    context.tools = SimpleNamespace(node_name=ask)
+    return own_name(context)
 
 
 def test_it_waits_for_a_pacemaker_that_is_still_starting():

@@ -8,8 +8,8 @@ from lxml import etree
 from unit.heartbeat.doctor.test_placement import DOWN, down, here, situation
 
 from vmha.agents.cib import constraints as choices
+from vmha.heartbeat.api.explain import explanation
 from vmha.heartbeat.cluster.observed import NodeState
-from vmha.heartbeat.command.explain import answer
 from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.placement import Situation
 
@@ -24,7 +24,7 @@ def default(ill: Patient, name: str, value: str) -> None:
 
 def told(now: Situation, guest: str = "web1") -> dict[str, object]:
     (found,) = [one for one in now.cib.guests if one.id == guest]
-    return answer(found, now)
+    return explanation(found, now)
 
 
 def test_a_default_role_stops_a_guest_that_sets_none_itself() -> None:

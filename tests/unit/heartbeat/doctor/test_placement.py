@@ -8,6 +8,7 @@ import pytest
 from lab.clusters.patient import RUNS_ON, Patient
 from lxml import etree
 
+from vmha.heartbeat.api.explain import explanation
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.command import explain
@@ -58,7 +59,7 @@ def explained(ill: Patient, guest: str) -> str:
     now = situation(ill)
     (found,) = [g for g in now.cib.guests if g.id == guest]
     out = io.StringIO()
-    explain.show(explain.answer(found, now), Streams(out, io.StringIO(), {}))
+    explain.show(explanation(found, now), Streams(out, io.StringIO(), {}))
     return out.getvalue()
 
 

@@ -6,10 +6,15 @@ import argparse
 import io
 import json
 import re
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
+from lab.clusters.context import FakeContext
 
-from vmha.heartbeat.cluster.observed import Fencing
+from vmha.heartbeat.api.status import Status
+from vmha.heartbeat.cluster.live import parsed
+from vmha.heartbeat.cluster.observed import Fencing, Observed
 from vmha.heartbeat.command import status
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.doctor.frozen import FrozenGuest
@@ -39,15 +44,12 @@ class Terminal(io.StringIO):
 
 
 def shown(
-    found: Overview, kind: type[io.StringIO] = io.StringIO, **options: object
+    found: Overview, kind=io.StringIO, failover=None, **options
 ) -> tuple[str, int]:
     out = kind()
     streams = Streams(out, io.StringIO(), {})
-    arguments = argparse.Namespace(file=None, watch=None, json=False, all=False)
-    vars(arguments).update(options, forecast=False)
-    with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(status, "look", lambda *_: found)
-        code = status.run(arguments, streams)
+    arguments = argparse.Namespace(**{"json": False, "all": False, **options})
+    code = status.answer(Status(found, failover), arguments, streams)
     return out.getvalue(), code
 
 
@@ -67,18 +69,16 @@ def test_all_shows_guests_devices_and_fencings() -> None:
         assert part in text
 
 
-def test_the_last_failover_is_shown_and_its_fencing_is_not_repeated(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_the_last_failover_is_shown_and_its_fencing_is_not_repeated() -> None:
     assert "Last fencing: n2" in shown(WELL)[0]
     lost = Incident(1.7e9, "failover", "n2", "n2 stopped answering")
-    monkeypatch.setattr(status, "last_failover", lambda _: lost)
-    text, _ = shown(WELL)
+    after = partial(shown, failover=lost)
+    text, _ = after(WELL)
     assert "n2 stopped answering" in text
     assert "Last fencing" not in text
-    assert json.loads(shown(WELL, json=True)[0])["failover"]["at_s"] == 1.7e9
+    assert json.loads(after(WELL, json=True)[0])["failover"]["at_s"] == 1.7e9
     failed = WELL.fencings[0]._replace(status="failed")
-    assert "Last fencing" in shown(WELL._replace(fencings=(failed,)))[0]
+    assert "Last fencing" in after(WELL._replace(fencings=(failed,)))[0]
 
 
 def test_a_node_whose_only_device_fails_is_not_called_reachable() -> None:
@@ -93,7 +93,7 @@ def test_a_node_whose_only_device_fails_is_not_called_reachable() -> None:
 
 def test_guests_that_are_down_for_one_reason_share_a_line() -> None:
     lost = [GuestRow(f"g{i}", "", 1, "down", None, "no room") for i in range(9)]
-    found = status.problems(WELL._replace(guests=tuple(lost)))
+    found = [p.text for p in Status(WELL._replace(guests=tuple(lost))).problems]
     assert len(found) == 1
 
 
@@ -142,15 +142,24 @@ def test_watching_shows_it_again_until_it_is_interrupted(
 ) -> None:
     pauses: list[float] = []
 
+    def read(_):
+        name = f'<nvpair name="cluster-name" value="after{len(pauses)}"/>'
+        options = f"<cluster_property_set>{name}</cluster_property_set>"
+        options = f"<crm_config>{options}</crm_config>"
+        return parsed(f"<cib><configuration>{options}</configuration></cib>")
+
     def pause(seconds: float) -> None:
         pauses.append(seconds)
         if len(pauses) == 3:
             raise KeyboardInterrupt
 
     monkeypatch.setattr("time.sleep", pause)
-    text, code = shown(WELL, watch=4.0)
+    state = Observed("n1", "", True, {}, {}, (), ())
+    context = FakeContext(SimpleNamespace(read=read), state=state)
+    context.is_saved = True
+    code, text, _ = context.vmha("status", "--watch", "4")
     assert (pauses, code) == ([4.0] * 3, 0)
-    assert text.count("healthy") == 3
+    assert re.findall(r"after(.): healthy", text) == ["0", "1", "2"]
 
 
 @pytest.mark.parametrize(
@@ -163,9 +172,49 @@ def test_watching_shows_it_again_until_it_is_interrupted(
     ],
 )
 def test_spreading_is_offered_when_a_failed_node_is_back_and_empty(
-    monkeypatch: pytest.MonkeyPatch, state: str, guests: int, is_offered: bool
+    state: str, guests: int, is_offered: bool
 ) -> None:
     lost = Incident(1.7e9, "failover", "n2", "n2 stopped answering")
-    monkeypatch.setattr(status, "last_failover", lambda _: lost)
+    after = partial(shown, failover=lost)
     nodes = (*WELL.nodes, NodeRow("n2", state, guests, 0, 16, 0, 65536))
-    assert ("--spread" in shown(WELL._replace(nodes=nodes))[0]) is is_offered
+    assert ("--spread" in after(WELL._replace(nodes=nodes))[0]) is is_offered
+
+
+MANY = [f"g{number}" for number in range(40)]
+
+
+@pytest.mark.parametrize(
+    ("fault", "code", "subjects"),
+    [
+        ({"has_quorum": False}, "no-quorum", []),
+        ({"unvoted": ("n1",)}, "vote-missing", ["n1"]),
+        ({"nodes": [WELL.nodes[0]._replace(state="lost")]}, "node-not-online", ["n1"]),
+        (
+            {"guests": [GuestRow(g, "", 1, "down", None, "full") for g in MANY]},
+            "guest-down",
+            MANY,
+        ),
+        (
+            {"guests": [WELL.guests[0]._replace(state="paused")]},
+            "guest-paused",
+            ["app"],
+        ),
+        ({"banned": [("why", "app")]}, "guest-held", ["app"]),
+        ({"restarted": [("why", "app")]}, "guest-restarted", ["app"]),
+        ({"outgrown": [("why", "app")]}, "guest-outgrown", ["app"]),
+        ({"devices": [DeviceRow("d", "", (), False, "")]}, "fence-device-fails", ["d"]),
+        ({"unfenced": ("n1",)}, "no-fence-device", ["n1"]),
+        ({"margin": Margin(0, 1, "no room")}, "margin-not-met", []),
+        ({"margin": Margin(0, 1, "old", is_current=False)}, "forecast-outdated", []),
+        ({"alerts": ("Nobody sends.",)}, "alerts-unsent", []),
+    ],
+)
+def test_a_program_gets_each_problem_that_a_person_sees(fault, code, subjects):
+    text, exit_code = shown(WELL._replace(**fault), json=True)
+    (problem,) = json.loads(text)["problems"]
+    assert (exit_code, problem["code"], problem["subjects"]) == (1, code, subjects)
+    assert problem["text"] in " ".join(shown(WELL._replace(**fault))[0].split())
+
+
+def test_a_healthy_cluster_has_an_empty_list_of_problems():
+    assert json.loads(shown(WELL, json=True)[0])["problems"] == []

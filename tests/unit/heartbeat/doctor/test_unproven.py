@@ -8,6 +8,7 @@ import pytest
 from lab.clusters.patient import Patient
 from unit.heartbeat.doctor.test_placement import down, situation
 
+from vmha.heartbeat.api.explain import explanation
 from vmha.heartbeat.cluster.observed import Fencing, NodeState
 from vmha.heartbeat.command import explain
 from vmha.heartbeat.command.streams import Streams
@@ -76,7 +77,7 @@ def test_explain_and_status_show_it(asked: list[str]) -> None:
     out = io.StringIO()
     (guest,) = [one for one in now.cib.guests if one.id == "web1"]
     lines = found[0].lines()
-    explain.show(explain.answer(guest, now), Streams(out, io.StringIO(), {}), lines)
+    explain.show(explanation(guest, now), Streams(out, io.StringIO(), {}), lines)
     assert f"vmha-fence-n2: {REFUSED}" in out.getvalue()
     seen = overview.of(now.cib, now.observed, None, {}, found)
     assert seen.unproven == tuple(found)

@@ -1,15 +1,16 @@
 """The metric of tolerated failures never outlives what it was worked out for."""
 
-import io
+from types import SimpleNamespace
 
 import pytest
+from lab.clusters.context import FakeContext
 from lab.clusters.patient import Patient
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Unreachable
-from vmha.heartbeat.cluster import live, observed
-from vmha.heartbeat.command import metrics, status
-from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.api import metrics
+from vmha.heartbeat.cluster import observed
+from vmha.heartbeat.doctor import margin
 from vmha.heartbeat.doctor.margin import Margin
 from vmha.heartbeat.history import keeping
 from vmha.heartbeat.history.ledger import Ledger
@@ -19,14 +20,14 @@ def test_it_follows_the_health_of_nodes_and_ends_with_a_failed_forecast(
     monkeypatch, tmp_path
 ):
     ill, ledger = Patient(), Ledger(str(tmp_path))
-    monkeypatch.setattr(live.Cluster, "read", lambda *_: ill.cib)
-    monkeypatch.setattr(observed, "look", lambda *_: None)
+    state = observed.Observed("n1", "", True, {}, {}, (), ())
+    context = FakeContext(SimpleNamespace(read=lambda _: ill.cib), state=state)
 
     def noted(forecast):
-        monkeypatch.setattr(status, "margin_of", forecast)
-        cib, out = Configuration(ill.cib), io.StringIO()
+        monkeypatch.setattr(margin, "of", lambda *_, anew: forecast())
+        cib = Configuration(ill.cib)
         seen = keeping.see(cib, "n1")
-        metrics._forecast(ledger, cib, seen, Streams(out, out, {}), 0.0)
+        metrics.note_margin(context, ledger, cib, seen)
         return ledger.remembered()["tolerates"]
 
     def fails(*_):

@@ -15,7 +15,7 @@ from lab.waiting import until
 from unit.heartbeat.backup.copies import DAY_S, HOUR_S, copy
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.command import protected
+from vmha.heartbeat.doctor import problems
 from vmha.heartbeat.records import copies, protection, trials
 from vmha.heartbeat.records.copies import RECORD, Copy, Owner
 from vmha.heartbeat.records.protection import Newest, Place, Protection
@@ -173,16 +173,17 @@ def test_a_folder_that_hangs_gets_no_second_reader(
     ],
 )
 def test_status_says_what_is_wrong_with_backups(one: Protection, sentence: str) -> None:
-    said = list(protected.problems([one], NOW))
+    said = list(problems.of_backups([one], NOW))
     assert len(said) == bool(sentence)
-    assert all(line.startswith(sentence) for line in said)
+    assert all(line.text.startswith(sentence) for line in said)
     assert one.is_well(NOW) != bool(sentence), "the exit code agrees"
 
 
 def test_five_hundred_guests_share_a_sentence() -> None:
     guests = [Protection(f"vm{n}", DAILY, Newest(), READ) for n in range(500)]
-    (line,) = protected.problems(guests, NOW)
-    assert len(line) < 200
+    (line,) = problems.of_backups(guests, NOW)
+    assert len(line.text) < 200
+    assert (line.code, len(line.subjects)) == ("backup-missing", 500)
 
 
 @pytest.mark.parametrize(

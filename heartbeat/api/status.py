@@ -1,0 +1,101 @@
+"""``vmha status``: the cluster at a glance, with its problems.
+
+It must be quick: no other node is asked, and the margin is a remembered forecast.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from vmha.heartbeat.doctor import margin, overview, parting, problems, sizes
+from vmha.heartbeat.doctor.cib import Cib
+from vmha.heartbeat.doctor.overview import Overview
+from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.problems import Problem
+from vmha.heartbeat.doctor.unproven import Memory
+from vmha.heartbeat.forecast.failures import time_limit_s
+from vmha.heartbeat.history.alerts import delivery
+from vmha.heartbeat.history.incident import FAILOVER, Incident
+from vmha.heartbeat.history.ledger import Ledger
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records import protection, unproven
+
+READ_S = 120.0  # a minute each for the CIB and the state of a large cluster
+FORECAST_S = 60.0
+
+
+class Status(NamedTuple):
+    """``untested`` are the nodes whose fencing ``vmha setup`` has not proven."""
+
+    overview: Overview
+    failover: Incident | None = None
+    untested: Collection[str] = ()
+
+    @property
+    def problems(self) -> list[Problem]:
+        """Return what needs attention, the most serious first."""
+        return list(problems.of(self.overview))
+
+    @property
+    def warnings(self) -> list[Problem]:
+        """Return what is worth knowing, but leaves the cluster healthy."""
+        return list(problems.warnings(self.overview))
+
+    def as_json(self) -> dict[str, object]:
+        """Return it for programs."""
+        last = self.failover
+        return {
+            **self.overview.as_json(),
+            "failover": last and {"at_s": last.at_s, "sentence": last.sentence},
+            "problems": [problem._asdict() for problem in self.problems],
+        }
+
+
+def status(context: Context, path: str = "", anew: bool = False) -> Iterator[Status]:
+    """Yield the present status each time it is asked for; raises AgentError.
+
+    ``path`` names a cluster file. With ``anew`` the first one waits for a new forecast.
+    """
+    memory = Memory()  # fence devices are not asked each time
+    if anew and margin.place(
+        context.environ
+    ):  # it takes minutes: read again afterwards
+        _overview(context, path, memory, anew)
+        anew = False
+    while True:
+        now = _overview(context, path, memory, anew)
+        failover = None if context.is_saved else Ledger().read().last(FAILOVER)
+        yield Status(now, failover, unproven.nodes())
+        anew = False
+
+
+def _overview(context: Context, path: str, memory: Memory, anew: bool) -> Overview:
+    view = context.view(READ_S)
+    cib, state, votes = Cib(view.document), view.state, view.votes
+    wanted, classes, name = 1, {}, ""
+    if path:
+        from vmha.heartbeat.clusterfile.reading import read
+
+        file = read(path)
+        wanted, name = file.policy.tolerate, file.name
+        classes = {g.name: g.guest_class or "" for g in file.guests}
+    longest_s = time_limit_s(len(cib.nodes), len(cib.guests), max(1, wanted))
+    deadline = context.deadline(longest_s if anew else FORECAST_S)
+    place, progress = margin.place(context.environ), context.forecast_progress
+    survives = margin.of(cib, state, votes, wanted, deadline, place, progress, anew)
+    is_live = not context.is_saved  # this node's files say nothing about a saved CIB
+    outgrown = sizes.look(cib) if is_live else ()
+    survives = survives and survives.unless(sizes.unknown(outgrown))
+    failing = memory.look(Situation(cib, state)) if is_live else []
+    return overview.of(cib, state, survives, classes, failing)._replace(
+        cluster=name or cib.option("cluster-name") or "",
+        protected=protection.of(cib.configuration, protection.read())
+        if is_live
+        else (),
+        alerts=delivery.look(view.document, state, context.environ),
+        outgrown=outgrown,
+        now_s=context.now_s(),
+        parting=parting.of(cib, state, votes),
+        unvoted=votes.unvoted,
+    )

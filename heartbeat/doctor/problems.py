@@ -1,0 +1,192 @@
+"""The problems that ``vmha status`` lists, each with a code and a sentence. Pure.
+
+Guests with the same problem share one entry: there may be hundreds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from vmha.agents.health.node.findings import LEAVE
+from vmha.heartbeat.corosync import qdevice
+from vmha.heartbeat.doctor import sizes
+from vmha.heartbeat.doctor.overview import DOWN, PAUSED, STOPPED, NodeRow, Overview
+from vmha.heartbeat.doctor.unproven import failures
+from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.records.protection import Protection
+from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.times import moment
+
+MAINTAINED = " Work on it has not ended: see vmha maintain or vmha power."
+NO_QUORUM = "No quorum: nothing runs. If other nodes do not come back: vmha unblock."
+
+
+class Problem(NamedTuple):
+    """``subjects`` are all its nodes, guests, devices or folders, however many."""
+
+    code: str
+    text: str
+    subjects: Sequence[str] = ()
+
+
+def of(overview: Overview) -> Iterator[Problem]:
+    """Yield the problems, the most serious first; a healthy cluster has none."""
+    yield from _of_nodes(overview)
+    yield from _of_guests(overview)
+    failing = [(d.answer, d.name) for d in overview.devices if not d.is_well]
+    forms = "Fence device {} fails", "Fence devices {} fail"
+    yield from _grouped("fence-device-fails", failing, *forms)
+    for node in overview.unfenced:
+        yield Problem("no-fence-device", f"Node {node} has no fence device.", [node])
+    if overview.margin is not None and not overview.margin.holds:
+        code = "margin-not-met" if overview.margin.is_current else "forecast-outdated"
+        yield Problem(code, margin_sentence(overview))
+    yield from (Problem("alerts-unsent", text) for text in overview.alerts)
+    yield from of_backups(overview.protected, overview.now_s)
+
+
+def warnings(overview: Overview) -> Iterator[Problem]:
+    """Yield what is worth knowing, but leaves the cluster healthy."""
+    why = (
+        "{} did not answer. Test root's access to libvirt there with vmha check; then "
+        "crm_resource --refresh --resource GUEST looks for a guest on every node"
+    )
+    pairs = [(why.format(start.silent), start.guest) for start in overview.unchecked]
+    how = " started without the check for a second copy"
+    forms = "Guest {} was" + how, "Guests {} were" + how
+    return _grouped("start-unchecked", pairs, *forms)
+
+
+def _of_nodes(overview: Overview) -> Iterator[Problem]:
+    if not overview.has_quorum:
+        yield Problem("no-quorum", NO_QUORUM)
+    if overview.unvoted:
+        text = f"A vote is missing: {qdevice.problem(overview.unvoted)}."
+        yield Problem("vote-missing", text, overview.unvoted)
+    for lost in overview.unproven:
+        lines = " ".join(f"{line.rstrip('.')}." for line in lost.lines())
+        text = (
+            f"{lost.node} is lost, and fencing it {failures(lost.attempts)}. Its "
+            f"guests stay down until it is proven off. {lines}"
+        )
+        yield Problem("fencing-failed", text, [lost.node])
+    for node in overview.nodes:
+        if not node.is_as_wanted:
+            text = f"Node {node.name} is {node.state}.{MAINTAINED * node.is_maintained}"
+            yield Problem("node-not-online", text, [node.name])
+    for node in overview.nodes:
+        if node.is_sick:
+            yield Problem("node-unhealthy", _sickness(node), [node.name])
+
+
+def _sickness(node: NodeRow) -> str:
+    """Say why guests leave a node, or why it gets no new ones."""
+    why = "; ".join(node.health.reasons) or "the node does not show the reason"
+    if node.health.stays:
+        stays = f"but stay, because {node.health.stays}"
+        return f"Guests should leave {node.name}, {stays}: {why}."
+    if node.health.word != LEAVE:
+        return f"Node {node.name} gets no new guests: {why}."
+    guests = "1 guest" if node.leaving == 1 else f"{node.leaving} guests"
+    left = f" {guests} still to move." if node.leaving else ""
+    return f"Guests leave {node.name}: {why}.{left}"
+
+
+def _of_guests(overview: Overview) -> Iterator[Problem]:
+    down = [(g.why, g.name) for g in overview.guests if g.state == DOWN]
+    for group in _grouped("guest-down", down, "Guest {} is down", "Guests {} are down"):
+        yield group._replace(text=f"{group.text} Details: vmha explain GUEST.")
+    paused = [(g.why, g.name) for g in overview.guests if g.state == PAUSED]
+    forms = "Guest {} does not execute", "Guests {} do not execute"
+    yield from _grouped("guest-paused", paused, *forms)
+    for frozen in overview.frozen:
+        text = (
+            f"Guest {frozen.guest} could not be thawed after a backup or snapshot, and "
+            f"may be unable to write: {frozen.remedy}."
+        )
+        yield Problem("guest-frozen", text, [frozen.guest])
+    forms = "Guest {} is held", "Guests {} are held"
+    yield from _grouped("guest-held", overview.banned, *forms)
+    forms = "Guest {} was restarted", "Guests {} were restarted"
+    yield from _grouped("guest-restarted", overview.restarted, *forms)
+    large = [(f"{why}. {sizes.REMEDY}", name) for why, name in overview.outgrown]
+    wrong = "The forecast does not hold for guest"
+    yield from _grouped("guest-outgrown", large, wrong + " {}", wrong + "s {}")
+
+
+def _grouped(
+    code: str, reasons: Iterable[tuple[str, str]], singular: str, plural: str
+) -> Iterator[Problem]:
+    """Yield a problem for each reason, with the names that share it."""
+    groups: dict[str, list[str]] = {}
+    for why, name in reasons:
+        groups.setdefault(why.rstrip("."), []).append(name)
+    for why, names in groups.items():
+        form = plural if names[1:] else singular
+        yield Problem(code, f"{form.format(listed(names))}: {why}.", names)
+
+
+def margin_sentence(overview: Overview) -> str:
+    """Say how many nodes may fail, and how old that forecast is."""
+    margin = overview.margin
+    if margin is None:
+        return ""
+    text = f"{margin.text[:1].upper()}{margin.text[1:]}"
+    if margin.holds and margin.tolerates:
+        nodes = "one node" if margin.tolerates == 1 else f"{margin.tolerates} nodes"
+        count = sum(guest.state != STOPPED for guest in overview.guests)
+        few = {1: "the guest", 2: "both guests"}
+        guests = few.get(count, f"all {count} guests")
+        text = f"Any {nodes} may fail; {guests} would run again"
+    if margin.age_s < 1 or not margin.is_current:
+        return f"{text}."
+    return f"{text}. (forecast of {duration(round(margin.age_s))} ago, still valid)"
+
+
+def of_backups(guests: Sequence[Protection], now_s: float) -> Iterator[Problem]:
+    """Yield backups that cannot be judged, or are missing, too old or damaged."""
+    unread = {g.backup.folder: g.place for g in guests if g.is_unread(now_s)}
+    for folder, place in unread.items():
+        since = f" since {moment(place.tried_s)}" if place.tried_s else " yet"
+        text = (
+            f"This node cannot read backups: {place.problem.rstrip('.')}."
+            if place.problem
+            else f"This node has not looked at the backups in {folder}{since}: "
+            "systemctl status vmha-ledger.timer."
+        )
+        yield Problem("backup-unread", text, [folder])
+    if unknown := [g.guest for g in guests if g.newest.is_unknown]:
+        text = (
+            f"This node cannot tell which backups belong to {listed(unknown)}: it "
+            "cannot read the definition."
+        )
+        yield Problem("backup-owner-unknown", text, unknown)
+    known = [g for g in guests if g.place.read_s and not g.newest.is_unknown]
+    if missing := [g.guest for g in known if not g.newest.at_s]:
+        text = f"No verified backup yet: {listed(missing)}."
+        yield Problem("backup-missing", text, missing)
+    late = {g.guest: g.newest.at_s for g in known if g.newest.at_s and g.is_late(now_s)}
+    if late:
+        text = f"The newest verified backup is too old: {_ages(late, now_s)}."
+        yield Problem("backup-old", text, list(late))
+    late = {g.guest: g.newest.offsite_at_s for g in known if g.is_late_offsite(now_s)}
+    if late:
+        text = f"The newest off-site backup is too old: {_ages(late, now_s)}."
+        yield Problem("offsite-old", text, list(late))
+    if damaged := [g.guest for g in known if g.newest.damaged]:
+        text = f"Damaged backups: {listed(damaged)}. See vmha backup list {damaged[0]}."
+        yield Problem("backup-damaged", text, damaged)
+    if invalid := {g.guest: ", ".join(g.invalid) for g in guests if g.invalid}:
+        settings = listed([f"{guest} ({pairs})" for guest, pairs in invalid.items()])
+        text = f"No backup expires while a setting is invalid: {settings}."
+        yield Problem("backup-setting-invalid", text, list(invalid))
+
+
+def _ages(moments: dict[str, float], now_s: float) -> str:
+    """Name the guests with the ages of their backups, the oldest first."""
+    ages = [
+        f"{guest} ({duration(now_s - at_s) if at_s else 'none'})"
+        for guest, at_s in sorted(moments.items(), key=lambda pair: pair[1])
+    ]
+    return listed(ages)
