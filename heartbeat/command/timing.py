@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import amounts
+from vmha.heartbeat.command import amounts, terminal
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -34,7 +33,6 @@ EXAMPLES = """\
   vmha timing --load --seconds 86400"""
 
 SECONDS = 20.0
-LONGEST_S = 7 * 86400.0
 
 LIMITS = {
     "down": "Corosync lost a link of {node} meanwhile (journalctl -u corosync). Find "
@@ -84,37 +82,18 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Measure, show the recommendation, and say if the running setting is too short."""
-    from vmha.heartbeat.timing import measurement
-    from vmha.heartbeat.timing.advice import advise, is_too_short
+    from vmha.heartbeat.api import timing
 
-    seconds = arguments.seconds
-    longest_s = measurement.PORTION_S if arguments.this_node else LONGEST_S
-    if not 1 <= seconds <= longest_s:
-        sentence = f"--seconds is a number from 1 to {longest_s:.0f}"
-        raise BadUsage(sentence, "--seconds")
-    environ = streams.environ
+    context, seconds = terminal.context(arguments, streams), arguments.seconds
     if arguments.this_node:
-        own = measurement.of_this_node(seconds, arguments.load, (), environ)
-        streams.json(measurement.as_json(own))
+        streams.json(timing.of_this_node(context, seconds, arguments.load))
         return 0
-    streams.progress(f"measuring for {duration(seconds, exact=True)}")
-    answers = measurement.of_all_nodes(seconds, arguments.load, environ)
-    if not answers.measured:
-        raise _unmeasured(answers)
-    advice = advise(answers.measured, seconds, answers.unasked)
-    too_short = is_too_short(answers.measured, advice.silence_ms)
+    advice, answers, too_short = timing.timing(context, seconds, arguments.load)
     if arguments.json:
         streams.json(_as_json(advice, answers, seconds, too_short))
     else:
         _show(advice, answers, seconds, too_short, streams)
     return 1 if too_short else 0
-
-
-def _unmeasured(answers: Answers) -> Exception:
-    from vmha.agents.protocol.errors import Refused
-
-    node, reason = min(answers.unasked.items())
-    return Refused(f"no node could be measured; {node}: {reason}")
 
 
 def _running(answers: Answers) -> Measured:

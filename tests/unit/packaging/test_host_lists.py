@@ -12,8 +12,8 @@ import pytest
 from lab.clusters.handmade import device, document, element
 from lxml import etree
 
-from vmha.heartbeat.command.retyping import Refusal
-from vmha.heartbeat.command.switch import planned
+from vmha.heartbeat.switch.agents import Unfit
+from vmha.heartbeat.switch.plan import planned
 
 PACKAGING = Path(__file__).resolve().parents[3] / "packaging"
 AWAY = element("rsc_location", id="r", rsc="ilo", node="alpha", score="-INFINITY")
@@ -66,7 +66,7 @@ def test_a_device_of_unknown_owner_is_not_switched(
     parameters: dict[str, str], has_rule: bool
 ) -> None:
     configured = cib("fence_ipmilan", parameters, has_rule)
-    with pytest.raises(Refusal, match="pcmk_host_list"):
+    with pytest.raises(Unfit, match="pcmk_host_list"):
         planned(configured, ["ilo"], False)
 
 

@@ -9,14 +9,32 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Mapping
+from typing import NamedTuple
 from xml.etree import ElementTree
+
+from vmha.heartbeat.text.record import Record
 
 COMMAND_S = 60
 WHERE_S = 20
 HOST_LIST = "pcmk_host_list"
 
 
-class Refusal(Exception):
+class Journal(NamedTuple):
+    """Maintenance mode before a switch, and each resource's agent and nodes."""
+
+    maintenance: str
+    agents: Mapping[str, str]
+    nodes: Mapping[str, tuple[str, ...]]
+
+
+PROPERTY = "vmha-switch"
+FORMAT = Record(
+    "switch", Journal, remedy="check the agents by hand, then end maintenance mode"
+)
+
+
+class Unfit(Exception):
     """The resource cannot be switched; nothing was changed. The text says why."""
 
 
@@ -56,7 +74,10 @@ def carry_out(wanted: list[tuple[Resource, str]]) -> None:
     if not wanted:
         return
     before = {resource.name: whereabouts(resource) for resource, _ in wanted}
-    former = maintenance()
+    former = option("maintenance-mode")
+    agents = {resource.name: resource.agent for resource, _ in wanted}
+    journal = Journal(former, agents, {n: tuple(sorted(before[n])) for n in agents})
+    tool("crm_attribute", f"--name={PROPERTY}", f"--update={FORMAT.text(journal)}")
     tool("crm_attribute", "--name=maintenance-mode", "--update=true")
     changed: list[Resource] = []
     try:
@@ -81,6 +102,24 @@ def carry_out(wanted: list[tuple[Resource, str]]) -> None:
         raise Afterwards(str(failure)) from failure
 
 
+def interrupted() -> Journal | None:
+    """Return the journal of a switch that has left maintenance mode on."""
+    text = option(PROPERTY)
+    is_open = text and option("maintenance-mode") == "true"
+    return FORMAT.read(text, f"the property {PROPERTY}") if is_open else None
+
+
+def undo(journal: Journal) -> None:
+    """Put the agents and maintenance mode back; raises Failure."""
+    primitives = query().iterfind("configuration/resources//primitive")
+    resources = [Resource(p) for p in primitives if p.get("id") in journal.agents]
+    for resource in resources:
+        resource.agent = journal.agents[resource.name]
+    before = {name: set(nodes) for name, nodes in journal.nodes.items()}
+    put_back(resources, before, "the switch was interrupted")
+    leave_maintenance(journal.maintenance)
+
+
 def put_back(changed: list[Resource], before: dict[str, set[str]], why: str) -> None:
     """Give the resources their former types; raises Failure where that fails.
 
@@ -103,24 +142,23 @@ def leave_maintenance(former: str) -> None:
     """Set maintenance-mode as it was, or remove it where it was not set."""
     value = f"--update={former}" if former else "--delete"
     tool("crm_attribute", "--name=maintenance-mode", value)
+    tool("crm_attribute", f"--name={PROPERTY}", "--delete")
 
 
-def maintenance() -> str:
-    """Return maintenance-mode as it is set, "" where it is not."""
-    pairs = query().iterfind(
-        "configuration/crm_config//nvpair[@name='maintenance-mode']"
-    )
+def option(name: str) -> str:
+    """Return a property of the cluster as it is set, "" where it is not."""
+    pairs = query().iterfind(f"configuration/crm_config//nvpair[@name='{name}']")
     return next((str(pair.get("value")) for pair in pairs), "")
 
 
 def whereabouts(resource: Resource) -> set[str]:
-    """Return the nodes on which a resource runs well; raises Refusal if it does not."""
+    """Return the nodes on which a resource runs well; raises Unfit if it does not."""
     entry = shown(resource)
     if entry is None:
-        raise Refusal(f"crm_mon does not show {resource.name}")
+        raise Unfit(f"crm_mon does not show {resource.name}")
     config = resource.given.get("config", "")
     if config and not os.access(config, os.R_OK):
-        raise Refusal(
+        raise Unfit(
             f"{resource.name}: config {config} cannot be read on this node; every "
             "node must have it, otherwise a running guest may count as stopped"
         )
@@ -128,21 +166,19 @@ def whereabouts(resource: Resource) -> set[str]:
         key for key in ("failed", "blocked", "orphaned") if entry.get(key) == "true"
     ]
     if flaws:
-        raise Refusal(
-            f"{resource.name} is {flaws[0]}: correct that first (crm_resource)"
-        )
+        raise Unfit(f"{resource.name} is {flaws[0]}: correct that first (crm_resource)")
     if entry.get("managed") == "false":
-        raise Refusal(
+        raise Unfit(
             f"{resource.name} is unmanaged: its real state may differ from the one "
             "shown"
         )
     if failures(resource):
-        raise Refusal(
+        raise Unfit(
             f"{resource.name} has failed actions: crm_resource --refresh "
             f"--resource {resource.name} first"
         )
     if entry.get("pending"):
-        raise Refusal(
+        raise Unfit(
             f"{resource.name} is {entry.get('pending')}: wait until that has finished"
         )
     return {str(node.get("name")) for node in entry.iterfind("node")}

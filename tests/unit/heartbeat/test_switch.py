@@ -6,7 +6,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 import pytest
 
-from vmha.heartbeat.command import retyping
+from vmha.heartbeat.switch import agents
 
 
 @pytest.mark.parametrize(
@@ -18,9 +18,9 @@ def test_the_failure_names_what_differs(
 ) -> None:
     entry = Element("resource", resource_agent=agent)
     SubElement(entry, "node", name=node)
-    monkeypatch.setattr(retyping, "shown", lambda _: entry)
-    monkeypatch.setattr(retyping, "WHERE_S", -1)
-    web = retyping.Resource(Element("primitive", id="web"))
+    monkeypatch.setattr(agents, "shown", lambda _: entry)
+    monkeypatch.setattr(agents, "WHERE_S", -1)
+    web = agents.Resource(Element("primitive", id="web"))
 
-    with pytest.raises(retyping.Failure, match=said):
-        retyping.confirm(web, "ocf:a:New", {"n1"})
+    with pytest.raises(agents.Failure, match=said):
+        agents.confirm(web, "ocf:a:New", {"n1"})
