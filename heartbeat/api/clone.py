@@ -95,10 +95,7 @@ class Clone(Operation[Newcomer, CloneResult]):
             copy = selection.named_backup(store, *self.wanted)
         view = context.view(FORECAST_S)
         new = register.planned(view.cib, store, copy, self.options, self.is_clone)
-
-        def progress(done: int, count: int) -> None:
-            context.progress(f"{ASKING}: {done} of {count} failures")
-
+        progress = context.forecast_progress
         context.progress(ASKING)
         then = view.forecast.of(resource.added(view.document, copy.guest, new.wanted))
         against = objections(view.forecast, then, name, progress=progress)

@@ -10,7 +10,7 @@ from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.doctor import unproven
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.down import why_down
-from vmha.heartbeat.doctor.placement import Situation, why_here
+from vmha.heartbeat.doctor.placement import ObservedPlacement, why_here
 from vmha.heartbeat.doctor.restarts import why_restarted
 from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.forecast.scheduler import decide
@@ -38,12 +38,12 @@ def explain(context: Context, name: str) -> tuple[Explanation, Sequence[Unproven
     deadline = context.deadline(ANSWERS_S)
     cib = Cib(context.cluster.read(deadline))
     scores = decide(cib.root, deadline).scores
-    now = Situation(cib, context.state(deadline), scores)
+    now = ObservedPlacement(cib, context.state(deadline), scores)
     guest = _guest(name, cib.guests)
     return explanation(guest, now), () if context.is_saved else unproven.look(now)
 
 
-def explanation(guest: Resource, now: Situation) -> Explanation:
+def explanation(guest: Resource, now: ObservedPlacement) -> Explanation:
     """Explain a guest from what was read; pure."""
     node = now.where(guest.id)
     was_on = now.observed.where(guest.id)  # may still run where nobody can look

@@ -14,10 +14,10 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster import pauses
 from vmha.heartbeat.doctor.cib import Cib
-from vmha.heartbeat.history import keeping
-from vmha.heartbeat.history.keeping import Seen
+from vmha.heartbeat.history import recorder
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.history.metrics import DOWN, RUNNING, SILENT, Facts, text
+from vmha.heartbeat.history.recorder import Observation
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.protection import Protection
@@ -63,14 +63,14 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
     ledger, deadline, now_s = Ledger(), context.deadline(ANSWERS_S), context.now_s()
     try:
         cib = context.tools.read(deadline.part(OF_CIB_S))
-        seen = keeping.see(cib, context.tools.node_name(deadline.part(OF_CIB_S)))
+        seen = recorder.see(cib, context.tools.node_name(deadline.part(OF_CIB_S)))
     except AgentError as silence:
         is_silent = isinstance(silence, Unreachable)
         state = SILENT if is_silent else DOWN
         return Facts(now_s, state, ledger.read(), copied_s=ledger.copied_s())
     try:
         if is_kept:
-            keeping.keep(ledger, seen, context.environ, deadline, now_s)
+            recorder.keep(ledger, seen, context.environ, deadline, now_s)
         if is_kept and seen.is_dc:
             note_margin(context, ledger, cib, seen)
     except OSError as error:
@@ -117,7 +117,7 @@ def _protected(
 
 
 def note_margin(
-    context: Context, ledger: Ledger, known: Configuration, seen: Seen
+    context: Context, ledger: Ledger, known: Configuration, seen: Observation
 ) -> None:
     """Note how many nodes may fail, if it may have changed or an hour is over.
 

@@ -40,8 +40,8 @@ def node_events(
 
 def node_ledger(context: Context, lines: Sequence[str]) -> list[str]:
     """Add another node's lines to the ledger, and return all that this node has."""
-    from vmha.heartbeat.history.keeping import exchanged
     from vmha.heartbeat.history.ledger import Ledger
+    from vmha.heartbeat.history.recorder import exchanged
 
     try:
         return list(exchanged(Ledger(), lines, context.now_s()))

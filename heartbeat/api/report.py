@@ -14,7 +14,7 @@ from vmha.heartbeat.doctor.overview import DOWN, STOPPED, Overview
 from vmha.heartbeat.doctor.source import Request, gather
 from vmha.heartbeat.history import sla
 from vmha.heartbeat.history.ledger import Ledger
-from vmha.heartbeat.history.report.answer import Answer, answer
+from vmha.heartbeat.history.report.answer import SafetyVerdict, answer
 from vmha.heartbeat.history.report.contents import Contents, Device, Finding, Server
 from vmha.heartbeat.history.report.page import page
 from vmha.heartbeat.operation.context import Context
@@ -23,7 +23,7 @@ from vmha.heartbeat.operation.errors import CannotDo
 
 def report(
     context: Context, path: str, output: str, days: float, target: float
-) -> Answer:
+) -> SafetyVerdict:
     """Write the page, and return its verdict; ``path`` may name a cluster file."""
     overview = next(status(context, path)).overview
     findings, unknown = _examined(context, path)

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from vmha.heartbeat.doctor import margin, overview, parting, problems, sizes
+from vmha.heartbeat.doctor import margin, overview, problems, sizes, tiebreak
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.overview import Overview
-from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.placement import ObservedPlacement
 from vmha.heartbeat.doctor.problems import Problem
 from vmha.heartbeat.doctor.unproven import Memory
 from vmha.heartbeat.forecast.failures import time_limit_s
@@ -87,7 +87,7 @@ def _overview(context: Context, path: str, memory: Memory, anew: bool) -> Overvi
     is_live = not context.is_saved  # this node's files say nothing about a saved CIB
     outgrown = sizes.look(cib) if is_live else ()
     survives = survives and survives.unless(sizes.unknown(outgrown))
-    failing = memory.look(Situation(cib, state)) if is_live else []
+    failing = memory.look(ObservedPlacement(cib, state)) if is_live else []
     return overview.of(cib, state, survives, classes, failing)._replace(
         cluster=name or cib.option("cluster-name") or "",
         protected=protection.of(cib.configuration, protection.read())
@@ -96,6 +96,6 @@ def _overview(context: Context, path: str, memory: Memory, anew: bool) -> Overvi
         alerts=delivery.look(view.document, state, context.environ),
         outgrown=outgrown,
         now_s=context.now_s(),
-        parting=parting.of(cib, state, votes),
+        parting=tiebreak.of(cib, state, votes),
         unvoted=votes.unvoted,
     )

@@ -55,14 +55,14 @@ def add(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Look, show, and return the exit code for a monitoring system."""
     from vmha.heartbeat.api.check import check
-    from vmha.heartbeat.doctor import shown
+    from vmha.heartbeat.doctor import output
     from vmha.heartbeat.doctor.source import Request
 
     if arguments.list:
         if arguments.json:
-            streams.json(shown.catalogue_json())
+            streams.json(output.catalogue_json())
         else:
-            for line in shown.listed(streams.width):
+            for line in output.listed(streams.width):
                 streams.line(line)
         return 0
     request = Request(
@@ -81,8 +81,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.say(f"vmha check: {problem}")
         return UNKNOWN  # monitoring must not read "critical" where nothing was seen
     if arguments.json:
-        streams.json(shown.as_json(report))
+        streams.json(output.as_json(report))
     else:
-        for line in shown.text(report, evidence, streams.width):
+        for line in output.text(report, evidence, streams.width):
             streams.line(line)
     return report.exit_code

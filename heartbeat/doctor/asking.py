@@ -40,7 +40,7 @@ def ask(nodes: Sequence[str], own: str, environ: Mapping[str, str]) -> Answers:
     questions = {
         node: partial(_own, node, deadline)
         if node == own
-        else partial(_other, node, dict(environ), deadline)
+        else partial(_other, node, remote.Nodes(own, environ), deadline)
         for node in nodes
     }
     answers = together(questions, deadline)
@@ -71,9 +71,9 @@ def _own(node: str, deadline: Deadline) -> Facts:
     return _timed(Facts(node, answer), began_s)
 
 
-def _other(node: str, environ: Mapping[str, str], deadline: Deadline) -> Facts:
+def _other(node: str, nodes: remote.Nodes, deadline: Deadline) -> Facts:
     began_s = time.time()
-    said = remote.vmha(node, "node-facts --json", environ, deadline)
+    said = nodes.call(node, ["node-facts", "--json"], deadline).stdout
     return _timed(read(said, node), began_s)
 
 

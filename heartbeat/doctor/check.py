@@ -51,8 +51,8 @@ class Unknown(NamedTuple):
     reason: str
 
 
-Answer = Union[Finding, Unknown]
-Look = Callable[["Evidence"], Iterable[Answer]]
+CheckResult = Union[Finding, Unknown]
+Look = Callable[["Evidence"], Iterable[CheckResult]]
 
 
 @dataclass(frozen=True)

@@ -14,13 +14,13 @@ from lxml import etree
 from vmha.agents.cib import is_true, number
 from vmha.heartbeat.doctor import devices, unproven
 from vmha.heartbeat.doctor.cib import Resource
-from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.placement import ObservedPlacement
 from vmha.heartbeat.render import marks
 
 STOPPED = "stopped"
 
 
-def why_down(guest: Resource, now: Situation) -> str:
+def why_down(guest: Resource, now: ObservedPlacement) -> str:
     """Return the reason why a guest runs nowhere."""
     for reason in _REASONS:
         found = reason(guest, now)
@@ -35,7 +35,7 @@ def why_down(guest: Resource, now: Situation) -> str:
     return f"it can run on {free}, and the cluster may be about to start it"
 
 
-def is_stopped(guest: Resource, now: Situation) -> bool:
+def is_stopped(guest: Resource, now: ObservedPlacement) -> bool:
     """Return whether a guest is meant to be down, by its own or the default role."""
     default = now.cib.resource_defaults.get("target-role", "")
     role = guest.meta.get("target-role", default).lower()
@@ -54,18 +54,18 @@ def why_held(guest: Resource) -> str:
     )
 
 
-def _of_exchange(guest: Resource, _: Situation) -> str:
+def _of_exchange(guest: Resource, _: ObservedPlacement) -> str:
     return why_held(guest)
 
 
-def _of_role(guest: Resource, now: Situation) -> str:
+def _of_role(guest: Resource, now: ObservedPlacement) -> str:
     if not is_stopped(guest, now):
         return ""
     whose = "its" if "target-role" in guest.meta else "the default"
     return f"{whose} target-role is Stopped"
 
 
-def _of_all(guest: Resource, now: Situation) -> str:
+def _of_all(guest: Resource, now: ObservedPlacement) -> str:
     """Say what stops, or leaves alone, everything."""
     state = now.observed.resources.get(guest.id)
     if is_true(now.cib.option("stop-all-resources")):
@@ -80,7 +80,7 @@ def _of_all(guest: Resource, now: Situation) -> str:
     return ""
 
 
-def _of_lost_nodes(guest: Resource, now: Situation) -> str:
+def _of_lost_nodes(guest: Resource, now: ObservedPlacement) -> str:
     """Say that Pacemaker waits for the proof that a failed node is off.
 
     A guest that was there is not started elsewhere before; neither is any other, since
@@ -108,7 +108,7 @@ def _of_lost_nodes(guest: Resource, now: Situation) -> str:
     return f"{text}; the cluster is fencing it"
 
 
-def _of_operations(guest: Resource, now: Situation) -> str:
+def _of_operations(guest: Resource, now: ObservedPlacement) -> str:
     state = now.observed.resources.get(guest.id)
     if state is not None and state.is_blocked:
         return (
@@ -120,7 +120,7 @@ def _of_operations(guest: Resource, now: Situation) -> str:
     return ""
 
 
-def _of_tickets(guest: Resource, now: Situation) -> str:
+def _of_tickets(guest: Resource, now: ObservedPlacement) -> str:
     granted = {
         one.get("id")
         for one in now.cib.root.iterfind("status/tickets/ticket_state")
@@ -133,7 +133,7 @@ def _of_tickets(guest: Resource, now: Situation) -> str:
     return ""
 
 
-def _of_orders(guest: Resource, now: Situation) -> str:
+def _of_orders(guest: Resource, now: ObservedPlacement) -> str:
     """Name the first resource that must run before the guest and does not."""
     own = _owners(guest, now)
     for order in now.cib.constraints("rsc_order"):
@@ -167,19 +167,19 @@ def _before(order: etree._Element, own: set[str]) -> Iterator[str]:
         earlier = names
 
 
-def _owners(guest: Resource, now: Situation) -> set[str]:
+def _owners(guest: Resource, now: ObservedPlacement) -> set[str]:
     """Return the guest's id and those of what it stands in."""
     outer = now.cib.configuration.outer(guest.id)
     return {guest.id, *(str(one.get("id")) for one in outer)}
 
 
-def _runs(name: str, now: Situation) -> bool:
+def _runs(name: str, now: ObservedPlacement) -> bool:
     """Return whether a resource runs; one that is not there is not waited for."""
     inside = now.cib.configuration.within(name)
     return not inside or all(now.places(one) for one in inside)
 
 
-_REASONS: tuple[Callable[[Resource, Situation], str], ...] = (
+_REASONS: tuple[Callable[[Resource, ObservedPlacement], str], ...] = (
     _of_exchange,
     _of_role,
     _of_all,

@@ -18,9 +18,9 @@ from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.down import is_stopped, why_down, why_held
 from vmha.heartbeat.doctor.frozen import FrozenGuest
 from vmha.heartbeat.doctor.margin import Margin
-from vmha.heartbeat.doctor.parting import Parting
-from vmha.heartbeat.doctor.placement import Situation, why_here
+from vmha.heartbeat.doctor.placement import ObservedPlacement, why_here
 from vmha.heartbeat.doctor.restarts import why_restarted
+from vmha.heartbeat.doctor.tiebreak import Parting
 from vmha.heartbeat.doctor.unchecked import UncheckedStart
 from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
@@ -183,7 +183,7 @@ def of(
     unproven: Sequence[Unproven] = (),
 ) -> Overview:
     """Put the overview together; ``classes`` names guests' classes where known."""
-    now = Situation(cib, observed)
+    now = ObservedPlacement(cib, observed)
     rows = [_device(device, observed) for device in cib.devices]
     covered = {target for row in rows for target in row.targets}
     tells_itself = any(devices.targets(d) is None for d in cib.devices)
@@ -218,7 +218,7 @@ def of(
     )
 
 
-def _node(name: str, now: Situation) -> NodeRow:
+def _node(name: str, now: ObservedPlacement) -> NodeRow:
     offered = now.cib.configuration.capacity(name)
     memory = now.rules.memory_name
     guests = [g for g in now.cib.guests if now.observed.where(g.id) == name]
@@ -242,7 +242,7 @@ def _node(name: str, now: Situation) -> NodeRow:
 
 def _guest(
     guest: Resource,
-    now: Situation,
+    now: ObservedPlacement,
     guest_class: str,
     pause: pauses.Pause | None,
     is_former: bool,

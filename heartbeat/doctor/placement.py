@@ -12,7 +12,7 @@ from vmha.heartbeat.forecast import obstacles
 from vmha.heartbeat.forecast.obstacles import Scores
 
 
-class Situation(obstacles.Situation):
+class ObservedPlacement(obstacles.ClusterPlacement):
     """The configuration and what the cluster makes of it, by crm_mon."""
 
     def __init__(
@@ -38,7 +38,7 @@ class Situation(obstacles.Situation):
         return None if node in self.lost else node
 
 
-def why_here(guest: str, node: str, now: Situation) -> str:
+def why_here(guest: str, node: str, now: ObservedPlacement) -> str:
     """Return the reason why a guest is on the node where it runs.
 
     Who put it there, a person, a failover or a free place, is not written anywhere.

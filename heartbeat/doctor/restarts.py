@@ -7,12 +7,12 @@ remains, until it expires or is removed. For a migration the CIB has no exit rea
 
 from __future__ import annotations
 
-from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.placement import ObservedPlacement
 
 MIGRATIONS = {"migrate_to": "from", "migrate_from": "to"}
 
 
-def why_restarted(guest: str, now: Situation) -> str:
+def why_restarted(guest: str, now: ObservedPlacement) -> str:
     """Return the failed migration after which the guest runs again, "" without one."""
     state = now.observed.resources.get(guest)
     if state is None or state.is_failed or state.pending or not now.where(guest):

@@ -16,7 +16,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.doctor import devices
 from vmha.heartbeat.doctor.cib import Resource
-from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.placement import ObservedPlacement
 
 ANSWERS_S = 15.0
 AGAIN_S = 60.0
@@ -53,7 +53,7 @@ def remedy(node: str) -> str:
     )
 
 
-def attempts(node: str, now: Situation) -> int:
+def attempts(node: str, now: ObservedPlacement) -> int:
     """Return how often a node's fencing has failed since one that succeeded."""
     count = 0
     for event in now.observed.fencings:  # the newest first
@@ -63,7 +63,7 @@ def attempts(node: str, now: Situation) -> int:
     return count
 
 
-def look(now: Situation, timeout_s: float = ANSWERS_S) -> list[Unproven]:
+def look(now: ObservedPlacement, timeout_s: float = ANSWERS_S) -> list[Unproven]:
     """Return the lost nodes whose fencing has failed; their devices are asked."""
     failing = {node: attempts(node, now) for node in now.lost}
     failing = {node: count for node, count in failing.items() if count}
@@ -104,7 +104,7 @@ class Memory:
         self._found: list[Unproven] = []
         self._until = Deadline(0.0)
 
-    def look(self, now: Situation) -> list[Unproven]:
+    def look(self, now: ObservedPlacement) -> list[Unproven]:
         """Return what ``look`` does, with the attempts as they are now."""
         lost = {one.node for one in self._found} & set(now.lost)
         if not lost or self._until.expired():

@@ -21,7 +21,7 @@ from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import changes, fencing, notes, reasons
 from vmha.heartbeat.forecast.guests import CPU, meant_to_run, memory_name
 from vmha.heartbeat.forecast.notes import Note
-from vmha.heartbeat.forecast.obstacles import DEFAULT, Rules, Situation
+from vmha.heartbeat.forecast.obstacles import DEFAULT, ClusterPlacement, Rules
 from vmha.heartbeat.forecast.outcome import (
     Free,
     Moved,
@@ -227,7 +227,9 @@ class Forecast:
 
     def outcome(self, decision: Decision, lost: tuple[str, ...] = ()) -> Outcome:
         """Return a decision in terms of guests; ``lost`` nodes give theirs away."""
-        then = Situation(self._rules, decision.nodes, decision.after, decision.scores)
+        then = ClusterPlacement(
+            self._rules, decision.nodes, decision.after, decision.scores
+        )
         unfenced = {
             node
             for node in lost
@@ -261,7 +263,11 @@ class Forecast:
         return found._replace(preempted=tuple(gone))
 
     def _why_down(
-        self, name: str, decision: Decision, then: Situation, lost: Collection[str]
+        self,
+        name: str,
+        decision: Decision,
+        then: ClusterPlacement,
+        lost: Collection[str],
     ) -> Reason:
         if not self.guests[name].is_managed:
             return reasons.not_ha()

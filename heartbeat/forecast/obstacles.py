@@ -105,7 +105,7 @@ class Rules:
         return min(INFINITY, sum(mine))
 
 
-class Situation:
+class ClusterPlacement:
     """Where everything runs, in a cluster with these rules.
 
     ``nodes`` has a word for each member; only those that are "online" take resources.

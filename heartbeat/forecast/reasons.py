@@ -17,7 +17,7 @@ from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.forecast.obstacles import Situation
+    from vmha.heartbeat.forecast.obstacles import ClusterPlacement
     from vmha.heartbeat.forecast.scheduler import Decision
 
 CAPACITY = "capacity"
@@ -79,7 +79,7 @@ def no_fencing(node: str) -> Reason:
     )
 
 
-def why_down(name: str, decision: Decision, then: Situation) -> Reason:
+def why_down(name: str, decision: Decision, then: ClusterPlacement) -> Reason:
     """Return why Pacemaker leaves a guest down; ``then`` is the cluster afterwards."""
     cib = then.rules.cib
     if is_true(cib.options.get("stop-all-resources")):
@@ -112,7 +112,7 @@ def why_down(name: str, decision: Decision, then: Situation) -> Reason:
     return Reason(RULE, f"Pacemaker's scheduler does not start it on any node ({why}).")
 
 
-def _capacity(name: str, allowed: list[str], then: Situation) -> str:
+def _capacity(name: str, allowed: list[str], then: ClusterPlacement) -> str:
     """Say what a guest needs, and the most that is free where it may run."""
     needs = then.rules.utilization[name]
     memory = then.rules.memory_name

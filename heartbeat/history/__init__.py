@@ -8,8 +8,8 @@
 - ``failover``  the loss of a node, with its stages and its cause
 - ``wording``   names, times and causes in words
 
-- ``keeping``   what is done each minute: the ledger's lines, kept on every node
-- ``ledger``    their files; ``book`` reads them together, ``recent`` asks for news
+- ``recorder``  what is done each minute: the ledger's lines, kept on every node
+- ``ledger``    their files; ``entries`` reads them together, ``recent`` asks for news
 - ``sla``       seconds of outage against what is allowed; ``spans`` does the sums
 - ``proofs``    when fencing last switched a node off
 - ``report``    one page for the person who pays

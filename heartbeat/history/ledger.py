@@ -2,8 +2,8 @@
 
 Every node has all of them, so that no node's loss takes a line away. Lines are only
 appended; the oldest are deleted when a file has twice the size that is read. Called
-each minute by ``keeping``, and by whatever shows outages; ``book`` knows what the lines
-mean.
+each minute by ``recorder``, and by whatever shows outages; ``entries`` knows what the
+lines mean.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator
 
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
-from vmha.heartbeat.history import book
-from vmha.heartbeat.history.book import Book, Line
+from vmha.heartbeat.history import entries
+from vmha.heartbeat.history.entries import Book, Line
 from vmha.heartbeat.records.event import AGENT, ALIVE, Event
 from vmha.heartbeat.text.record import Record
 
@@ -44,7 +44,7 @@ class Ledger:
         if isinstance(began_s, float) and isinstance(last_s, float):
             span = began_s, last_s + GAP_S  # the next look is due by then
             lines.append(Line(last_s, str(notes.get("own")), watched=span))
-        return book.read(lines)._replace(unreadable=unreadable)
+        return entries.read(lines)._replace(unreadable=unreadable)
 
     def signs(self, since_s: float) -> list[Event]:
         """Return when nodes were known to run; a power cut leaves no other time."""
@@ -60,14 +60,14 @@ class Ledger:
             where = f"a line of {os.path.join(self._folder, name)}"
             for text in self._lines(name, MOST_BYTES):
                 try:
-                    lines.append(book.FORMAT.read(text, where))
+                    lines.append(entries.FORMAT.read(text, where))
                 except BadRecord as error:
                     unreadable[str(error)] = error
         return lines, tuple(unreadable.values())
 
     def write(self, lines: Iterable[Line]) -> None:
         """Append lines; raises OSError."""
-        self.take(book.written(line) for line in lines)
+        self.take(entries.written(line) for line in lines)
 
     def texts(self) -> Iterator[str]:
         """Yield the lines of all nodes as they stand in the files."""
@@ -136,7 +136,7 @@ class Ledger:
     # What this node remembers for itself
 
     def remembered(self) -> dict[str, object]:
-        """Return what ``keeping`` has noted at its last look."""
+        """Return what ``recorder`` has noted at its last look."""
         return NOTES.cached(os.path.join(self._folder, LOOKED)) or {}
 
     def remember(self, notes: dict[str, object]) -> None:
@@ -162,7 +162,7 @@ class Ledger:
 def _writer(text: str) -> str:
     """Return the node that wrote a line, or NEWER, or "" if it is damaged."""
     try:
-        return book.FORMAT.read(text, "").by
+        return entries.FORMAT.read(text, "").by
     except Newer:
         return NEWER
     except Damaged:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from vmha.agents.health.node.findings import CODES, VERDICTS
 from vmha.agents.health.node.published import Health
 from vmha.heartbeat.history import sla
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import DRILL, FAILOVER, milestones
 from vmha.heartbeat.history.proofs import proven
 from vmha.heartbeat.records.event import DRILLED

@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import PLANNED, Outage
 from vmha.heartbeat.history.spans import Span, joined, length_s, within, without
 

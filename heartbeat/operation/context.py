@@ -1,6 +1,7 @@
 """Everything that a request may touch: the cluster, its nodes, the clock, the caller.
 
 The command makes one for each run. A test gives a subclass whose cluster is a fake.
+Timers and node-* calls make one too, so what they do not need is imported late.
 """
 
 from __future__ import annotations
@@ -14,13 +15,9 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import events as history
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import observed, sleepers
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operation.events import NOTICE, PROGRESS, STAGE, WORKING, Event
-from vmha.heartbeat.operation.view import ClusterView
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -30,6 +27,8 @@ if TYPE_CHECKING:
 
     from vmha.heartbeat.cluster.observed import Observed
     from vmha.heartbeat.corosync.quorum import Quorum
+    from vmha.heartbeat.operation.claim import Terms
+    from vmha.heartbeat.operation.view import ClusterView
 
 ANSWERS_S = 30.0
 
@@ -67,14 +66,21 @@ class Context:
 
     def state(self, deadline: Deadline) -> Observed:
         """Return Pacemaker's state alone, for a caller that waits for a change."""
+        from vmha.heartbeat.cluster import observed
+
         return observed.look(deadline, self.environ)
 
     def votes(self, cib: Configuration, deadline: Deadline) -> Quorum:
         """Return Corosync's votes for this cluster."""
+        from vmha.heartbeat.corosync import qdevice
+
         return qdevice.own_quorum(deadline, {*cib.members} if self.is_saved else None)
 
     def view(self, limit_s: float = ANSWERS_S) -> ClusterView:
         """Read the cluster anew; the limit includes the view's forecasts."""
+        from vmha.heartbeat.cluster import sleepers
+        from vmha.heartbeat.operation.view import ClusterView
+
         deadline = self.deadline(limit_s)
         document = self.cluster.read(deadline)
         cib = Configuration(document)
@@ -90,8 +96,10 @@ class Context:
         if not self.cluster.is_idle(self.deadline(limit_s)):
             raise Refused("Pacemaker has an operation under way: try again later")
 
-    def claim(self, name: str, terms: claim.Terms) -> AbstractContextManager[None]:
+    def claim(self, name: str, terms: Terms) -> AbstractContextManager[None]:
         """Keep all other operations out of the cluster; raises Claimed."""
+        from vmha.heartbeat.operation import claim
+
         return claim.held(name, self.nodes, *terms)
 
     def record(self, kind: str, subject: str, **facts: Any) -> bool:

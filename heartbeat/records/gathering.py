@@ -42,7 +42,7 @@ class Gathered(NamedTuple):
     unread: Mapping[str, str] = {}
 
 
-class Answer(NamedTuple):
+class NodeRecords(NamedTuple):
     """What a node has written down, and how its clock compares with this one."""
 
     written: Written
@@ -62,12 +62,12 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     questions = {
         name: partial(_own, since_s, place, deadline)
         if name == place.own
-        else partial(_other, name, since_s, dict(environ), deadline)
+        else partial(_other, name, since_s, remote.Nodes(place.own, environ), deadline)
         for name in names
         if name not in asleep
     }
     answers = together(questions, deadline)
-    told = {n: a for n, a in answers.items() if isinstance(a, Answer)}
+    told = {n: a for n, a in answers.items() if isinstance(a, NodeRecords)}
     unasked = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
     unasked.update(dict.fromkeys(asleep, "it is asleep"))
     known = [e for name in unasked for e in state.operations(place.cib, name)]
@@ -86,7 +86,7 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     )
 
 
-def by_one_clock(answers: Mapping[str, Answer], own: str) -> list[Event]:
+def by_one_clock(answers: Mapping[str, NodeRecords], own: str) -> list[Event]:
     """Return the events of all nodes, with their times by the clock of ``own``."""
     rings = answers[own].written.rings if own in answers else {}
     found: list[Event] = []
@@ -102,21 +102,21 @@ def by_one_clock(answers: Mapping[str, Answer], own: str) -> list[Event]:
     return merged(found)
 
 
-def _own(since_s: float, place: Place, deadline: Deadline) -> Answer:
+def _own(since_s: float, place: Place, deadline: Deadline) -> NodeRecords:
     told = node.tell(since_s, place, deadline)
-    return Answer(told, Comparison(time.time(), 0.0, 0.0))
+    return NodeRecords(told, Comparison(time.time(), 0.0, 0.0))
 
 
 def _other(
-    name: str, since_s: float, environ: Mapping[str, str], deadline: Deadline
-) -> Answer:
+    name: str, since_s: float, nodes: remote.Nodes, deadline: Deadline
+) -> NodeRecords:
     asked_s = time.time()
     limit_s = max(1.0, deadline.remaining_s() - ANSWER_S)
     words = f"node-events --json --since {since_s:.0f} --limit {limit_s:.0f}"
-    return parse(remote.vmha(name, words, environ, deadline), name, asked_s)
+    return parse(nodes.call(name, words.split(), deadline).stdout, name, asked_s)
 
 
-def parse(text: str, name: str, asked_s: float) -> Answer:
+def parse(text: str, name: str, asked_s: float) -> NodeRecords:
     """Read a node's answer that came now; raises Refused for what is none."""
     answered_s = time.time()
     answer, events = node.FORMAT.read(text, "its answer"), []
@@ -126,4 +126,4 @@ def parse(text: str, name: str, asked_s: float) -> Answer:
         except BadRecord as error:
             answer.unknown["events"] = str(error)
     clock = clocks.of_answer(asked_s, answer.began_s, answer.ended_s, answered_s)
-    return Answer(Written(events, answer.rings, answer.unknown), clock)
+    return NodeRecords(Written(events, answer.rings, answer.unknown), clock)

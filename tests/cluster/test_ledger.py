@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from cluster.test_doctor import connect
 
-from vmha.heartbeat.history.keeping import SETTLES_S
+from vmha.heartbeat.history.recorder import SETTLES_S
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

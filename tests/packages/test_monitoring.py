@@ -13,7 +13,7 @@ import pytest
 import yaml
 from lab.checkout.source import ROOT
 
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import FAILOVER, HOST, Incident, Outage
 from vmha.heartbeat.history.metrics import HELP, RUNNING, Facts, text
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from vmha.heartbeat.doctor.check import (
     STATUS,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -25,7 +25,7 @@ from vmha.heartbeat.render.alerts import configured
     "Run vmha alerts --test on the named node, then systemctl restart vmha-alerts.",
     (STATUS,),
 )
-def alerts_unsent(evidence: Evidence) -> Iterator[Answer]:
+def alerts_unsent(evidence: Evidence) -> Iterator[CheckResult]:
     """Report what the senders publish; a saved CIB does not hold that."""
     for text in evidence.undelivered or ():
         yield Finding("the cluster", text)

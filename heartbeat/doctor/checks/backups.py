@@ -26,7 +26,7 @@ BUSY = 0.9
 """Part of the time in which a node may send copies and still keep its schedule."""
 
 
-class Seen(NamedTuple):
+class BackupFacts(NamedTuple):
     """What the nodes say: their notes, and their answers as they are."""
 
     notes: Mapping[str, Notes]
@@ -34,7 +34,7 @@ class Seen(NamedTuple):
     unreadable: Mapping[str, str]
 
 
-def _seen(evidence: Evidence) -> Seen:
+def _seen(evidence: Evidence) -> BackupFacts:
     notes, unreadable, answers = {}, {}, dict(evidence.parts(PART))
     for node, part in answers.items():
         places = part.part("places")
@@ -43,10 +43,10 @@ def _seen(evidence: Evidence) -> Seen:
             notes[node] = protection.FORMAT.of(raw, "its list of backups")
         except BadRecord as error:
             unreadable[node] = str(error)
-    return Seen(notes, answers, unreadable)
+    return BackupFacts(notes, answers, unreadable)
 
 
-def _protected(evidence: Evidence, seen: Seen) -> tuple[Protection, ...]:
+def _protected(evidence: Evidence, seen: BackupFacts) -> tuple[Protection, ...]:
     """Return the guests with the newest copies that any node sees."""
     merged: dict[str, Place] = {}
     for notes in seen.notes.values():
@@ -109,7 +109,7 @@ def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
         yield Finding(f"guest {one.guest}", text + _failure(one, seen))
 
 
-def _failure(one: Protection, seen: Seen) -> str:
+def _failure(one: Protection, seen: BackupFacts) -> str:
     """Return why the last try failed, if it was after the newest copy."""
     last_s, text = one.newest.at_s, ""
     for node, part in seen.answers.items():

@@ -10,7 +10,7 @@ from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
     STATUS,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -77,7 +77,7 @@ TEXT = "Corosync has one link: if a cable or a switch fails, nodes are fenced"
     "Give every node a second address on another network (ring1_addr).",
     (),
 )
-def single_ring(evidence: Evidence) -> Iterator[Answer]:
+def single_ring(evidence: Evidence) -> Iterator[CheckResult]:
     """Count the rings in the cluster file, and the links that Corosync uses.
 
     A node to which no link is up is down, which is another finding.
@@ -116,7 +116,7 @@ BEARABLE_S = 1.0
     "Run chrony or systemd-timesyncd on every node.",
     (FACTS + "time",),
 )
-def clock_difference(evidence: Evidence) -> Iterator[Answer]:
+def clock_difference(evidence: Evidence) -> Iterator[CheckResult]:
     """Compare each node's clock with that of the asker, less what the asking took."""
     for node, facts in sorted(evidence.facts.items()):
         offset_s = facts.offset_s

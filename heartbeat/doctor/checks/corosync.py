@@ -9,7 +9,7 @@ from vmha.heartbeat.corosync import qdevice, timing
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -34,7 +34,7 @@ SLOW_S = 6.0
     "file. Stop the cluster on all nodes before you set a shorter time.",
     (FACTS + "corosync",),
 )
-def corosync_token(evidence: Evidence) -> Iterator[Answer]:
+def corosync_token(evidence: Evidence) -> Iterator[CheckResult]:
     """Compare each node's timers with the silences that Corosync has noticed there.
 
     They can prove that a token is too short, never that it is long enough.
@@ -123,7 +123,7 @@ def corosync_priority(evidence: Evidence) -> Iterator[Finding]:
     "corosync-qdevice-tool -s shows the state of a node's connection.",
     (FACTS + "corosync",),
 )
-def witness_vote(evidence: Evidence) -> Iterator[Answer]:
+def witness_vote(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at what each node's Corosync counts."""
     missing: set[str] = set()
     for node, corosync in evidence.parts("corosync"):

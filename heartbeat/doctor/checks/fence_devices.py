@@ -10,7 +10,7 @@ from vmha.heartbeat.doctor import devices
 from vmha.heartbeat.doctor.check import (
     CIB,
     STATUS,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -119,7 +119,7 @@ def _unnamed(cib: Cib, device: Resource) -> Finding:
     "pcs stonith create fence-NODE fence_vmha_ipmi … pcmk_host_list=NODE.",
     (CIB,),
 )
-def fence_device_missing(evidence: Evidence) -> Iterator[Answer]:
+def fence_device_missing(evidence: Evidence) -> Iterator[CheckResult]:
     """Look for each node among what the devices are said to fence, then ask fencers."""
     cib = evidence.cib
     telling = [d.id for d in cib.devices if devices.targets(d) is None]

@@ -12,7 +12,7 @@ from vmha.heartbeat.doctor import sizes
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -51,7 +51,7 @@ def autostart(evidence: Evidence) -> Iterator[Finding]:
     "Copy the file to the node, or put it on shared storage.",
     (CIB, FACTS + "guests"),
 )
-def guest_definition(evidence: Evidence) -> Iterator[Answer]:
+def guest_definition(evidence: Evidence) -> Iterator[CheckResult]:
     """Look for nodes on which a guest's file or domain is not there."""
     return _missing(evidence, ("definition",))
 
@@ -67,7 +67,7 @@ def guest_definition(evidence: Evidence) -> Iterator[Answer]:
     "can_host=all this works automatically).",
     (CIB, FACTS + "guests"),
 )
-def guest_storage(evidence: Evidence) -> Iterator[Answer]:
+def guest_storage(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at what each node misses of the guests' files, pools, volumes, secrets."""
     return _missing(evidence, ("disks", "pools"))
 
@@ -82,7 +82,7 @@ def guest_storage(evidence: Evidence) -> Iterator[Answer]:
     "the bridge.",
     (CIB, FACTS + "guests"),
 )
-def guest_network(evidence: Evidence) -> Iterator[Answer]:
+def guest_network(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at what each node misses of the guests' networks and bridges."""
     return _missing(evidence, ("networks",))
 
@@ -101,13 +101,13 @@ def guest_network(evidence: Evidence) -> Iterator[Answer]:
     "mounting hugetlbfs, restart libvirt.",
     (CIB, FACTS + "guests"),
 )
-def guest_machine(evidence: Evidence) -> Iterator[Answer]:
+def guest_machine(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at what each node's hypervisor has of the guests' machines."""
     yield from _missing(evidence, ("machine", "cpu"))
     yield from _unmovable(evidence)
 
 
-def _unmovable(evidence: Evidence) -> Iterator[Answer]:
+def _unmovable(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at guests that see their host's own processor and are to migrate."""
     models = {n: part.text("processor") for n, part in evidence.parts("libvirt")}
     processors: dict[str, set[str]] = {}
@@ -136,7 +136,7 @@ def _unmovable(evidence: Evidence) -> Iterator[Answer]:
     "/var/lib/libvirt/swtpm on every node. The steps are in docs/firmware.md.",
     (CIB, FACTS + "guests"),
 )
-def guest_firmware(evidence: Evidence) -> Iterator[Answer]:
+def guest_firmware(evidence: Evidence) -> Iterator[CheckResult]:
     """Group the nodes by what a guest would lose; one that cannot move is left out."""
     nodes: dict[tuple[str, str], list[str]] = defaultdict(list)
     older = set[str]()
@@ -222,7 +222,7 @@ def guest_immovable(evidence: Evidence) -> Iterator[Finding]:
     "switch migration_postcopy off.",
     (CIB, FACTS + "libvirt"),
 )
-def postcopy_denied(evidence: Evidence) -> Iterator[Answer]:
+def postcopy_denied(evidence: Evidence) -> Iterator[CheckResult]:
     """Ask the nodes to which a guest with post-copy may migrate."""
     cib = evidence.cib
     wanting = [guest.id for guest in cib.guests if _wants_postcopy(guest)]
@@ -316,7 +316,7 @@ def disk_locks(evidence: Evidence) -> Iterator[Finding]:
             yield Finding(f"node {node}", text)
 
 
-def _missing(evidence: Evidence, kinds: tuple[str, ...]) -> Iterator[Answer]:
+def _missing(evidence: Evidence, kinds: tuple[str, ...]) -> Iterator[CheckResult]:
     """Yield what each guest would miss on each node, of some kinds of needs.
 
     What a resource started before the guest brings may be absent until then.

@@ -10,7 +10,7 @@ from vmha.heartbeat.cluster.shares import Share
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -39,7 +39,7 @@ BEARABLE_S = 30
     "docs/storage.md.",
     (CIB, FACTS + "guests"),
 )
-def lock_wait(evidence: Evidence) -> Iterator[Answer]:
+def lock_wait(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at each share that has images of guests; a short lease is no finding."""
     for share, (guests, nodes) in _used(evidence).items():
         subject = f"storage {share.directory}" if share.directory else "the storage"

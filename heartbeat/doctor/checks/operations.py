@@ -10,7 +10,7 @@ from lxml import etree
 from vmha.agents.cib import is_true
 from vmha.heartbeat.doctor.check import (
     CIB,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -56,7 +56,7 @@ _FOLLOWS = {
     "update on-fail=.",
     (CIB,),
 )
-def failure_ignored(evidence: Evidence) -> Iterator[Answer]:
+def failure_ignored(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at each guest's operations, and at the defaults where those say nothing."""
     cib = evidence.cib
     by_default: defaultdict[tuple[str, str], list[str]] = defaultdict(list)

@@ -11,7 +11,7 @@ from vmha.agents.cib.constraints import colocations
 from vmha.heartbeat.doctor.check import (
     CIB,
     FILE,
-    Answer,
+    CheckResult,
     Finding,
     Severity,
     Unknown,
@@ -102,7 +102,7 @@ def guest_utilization(evidence: Evidence) -> Iterator[Finding]:
     "give less important guests a lower class.",
     (CIB,),
 )
-def failure_margin(evidence: Evidence) -> Iterator[Answer]:
+def failure_margin(evidence: Evidence) -> Iterator[CheckResult]:
     """Look in the forecast for failures after which not all guests run again."""
     plan = evidence.plan
     if plan is None:

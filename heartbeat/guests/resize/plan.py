@@ -103,17 +103,13 @@ def look(
         made = made._replace(values=values)
     if made.values:
         more = utilization.changed(document, made.values)[0]
-        progress = partial(_progress, context)
+        progress = context.forecast_progress
         against += margin.objections(
             view.forecast, view.forecast.of(more), tolerate, progress
         )
     has_module = made.running.after.modules != running.hardware.modules
     is_unconfirmed = has_module and running.spare_kib < 0
     return ResizePlan(made, tuple(against), view, is_unconfirmed)
-
-
-def _progress(context: Context, done: int, count: int) -> None:
-    context.progress(f"asking Pacemaker's scheduler: {done} of {count} failures")
 
 
 def ask(

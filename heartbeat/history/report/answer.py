@@ -21,7 +21,7 @@ OLD_S = 180 * sla.DAY_S
 """A proof of fencing that is older says little about today's cables and passwords."""
 
 
-class Answer(NamedTuple):
+class SafetyVerdict(NamedTuple):
     """Yes, but or no; the sentence after it, and the reasons, the gravest first."""
 
     word: str
@@ -29,13 +29,13 @@ class Answer(NamedTuple):
     reasons: tuple[str, ...] = ()
 
 
-def answer(now: Contents, accounts: Sequence[Account]) -> Answer:
+def answer(now: Contents, accounts: Sequence[Account]) -> SafetyVerdict:
     """Answer the question."""
     dangers = tuple(_dangers(now))
     cautions = tuple(_cautions(now, accounts))
     if dangers:
-        return Answer(NO, _danger(now), (*dangers, *cautions))
-    return Answer(BUT if cautions else YES, _safe(now), cautions)
+        return SafetyVerdict(NO, _danger(now), (*dangers, *cautions))
+    return SafetyVerdict(BUT if cautions else YES, _safe(now), cautions)
 
 
 def _danger(now: Contents) -> str:

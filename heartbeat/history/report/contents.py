@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from vmha.heartbeat.history import sla
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.records.protection import Protection
 
 ERROR, WARNING = "error", "warning"

@@ -12,7 +12,7 @@ from unit.heartbeat.history.examples import MONTH, NOW_S
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.history import ledger
-from vmha.heartbeat.history.book import Line
+from vmha.heartbeat.history.entries import Line
 from vmha.heartbeat.history.ledger import Ledger
 
 

@@ -11,7 +11,7 @@ from vmha.agents.cib import constraints as choices
 from vmha.heartbeat.api.explain import explanation
 from vmha.heartbeat.cluster.observed import NodeState
 from vmha.heartbeat.doctor import overview
-from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.placement import ObservedPlacement
 
 LOST = NodeState("n2", False, is_unclean=True)
 
@@ -22,7 +22,7 @@ def default(ill: Patient, name: str, value: str) -> None:
     etree.SubElement(meta, "nvpair", id="d1", name=name, value=value)
 
 
-def told(now: Situation, guest: str = "web1") -> dict[str, object]:
+def told(now: ObservedPlacement, guest: str = "web1") -> dict[str, object]:
     (found,) = [one for one in now.cib.guests if one.id == guest]
     return explanation(found, now)
 
@@ -124,7 +124,7 @@ def test_a_resource_in_a_group_that_is_started_before_is_looked_into() -> None:
     seen = now.observed._replace(
         resources={**now.observed.resources, "vmha-fence-n1": state}
     )
-    why = down(Situation(now.cib, seen), "web1")
+    why = down(ObservedPlacement(now.cib, seen), "web1")
     assert "storage must start first, and does not run" in why
 
 
@@ -142,7 +142,7 @@ def test_only_the_blocked_guest_is_to_be_refreshed() -> None:
     now = situation(Patient(), DOWN)
     state = now.observed.resources["db1"]._replace(nodes=(), is_blocked=True)
     resources = {**now.observed.resources, "web1": state}
-    blocked = Situation(now.cib, now.observed._replace(resources=resources))
+    blocked = ObservedPlacement(now.cib, now.observed._replace(resources=resources))
     assert "pcs resource refresh web1" in down(blocked, "web1")
 
 
@@ -150,7 +150,7 @@ def test_a_guest_that_is_not_managed_stays_where_it_is() -> None:
     now = situation(Patient())
     state = now.observed.resources["web1"]._replace(is_managed=False)
     resources = {**now.observed.resources, "web1": state}
-    unmanaged = Situation(now.cib, now.observed._replace(resources=resources))
+    unmanaged = ObservedPlacement(now.cib, now.observed._replace(resources=resources))
     assert here(unmanaged, "web1", "n2").startswith("it is not managed")
 
 

@@ -17,7 +17,7 @@ from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.down import why_down
 from vmha.heartbeat.doctor.margin import Margin
-from vmha.heartbeat.doctor.placement import Situation, why_here
+from vmha.heartbeat.doctor.placement import ObservedPlacement, why_here
 
 DOWN = {"db1": "n1", "web2": "n3"}
 
@@ -27,7 +27,7 @@ def situation(
     running: dict[str, str] | None = None,
     *states: NodeState,
     has_quorum: bool = True,
-) -> Situation:
+) -> ObservedPlacement:
     """Return what crm_mon would say, with these guests running."""
     places = {**(RUNS_ON if running is None else running)}
     places.update({f"vmha-fence-{node}": "n1" for node in ("n1", "n2", "n3")})
@@ -39,19 +39,19 @@ def situation(
         for r in cib.resources
     }
     seen = Observed("n1", "2.1.5", has_quorum, nodes, resources, (), ())
-    return Situation(cib, seen)
+    return ObservedPlacement(cib, seen)
 
 
-def keeps_away(now: Situation, guest: str, node: str) -> dict[str, str]:
+def keeps_away(now: ObservedPlacement, guest: str, node: str) -> dict[str, str]:
     return {o.code: o.text for o in now.obstacles(guest, node)}
 
 
-def down(now: Situation, guest: str) -> str:
+def down(now: ObservedPlacement, guest: str) -> str:
     (found,) = [g for g in now.cib.guests if g.id == guest]
     return why_down(found, now)
 
 
-def here(now: Situation, guest: str, node: str) -> str:
+def here(now: ObservedPlacement, guest: str, node: str) -> str:
     return why_here(guest, node, now)
 
 
@@ -69,7 +69,9 @@ def test_a_node_that_could_take_a_guest_is_named() -> None:
 
 def test_what_only_pacemaker_knows_of_is_told_by_its_score() -> None:
     now = situation(Patient(), None)
-    asked = Situation(now.cib, now.observed, {"db1": {"n2": "-INFINITY", "n3": "0"}})
+    asked = ObservedPlacement(
+        now.cib, now.observed, {"db1": {"n2": "-INFINITY", "n3": "0"}}
+    )
     assert keeps_away(asked, "db1", "n2").keys() == {"score"}
     assert keeps_away(asked, "db1", "n3") == {}
 
@@ -208,7 +210,7 @@ def test_a_guest_that_migrates_is_on_its_way_and_prefers_nothing() -> None:
     now = situation(Patient())
     state = now.observed.resources["db1"]._replace(pending="Migrating")
     seen = now.observed._replace(resources={**now.observed.resources, "db1": state})
-    assert "Migrating" in why_here("db1", "n1", Situation(now.cib, seen))
+    assert "Migrating" in why_here("db1", "n1", ObservedPlacement(now.cib, seen))
 
 
 def test_the_overview_of_a_healthy_cluster_asks_for_nobody() -> None:

@@ -15,7 +15,7 @@ from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.doctor import overview, unproven
 from vmha.heartbeat.doctor.cib import Resource
 from vmha.heartbeat.doctor.node import fencing
-from vmha.heartbeat.doctor.placement import Situation
+from vmha.heartbeat.doctor.placement import ObservedPlacement
 
 LOST = NodeState("n2", False, is_unclean=True)
 REFUSED = "the BMC does not agree on the password: check password_file"
@@ -25,11 +25,11 @@ def event(status: str, target: str = "n2") -> Fencing:
     return Fencing(target, "reboot", status, "n1", "2026-01-01 10:00:00Z", "")
 
 
-def failing(*statuses: str) -> Situation:
+def failing(*statuses: str) -> ObservedPlacement:
     """Return a cluster that has lost n2; its fencings, the newest first."""
     now = situation(Patient(), None, LOST)
     events = (event("failed", "n3"), *map(event, statuses))
-    return Situation(now.cib, now.observed._replace(fencings=events))
+    return ObservedPlacement(now.cib, now.observed._replace(fencings=events))
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from vmha.heartbeat.drill import execute, plan, record
 from vmha.heartbeat.drill.fault import CUT
 from vmha.heartbeat.drill.plan import DrillPlan
 from vmha.heartbeat.drill.refusal import Conditions
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.ledger import Ledger
 
 EMPTY = parse("<cib><configuration><resources/></configuration></cib>")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import (
     CRASH,
     DRILL,

@@ -11,7 +11,7 @@ from unit.heartbeat.history.examples import GUESTS, MONTH, NOW_S
 from vmha.agents.health.node.findings import DISK, LEAVE, Finding
 from vmha.agents.health.node.published import Health
 from vmha.heartbeat.history import metrics
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.metrics import DOWN, HELP, PACEMAKER, RUNNING, Facts
 from vmha.heartbeat.records.protection import Newest, Place, Protection
 from vmha.heartbeat.render.model import Backup

@@ -7,7 +7,7 @@ import math
 import pytest
 
 from vmha.heartbeat.history import sla
-from vmha.heartbeat.history.book import Book
+from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import (
     CRASH,
     DRILL,

@@ -8,7 +8,7 @@ from unit.heartbeat.history.test_incidents import LOST, NAMES, down, event, foun
 
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.history import book, sla
+from vmha.heartbeat.history import entries, sla
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.records import corosync, gathering, pacemaker
 from vmha.heartbeat.records.event import merged
@@ -37,9 +37,11 @@ def failovers(*events):
 
 def booked(*events):
     """Return the seconds of db1 by cause, after the way through the ledger."""
-    lines = [book.Line(1.0, "n", guests=("db1",))]
-    lines += [book.Line(2.0, "n", incident=one) for one in found(*events)]
-    whole = book.read(book.FORMAT.read(book.written(line), "") for line in lines)
+    lines = [entries.Line(1.0, "n", guests=("db1",))]
+    lines += [entries.Line(2.0, "n", incident=one) for one in found(*events)]
+    whole = entries.read(
+        entries.FORMAT.read(entries.written(line), "") for line in lines
+    )
     return sla.accounts(whole, 10000.0)[0]
 
 
@@ -75,7 +77,7 @@ def test_a_power_cut_is_one_incident_with_every_guest(back):
 
 def test_a_power_cut_that_nobody_saw_begins_with_the_ledgers_last_look(tmp_path):
     ledger = Ledger(str(tmp_path))
-    ledger.write([book.Line(700.0, "node1", watched=(50.0, 480.0))])
+    ledger.write([entries.Line(700.0, "node1", watched=(50.0, 480.0))])
     (one,) = found(*ledger.signs(0.0), *ALL_BACK, *AGAIN)
     assert down(one) == [("db1", 480.0, 140.0, "host"), ("web2", 480.0, 141.0, "host")]
 

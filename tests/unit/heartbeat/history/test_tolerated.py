@@ -12,7 +12,7 @@ from vmha.heartbeat.api import metrics
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.doctor import margin
 from vmha.heartbeat.doctor.margin import Margin
-from vmha.heartbeat.history import keeping
+from vmha.heartbeat.history import recorder
 from vmha.heartbeat.history.ledger import Ledger
 
 
@@ -26,7 +26,7 @@ def test_it_follows_the_health_of_nodes_and_ends_with_a_failed_forecast(
     def noted(forecast):
         monkeypatch.setattr(margin, "of", lambda *_, anew: forecast())
         cib = Configuration(ill.cib)
-        seen = keeping.see(cib, "n1")
+        seen = recorder.see(cib, "n1")
         metrics.note_margin(context, ledger, cib, seen)
         return ledger.remembered()["tolerates"]
 

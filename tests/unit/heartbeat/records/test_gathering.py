@@ -11,7 +11,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.records import alerts, clocks, gathering, state, written
 from vmha.heartbeat.records.clocks import Comparison
 from vmha.heartbeat.records.event import Event, merged
-from vmha.heartbeat.records.gathering import Answer
+from vmha.heartbeat.records.gathering import NodeRecords
 from vmha.heartbeat.records.node import Written
 
 
@@ -54,8 +54,8 @@ def test_clocks_that_differ_by_minutes_are_compared_by_a_ring_of_both() -> None:
     late = Event(90300.0, "start", "db1", "node3", "agent")
     other = Written([seen, late], {"1.1e": (880.0, 0.0), "1.2f": (1.0, 0.0)}, {})
     answers = {
-        "node1": Answer(own, Comparison(90000.0, 0.0, 0.0)),
-        "node3": Answer(other, Comparison(90300.0, 300.0, 0.15)),
+        "node1": NodeRecords(own, Comparison(90000.0, 0.0, 0.0)),
+        "node3": NodeRecords(other, Comparison(90300.0, 300.0, 0.15)),
     }
     first, second = gathering.by_one_clock(answers, "node1")
     assert first.at_s == pytest.approx(1000.5)

@@ -10,8 +10,8 @@ import pytest
 from unit.heartbeat.history.examples import MONTH, failover
 
 from vmha.agents.protocol.formats import Damaged
-from vmha.heartbeat.history import book
-from vmha.heartbeat.history.book import Line
+from vmha.heartbeat.history import entries
+from vmha.heartbeat.history.entries import Line
 from vmha.heartbeat.history.incident import (
     CRASH,
     FAILOVER,
@@ -42,68 +42,68 @@ def test_a_line_is_read_as_it_was_written() -> None:
         Line(2.0, "n1", guests=()),
         Line(3.0, "n2", watched=(1.0, 2.0)),
     ]
-    assert [book.FORMAT.read(book.written(one), "") for one in lines] == lines
+    assert [entries.FORMAT.read(entries.written(one), "") for one in lines] == lines
 
 
 def test_what_is_no_line_is_left_out() -> None:
     for text in ("", "{", "[]", "7", '{"written_s":1}', '{"written_s":1,"by":"n",'):
         with pytest.raises(Damaged):
-            book.FORMAT.read(text, "")
-    newer = book.written(line(1, failover(5))).replace('"kind"', '"new":1,"kind"')
-    assert book.FORMAT.read(newer, "") == line(1, failover(5))
+            entries.FORMAT.read(text, "")
+    newer = entries.written(line(1, failover(5))).replace('"kind"', '"new":1,"kind"')
+    assert entries.FORMAT.read(newer, "") == line(1, failover(5))
 
 
 def test_an_outage_that_has_ended_is_not_going_on() -> None:
     lines = [line(110, down(100, None)), line(200, down(100, 130))]
     for order in permutations(lines):
-        assert book.read(order).incidents == (down(100, 130),)
+        assert entries.read(order).incidents == (down(100, 130),)
 
 
 def test_two_nodes_that_write_the_same_outage_write_one() -> None:
     one, other = down(100, 130), down(100.4, 130)
     other = other._replace(outages=(other.outages[0]._replace(error_s=1.0),))
-    found = book.read([line(140, one, "n1"), line(141, other, "n2")])
+    found = entries.read([line(140, one, "n1"), line(141, other, "n2")])
     assert found.incidents == (other,)
 
 
 def test_a_guest_that_crashes_again_at_once_has_two_outages() -> None:
-    found = book.read([line(140, down(100, 102)), line(140, down(104, 106))])
+    found = entries.read([line(140, down(100, 102)), line(140, down(104, 106))])
     assert found.incidents == (down(100, 102), down(104, 106))
 
 
 def test_a_crash_that_was_the_end_of_its_node_is_shown_as_that() -> None:
     lines = [line(110, down(100, None)), line(160, down(99, 130, FAILOVER))]
-    found = book.read(lines)
+    found = entries.read(lines)
     assert [one.kind for one in found.incidents] == [FAILOVER]
 
 
 def test_a_mistake_is_taken_back() -> None:
     wrong = down(100, None)
-    (back,) = book.news([wrong], [], is_complete=True)
-    assert book.read([line(110, wrong), line(120, back)]).incidents == ()
-    assert book.news([wrong], [], is_complete=False) == []
+    (back,) = entries.news([wrong], [], is_complete=True)
+    assert entries.read([line(110, wrong), line(120, back)]).incidents == ()
+    assert entries.news([wrong], [], is_complete=False) == []
 
 
 def test_less_is_not_written_over_more() -> None:
     """A node that is lost takes its records with it."""
     known, poorer = down(100, 130), down(100, 130)._replace(sentence="?")
-    assert book.news([known], [known], is_complete=True) == []
-    assert book.news([known], [poorer], is_complete=False) == []
-    assert book.news([known], [poorer], is_complete=True) == [poorer]
-    assert book.news([down(100, None)], [known], is_complete=False) == [known]
+    assert entries.news([known], [known], is_complete=True) == []
+    assert entries.news([known], [poorer], is_complete=False) == []
+    assert entries.news([known], [poorer], is_complete=True) == [poorer]
+    assert entries.news([down(100, None)], [known], is_complete=False) == [known]
 
 
 def test_what_only_the_clocks_have_changed_is_not_written_again() -> None:
     """A guest that crashes all day would otherwise fill the disk."""
     known = failover(1000.0)
-    assert book.news([known], [failover(1000.3)], is_complete=True) == []
-    assert book.news([known], [failover(1002.0)], is_complete=True) != []
-    assert book.news([down(100, None)], [down(100, 130.0)], is_complete=True) != []
+    assert entries.news([known], [failover(1000.3)], is_complete=True) == []
+    assert entries.news([known], [failover(1002.0)], is_complete=True) != []
+    assert entries.news([down(100, None)], [down(100, 130.0)], is_complete=True) != []
 
 
 def test_guests_exist_until_a_line_no_longer_has_them() -> None:
     lines = [Line(10, "n1", guests=("a", "b")), Line(20, "n2", guests=("b",))]
-    found = book.read(lines).guests
+    found = entries.read(lines).guests
     assert found == {"a": ((10, 20),), "b": ((10, math.inf),)}
 
 
@@ -133,7 +133,7 @@ def test_a_torn_line_takes_no_other_with_it(tmp_path: Path) -> None:
 
 def test_a_very_long_ledger_is_read_from_its_end(tmp_path: Path) -> None:
     ledger = Ledger(str(tmp_path))
-    text = book.written(line(1, down(100, 130)))
+    text = entries.written(line(1, down(100, 130)))
     (tmp_path / "n1.lines").write_text(f"{text}\n" * (MOST_BYTES // len(text) + 9))
     ledger.write([line(3, down(500, 530))])
     assert len(ledger.read().incidents) == 2
@@ -141,7 +141,7 @@ def test_a_very_long_ledger_is_read_from_its_end(tmp_path: Path) -> None:
 
 def test_a_ledger_does_not_fill_the_disk(tmp_path: Path) -> None:
     ledger = Ledger(str(tmp_path))
-    text = book.written(line(1, down(100, 130)))
+    text = entries.written(line(1, down(100, 130)))
     path = tmp_path / "n1.lines"
     path.write_text(f"{text}\n" * (2 * MOST_BYTES // len(text)))
     ledger.write([line(3, down(500, 530))])
@@ -151,6 +151,6 @@ def test_a_ledger_does_not_fill_the_disk(tmp_path: Path) -> None:
 
 def test_a_node_name_is_no_path(tmp_path: Path) -> None:
     ledger = Ledger(str(tmp_path / "own"))
-    ledger.take([book.written(line(1, down(100, 130), "../../out"))])
+    ledger.take([entries.written(line(1, down(100, 130), "../../out"))])
     assert [path.name for path in tmp_path.iterdir()] == ["own"]
     assert len(ledger.read().incidents) == 1

@@ -12,16 +12,17 @@ from unit.heartbeat.history.examples import failover
 from vmha.agents import cib
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
+from vmha.agents.protocol.process import Result
 from vmha.heartbeat.cluster import remote
-from vmha.heartbeat.history import keeping, sla
+from vmha.heartbeat.history import recorder, sla
 from vmha.heartbeat.history.incident import Incident
-from vmha.heartbeat.history.keeping import Seen
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.history.recent import Recent
+from vmha.heartbeat.history.recorder import Observation
 
 SAVED = (ROOT / "tests/data/doctor/cib.xml").read_text(encoding="utf-8")
 NOW_S = 1_000_000.0
-DC = Seen("n1", True, True, ("n2", "n3"), ("db1", "web1"), "a", "1.1")
+DC = Observation("n1", True, True, ("n2", "n3"), ("db1", "web1"), "a", "1.1")
 
 
 class Cluster:
@@ -33,16 +34,17 @@ class Cluster:
         self.silent: set[str] = set()
         self.asked: list[float] = []
         self.now_s = NOW_S
-        monkeypatch.setattr(remote, "vmha", self.answer)
+        monkeypatch.setattr(remote.Nodes, "call", self.answer)
 
     def answer(
-        self, node: str, command: str, environ: object, deadline: object, text: str
-    ) -> str:
-        assert command == "node-ledger"
+        self, node: str, command: list[str], deadline: object, text: str
+    ) -> Result:
+        assert command == ["node-ledger"]
         if node in self.silent:
             raise Unreachable("no answer")
         lines = text.splitlines()
-        return "\n".join(keeping.exchanged(self.ledgers[node], lines, self.now_s))
+        lines = recorder.exchanged(self.ledgers[node], lines, self.now_s)
+        return Result(0, "\n".join(lines), "")
 
     def ask(
         self,
@@ -56,10 +58,10 @@ class Cluster:
         found = [one for one in self.incidents if one.at_s >= since_s]
         return Recent(found, dict.fromkeys(self.silent, "no answer"))
 
-    def minute(self, seen: Seen = DC, minutes: float = 1) -> None:
+    def minute(self, seen: Observation = DC, minutes: float = 1) -> None:
         self.now_s += 60 * minutes
         ledger = self.ledgers[seen.own]
-        keeping.keep(ledger, seen, {}, Deadline(5), self.now_s, self.ask)
+        recorder.keep(ledger, seen, {}, Deadline(5), self.now_s, self.ask)
 
 
 @pytest.fixture
@@ -68,19 +70,19 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
 
 
 def test_a_cib_says_who_decides_and_which_guests_there_are() -> None:
-    seen = keeping.see(cib.parse(SAVED), "node1")
+    seen = recorder.see(cib.parse(SAVED), "node1")
     assert (seen.has_quorum, seen.is_dc) == (True, True)
     assert seen.others == ("node2", "node3")
     assert {"web1", "web2"} <= set(seen.guests)
-    assert not keeping.see(cib.parse(SAVED), "node2").is_dc
+    assert not recorder.see(cib.parse(SAVED), "node2").is_dc
     lost = SAVED.replace('have-quorum="1"', 'have-quorum="0"')
-    assert not keeping.see(cib.parse(lost), "node1").has_quorum
+    assert not recorder.see(cib.parse(lost), "node1").has_quorum
 
 
 def test_a_restart_on_the_same_node_is_a_change() -> None:
-    before = keeping.see(cib.parse(SAVED), "node1").digest
+    before = recorder.see(cib.parse(SAVED), "node1").digest
     again = SAVED.replace('call-id="', 'call-id="9', 1)
-    assert keeping.see(cib.parse(again), "node1").digest != before
+    assert recorder.see(cib.parse(again), "node1").digest != before
 
 
 def test_the_nodes_are_asked_after_a_change_and_else_seldom(cluster: Cluster) -> None:
@@ -166,7 +168,7 @@ def test_a_failed_question_is_asked_again(cluster: Cluster) -> None:
     ledger = cluster.ledgers["n1"]
     for minute in range(10):
         with pytest.raises(AgentError):
-            keeping.keep(ledger, DC, {}, Deadline(5), NOW_S + 60 * minute, fail)
+            recorder.keep(ledger, DC, {}, Deadline(5), NOW_S + 60 * minute, fail)
     assert ledger.copied_s() == 0
 
 

@@ -15,10 +15,11 @@ from typing import NamedTuple
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration, is_true
 from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.process import Result
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.history import book, recent
-from vmha.heartbeat.history.book import Book, Line
+from vmha.heartbeat.history import entries, recent
+from vmha.heartbeat.history.entries import Book, Line
 from vmha.heartbeat.history.ledger import GAP_S, Ledger
 from vmha.heartbeat.history.recent import Recent
 
@@ -32,7 +33,7 @@ FIRST_S = 30 * DAY_S
 Ask = Callable[[float, Sequence[str], Mapping[str, str], Deadline, float], Recent]
 
 
-class Seen(NamedTuple):
+class Observation(NamedTuple):
     """The cluster as this node sees it.
 
     ``digest`` changes with every operation of a resource and every coming and going of
@@ -48,7 +49,7 @@ class Seen(NamedTuple):
     configured: str
 
 
-def see(cib: Configuration, own: str) -> Seen:
+def see(cib: Configuration, own: str) -> Observation:
     """Return what a CIB says; pure."""
     root = cib.root
     dc = str(root.get("dc-uuid") or "")
@@ -58,7 +59,7 @@ def see(cib: Configuration, own: str) -> Seen:
     operations = root.iterfind("status/node_state//lrm_rsc_op")
     marks = [_marks(one, "uname", "join", "crmd") for one in states]
     marks += [_marks(one, "id", "call-id", "rc-code") for one in operations]
-    return Seen(
+    return Observation(
         own,
         is_true(root.get("have-quorum")) and bool(dc),
         bool(dc) and members.get(own) == dc,
@@ -76,7 +77,7 @@ def _marks(element: object, *names: str) -> str:
 
 def keep(
     ledger: Ledger,
-    seen: Seen,
+    seen: Observation,
     environ: Mapping[str, str],
     deadline: Deadline,
     now_s: float,
@@ -92,10 +93,10 @@ def keep(
     is_due = now_s - changed_s < SETTLES_S or abs(now_s - ledger.copied_s()) > SELDOM_S
     if seen.is_dc and is_due:
         _write_down(ledger, seen, environ, deadline, now_s, ask)
-        exchange(ledger, seen.others, environ, deadline, now_s)
+        exchange(ledger, seen.others, remote.Nodes(seen.own, environ), deadline, now_s)
 
 
-def _watch(ledger: Ledger, seen: Seen, now_s: float) -> float:
+def _watch(ledger: Ledger, seen: Observation, now_s: float) -> float:
     """Extend the time that this node has watched; return when the status changed."""
     notes = ledger.remembered()
     began_s, last_s = (_number(notes, name, now_s) for name in ("began_s", "last_s"))
@@ -114,7 +115,7 @@ def _watch(ledger: Ledger, seen: Seen, now_s: float) -> float:
 
 def _write_down(
     ledger: Ledger,
-    seen: Seen,
+    seen: Observation,
     environ: Mapping[str, str],
     deadline: Deadline,
     now_s: float,
@@ -130,7 +131,7 @@ def _write_down(
         [one for one in incidents if one.at_s >= since_s]
         for incidents in (known.incidents, found.incidents)
     )
-    new = book.news(before, after, not found.unasked)
+    new = entries.news(before, after, not found.unasked)
     lines = [Line(now_s, seen.own, incident=one) for one in new]
     if seen.guests != current(known):
         lines.append(Line(now_s, seen.own, guests=seen.guests))
@@ -145,8 +146,8 @@ def current(known: Book) -> tuple[str, ...]:
 
 def exchange(
     ledger: Ledger,
-    nodes: Sequence[str],
-    environ: Mapping[str, str],
+    others: Sequence[str],
+    nodes: remote.Nodes,
     deadline: Deadline,
     now_s: float,
 ) -> None:
@@ -158,12 +159,12 @@ def exchange(
     _add_own_watch(ledger, now_s)
     text = "".join(f"{line}\n" for line in ledger.texts())
     questions = {
-        node: partial(remote.vmha, node, "node-ledger", environ, deadline, text)
-        for node in nodes
+        node: partial(nodes.call, node, ["node-ledger"], deadline, text)
+        for node in others
     }
     for answer in together(questions, deadline).values():
-        if isinstance(answer, str):
-            ledger.take(answer.splitlines())
+        if isinstance(answer, Result):
+            ledger.take(answer.stdout.splitlines())
     ledger.copied(now_s)
 
 

@@ -7,9 +7,9 @@ from lab.clusters.patient import Patient
 
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.corosync.quorum import Quorum
-from vmha.heartbeat.doctor import parting
+from vmha.heartbeat.doctor import tiebreak
 from vmha.heartbeat.doctor.cib import Cib
-from vmha.heartbeat.doctor.parting import Parting
+from vmha.heartbeat.doctor.tiebreak import Parting
 
 DEVICES = {"vmha-fence-n1": "n1", "vmha-fence-n2": "n2"}
 BOTH = Quorum(two_node=True)
@@ -27,7 +27,7 @@ def found(
         name: ResourceState(name, "Started", (node,)) for name, node in where.items()
     }
     seen = Observed("n1", "2.1.5", True, nodes, runs, (), ())
-    return parting.of(cib, seen, votes)
+    return tiebreak.of(cib, seen, votes)
 
 
 @pytest.mark.parametrize(
