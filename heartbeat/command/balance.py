@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import argparse
-import os
 
-from vmha.heartbeat.command import amounts, consent
-from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.command import amounts, consent, terminal
+from vmha.heartbeat.command.tables import Table, headline, paragraph, show
+from vmha.heartbeat.operation.errors import BadUsage
+from vmha.heartbeat.operations.balance import decision
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.balance.decision import Move
-    from vmha.heartbeat.operations.balance.load import Round
-    from vmha.heartbeat.operations.balance.proposal import Known, Proposal
+    from vmha.heartbeat.operations.balance.load import Load
+    from vmha.heartbeat.operations.balance.proposal import Proposal
 
 DESCRIPTION = """\
 Move guests off hosts on which they wait for a processor, or where memory is short. vmha
@@ -33,12 +31,20 @@ EXAMPLES = """\
   vmha balance                   # measures for a minute, then proposes
   vmha balance --dry-run         # moves nothing
   vmha balance --spread          # fills all hosts alike, as after a node has come back
-  systemctl enable --now vmha-balance.timer    # on every node: without being asked"""
+  systemctl enable --now vmha-balance.timer    # on every node: automatic mode"""
 
-NO = 1
-ASKS_S = 120.0
 MEASURES_S = 60
 LEAST_S, MOST_S = 8, 3600
+REASONS = {
+    decision.FAILED: "the last move of {} failed, and the next is 24 hours later",
+    decision.BUDGET: "{} is crowded, but four guests were moved within the last hour",
+    decision.FULL: "{} is crowded, and no other host has room for one of its guests",
+    decision.SMALL: "{} is crowded, but no move would help more than it costs",
+    decision.PAUSED: (
+        "{} is crowded, but the guests that could leave were moved within 24 hours"
+    ),
+    decision.REFUSED: "{} is crowded, but no move is safe",
+}
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -68,144 +74,102 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Measure, propose and move, until there is nothing left to do."""
-    from vmha.agents import pacemaker
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.api.balance import BalanceOptions, balance
 
-    _check(arguments)
-    own = pacemaker.Cluster({}).node_name(Deadline(ASKS_S))
-    nodes = Nodes(own, streams.environ)
-    made: list[dict[str, object]] = []
-    if not (arguments.timer or arguments.json):
-        streams.say(
-            f"measuring the load takes {duration(arguments.measure, exact=True)}"
-        )
-    while True:
-        code = _once(nodes, made, arguments, streams)
-        if code is not None:
-            return code
-
-
-def _once(
-    nodes: Nodes,
-    made: list[dict[str, object]],
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> int | None:
-    """Make the move that helps most; return the exit code, or None to go on."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.operations.balance import moving, proposal
-
-    deadline = Deadline(ASKS_S + arguments.measure)
-    known = proposal.look(deadline)
-    if arguments.timer and known.seen.dc != nodes.own:
-        return 0  # another node decides for Pacemaker, and balances
-    if not arguments.dry_run and moving.clean(known, nodes):
-        known = proposal.look(deadline)
-    against = [one.text for one in proposal.refusals(known, deadline)]
-    if against:
-        return _refused(against, made, arguments, streams)
-    measured = _measured(known, nodes, arguments, streams, deadline)
-    if not measured:
-        return 0  # the timer has too few measurements yet
-    found = proposal.propose(
-        known, measured, nodes, deadline, arguments.spread, streams.progress
-    )
-    move = found.answer.move
-    if move is None or arguments.dry_run:
-        _show(found, made, arguments, streams)
-        return 0
-    if not arguments.json:
-        _show(found, made, arguments, streams)
-    question = f"Move {move.guest} from {move.source} to {move.target}?"
-    if not (arguments.timer or consent.is_given(question, arguments, streams)):
-        streams.say("nothing was moved")
-        return NO
-    streams.progress(f"{move.guest} is moving to {move.target}")
-    problem = moving.make(move, known, nodes)
-    made.append({**move._asdict(), "problem": problem})
-    _tell(move, problem, arguments, streams)
-    if not (problem or arguments.timer):
-        return None
-    if arguments.json:
-        _show(found, made, arguments, streams)
-    return NO if problem else 0
-
-
-def _check(arguments: argparse.Namespace) -> None:
-    """Raise for options that do not fit, and where nothing can be moved."""
     if arguments.timer and arguments.spread:
         raise BadUsage("--timer moves guests only where they wait: leave out --spread")
-    if os.geteuid() != 0:
-        raise CannotDo("balancing needs root: it asks all nodes over ssh")
-
-
-def _measured(
-    known: Known,
-    nodes: Nodes,
-    arguments: argparse.Namespace,
-    streams: Streams,
-    deadline: Deadline,
-) -> list[Round]:
-    """Return comparable rounds; none if the timer has too few yet."""
-    from vmha.heartbeat.operations.balance import load, rounds
-
-    names = sorted(n for n, one in known.seen.nodes.items() if one.is_online)
-    if arguments.timer:
-        texts = rounds.keep(rounds.ask(nodes, names, deadline))
-    else:
-        texts = rounds.measure(
-            lambda: rounds.ask(nodes, names, deadline),
-            arguments.measure,
-            deadline,
-            lambda left_s: streams.progress(f"measuring: {duration(left_s)} left"),
-        )
-    found = load.comparable([rounds.read(one, known.domains) for one in texts])
-    least = rounds.LEAST if arguments.timer else rounds.SLICES + 1
-    if len(found) >= least:
-        return list(found)
-    if arguments.timer:
-        return []
-    raise CannotDo("guests started, stopped or moved during the measurement: try again")
-
-
-def _refused(
-    reasons: list[str],
-    made: list[dict[str, object]],
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> int:
-    """Say why nothing is moved; for the timer that is no failure."""
-    if arguments.json:
-        streams.json({"moves": made, "refused": reasons})
-    else:
-        for reason in reasons:
-            streams.say(f"nothing is moved: {reason}")
-    return 0 if arguments.timer else NO
-
-
-def _tell(
-    move: Move, problem: str, arguments: argparse.Namespace, streams: Streams
-) -> None:
-    """Say how a move ended."""
-    if problem:
-        streams.say(f"{move.guest} has not moved as forecast: {problem}")
+    waits = not (arguments.timer or arguments.json)
+    options = BalanceOptions(
+        arguments.measure, arguments.spread, arguments.timer, waits
+    )
+    context = terminal.context(
+        arguments, streams, lambda plan: _show(plan.details.proposal, streams)
+    )
+    result = balance(context, options, terminal.consent(arguments, streams))
+    failed = {move.guest: problem for move, problem in result.moves if problem}
+    for guest, problem in failed.items():
+        streams.say(f"{guest} has not moved as forecast: {problem}")
         streams.say("No guest is moved for 24 hours. vmha history says what happened.")
-    elif not arguments.json:
-        streams.line(f"{move.guest} runs on {move.target}.")
-        streams.line()
+    moves = [{**move._asdict(), "problem": problem} for move, problem in result.moves]
+    if not arguments.json:
+        terminal.refused(result.refusals, streams)
+    elif result.refusals:
+        streams.json({"moves": moves, "refused": [r.text for r in result.refusals]})
+    elif result.proposal:
+        streams.json({"moves": moves, **result.proposal.as_json()})
+    return terminal.NO if failed or (result.refusals and not arguments.timer) else 0
 
 
-def _show(
-    found: Proposal,
-    made: list[dict[str, object]],
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> None:
-    """Show the answer, then the figures that it comes from."""
-    from vmha.heartbeat.command import balanced
-
-    if arguments.json:
-        streams.json(balanced.as_json(found, made))
+def _show(proposal: Proposal | None, streams: Streams) -> None:
+    """Show a proposal, or why there is none."""
+    if proposal is None:
+        return
+    load, move = proposal.load, proposal.answer.move
+    if move is not None:
+        seconds = f"It takes about {duration(round(move.copied_s))}."
+        text = f"Move {move.guest} from {move.source} to {move.target}."
+        headline(streams, text, "yellow", f"{_why(proposal, move.source)} {seconds}")
+    elif proposal.answer.reason == decision.CALM:
+        headline(streams, "Nothing to do:", "green", f"{_busiest(proposal)}.")
     else:
-        balanced.show(found, streams)
+        reason = REASONS[proposal.answer.reason].format(proposal.answer.subject)
+        headline(streams, "No guest is moved:", "yellow", f"{reason}.")
+    for refused, _, why in proposal.objections:
+        where = f"{refused.guest} does not move to {refused.target}"
+        paragraph(streams, f"{where}: {why}.", "  ")
+    for name in decision.waiting(load):
+        text = (
+            f"Guests on {name} wait for a processor although some are free: look for "
+            "pinned processors (virsh vcpupin) and limits (virsh schedinfo)."
+        )
+        paragraph(streams, text)
+    empty = ", ".join(sorted(decision.unused(load)))
+    if empty and move is None and proposal.limits == decision.WAITING:
+        text = f"No guest runs on {empty}. To use it: vmha balance --spread"
+        paragraph(streams, text)
+    streams.line()
+    show(
+        streams, _figures(load, move.guest if move else "", move.target if move else "")
+    )
+
+
+def _why(proposal: Proposal, source: str) -> str:
+    host = proposal.load.hosts[source]
+    parts = []
+    if host.waits.cpu >= decision.WAITING.waits.cpu:
+        parts.append("its guests wait for a processor")
+    if host.waits.memory >= decision.WAITING.waits.memory:
+        parts.append("its memory is short")
+    return f"{source} is crowded: {' and '.join(parts) or 'others have more room'}."
+
+
+def _busiest(proposal: Proposal) -> str:
+    name = proposal.answer.subject
+    shares = proposal.load.hosts[name].shares
+    part = "processors" if shares.cpu >= shares.memory else "memory"
+    most = f"{_percent(max(shares))} of its {part}"
+    return f"no host is crowded. The busiest is {name}, which uses {most}"
+
+
+def _percent(share: float) -> str:
+    return f"{100 * share:.0f} %"
+
+
+def _figures(load: Load, guest: str, target: str) -> Table:
+    """Return the table of hosts; with a move also what they would have after it."""
+    columns = ["host", "guests", "processors", "guests wait", "memory", "memory waits"]
+    then = load.moved(guest, target) if guest else None
+    if then:
+        columns += ["processors then", "memory then"]
+    rows = []
+    for name, host in sorted(load.hosts.items()):
+        count = sum(other.node == name for other in load.guests.values())
+        shares = (
+            host.shares.cpu,
+            host.waits.cpu,
+            host.shares.memory,
+            host.waits.memory,
+        )
+        after = then.hosts[name].shares if then else ()
+        rows.append([name, str(count), *map(_percent, (*shares, *after))])
+    return Table("", columns, rows, frozenset(columns[1:]))

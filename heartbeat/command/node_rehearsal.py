@@ -8,8 +8,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.operation.errors import BadUsage
+from vmha.heartbeat.command import terminal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -26,15 +25,10 @@ def add(_: argparse.ArgumentParser) -> None:
     """Declare no arguments: the question is on standard input."""
 
 
-def run(_: argparse.Namespace, streams: Streams) -> int:
+def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the answer; 0 also for guests that cannot move, for that is an answer."""
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.operations import rehearsal
+    from vmha.heartbeat.api.node_rehearsal import rehearse
 
-    try:
-        moves = rehearsal.REQUEST.read(sys.stdin.read(), "standard input")
-    except BadRecord as error:
-        raise BadUsage(str(error)) from error
-    found = rehearsal.here(moves, Deadline(rehearsal.LONGEST_S))
-    streams.json({guest: one._asdict() for guest, one in found.items()})
+    answers = rehearse(terminal.context(arguments, streams), sys.stdin.read())
+    streams.json({guest: answer._asdict() for guest, answer in answers.items()})
     return 0

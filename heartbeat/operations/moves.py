@@ -16,13 +16,10 @@ from __future__ import annotations
 import copy
 import time
 from functools import partial
-from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.failures import refresh
 from vmha.heartbeat.forecast import scheduler
 from vmha.heartbeat.text.durations import duration
@@ -31,9 +28,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping
 
-    from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.cluster.observed import Observed
     from vmha.heartbeat.forecast.scheduler import Decision
+    from vmha.heartbeat.operation.context import Context
 
     # Guests, each with the node that it goes to; ANYWHERE: it may go, but live.
     Moves = Mapping[str, str]
@@ -111,9 +108,10 @@ def expired(cib: etree._Element, now_s: float) -> list[str]:
     ]
 
 
-def _renewed(cib: etree._Element, moves: Moves, kept_s: float) -> etree._Element:
+def _renewed(
+    cib: etree._Element, moves: Moves, now_s: float, kept_s: float
+) -> etree._Element:
     """Return a CIB with these moves; they and the earlier ones hold for so long."""
-    now_s = time.time()
     valid = kept(released(cib, expired(cib, now_s)))
     return placed(cib, {**valid, **moves}, now_s + kept_s)
 
@@ -179,24 +177,19 @@ def against(
     return found
 
 
-class Seen(NamedTuple):
-    """What is compared before and after some moves."""
-
-    before: Observed
-    after: Observed
-
-
-def failed(moves: Moves, seen: Seen, may_restart: Collection[str] = ()) -> list[str]:
+def failed(
+    moves: Moves, before: Observed, after: Observed, may_restart: Collection[str] = ()
+) -> list[str]:
     """Return which guests did not arrive, or were restarted on their way."""
-    old = {(one.resource, one.node, one.call) for one in seen.before.starts}
+    old = {(one.resource, one.node, one.call) for one in before.starts}
     new = {
         one.resource
-        for one in seen.after.starts
+        for one in after.starts
         if (one.resource, one.node, one.call) not in old
     }
     found = []
     for guest, node in sorted(moves.items()):
-        place = seen.after.where(guest)
+        place = after.where(guest)
         if place is None or node not in (ANYWHERE, place):
             wanted = f", not on {node}" if node else ""
             found.append(f"{guest} is on {place or 'no node'}{wanted}")
@@ -219,11 +212,12 @@ class Mover:
 
     def __init__(
         self,
-        cluster: Cluster,
+        context: Context,
         guests: Collection[str],
         may_restart: Collection[str] = (),
     ) -> None:
-        self._cluster = cluster
+        self._context = context
+        self._cluster = context.cluster
         self._guests = guests
         self._may_restart = may_restart
 
@@ -232,8 +226,10 @@ class Mover:
 
         The others belong to their node by INFINITY, and only leave it on standby.
         """
-        cib = self._cluster.read(Deadline(ASKS_S))
-        decision = scheduler.decide(placed(cib, moves, until_s), Deadline(ASKS_S))
+        cib = self._cluster.read(self._context.deadline(ASKS_S))
+        decision = scheduler.decide(
+            placed(cib, moves, until_s), self._context.deadline(ASKS_S)
+        )
         return {guest: n for guest, n in moves.items() if decision.where(guest) == n}
 
     def carry_out(
@@ -247,9 +243,11 @@ class Mover:
         """
         groups = list(groups)
         done, count = 0, sum(map(len, groups))
-        kept_s = until_s - time.time()
+        kept_s = until_s - self._context.now_s()
         for group in groups:
-            self.change(partial(_renewed, moves=group, kept_s=kept_s), group)
+            now_s = self._context.now_s()
+            make = partial(_renewed, moves=group, now_s=now_s, kept_s=kept_s)
+            self.change(make, group)
             done += len(group)
             if tell:
                 tell(done, count)
@@ -260,22 +258,22 @@ class Mover:
         Raises Unfit if the forecast is against it, and nothing was done; Halted if it
         went otherwise, or Pacemaker does not finish.
         """
-        before = observed.look(Deadline(ASKS_S), {})
+        before = self._context.state(self._context.deadline(ASKS_S))
 
         def checked(cib: etree._Element) -> etree._Element:
             made = make(cib)
-            decision = scheduler.decide(made, Deadline(ASKS_S))
+            decision = scheduler.decide(made, self._context.deadline(ASKS_S))
             problems = against(decision, moves, self._guests, self._may_restart)
             if problems:
                 raise Unfit("; ".join(problems))
             return made
 
-        self._cluster.amend(checked, Deadline(ASKS_S))
-        if not self._cluster.settle(Deadline(SETTLES_S)):
+        self._cluster.amend(checked, self._context.deadline(ASKS_S))
+        if not self._cluster.settle(self._context.deadline(SETTLES_S)):
             raise Halted(f"Pacemaker has not finished within {duration(SETTLES_S)}")
-        after = observed.look(Deadline(ASKS_S), {})
-        problems = failed(moves, Seen(before, after), self._may_restart)
+        after = self._context.state(self._context.deadline(ASKS_S))
+        problems = failed(moves, before, after, self._may_restart)
         if problems:
             raise Halted("; ".join(problems))
         if self._may_restart and refresh(before, after):
-            self._cluster.settle(Deadline(SETTLES_S))
+            self._cluster.settle(self._context.deadline(SETTLES_S))

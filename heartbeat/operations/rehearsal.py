@@ -11,17 +11,15 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
-from vmha.agents import pacemaker
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled
-from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation.context import Context
 
 LONGEST_S = 30.0
 AT_ONCE = 8
@@ -48,7 +46,7 @@ ANSWER = Record("rehearsal answer", dict[str, Rehearsed], remedy=SAME_VERSION)
 
 
 def ask(
-    moves: Mapping[str, tuple[str, str]], nodes: Nodes, deadline: Deadline
+    moves: Mapping[str, tuple[str, str]], context: Context, deadline: Deadline
 ) -> dict[str, Rehearsed]:
     """Ask about guests, each with the node where it runs and the one to move to.
 
@@ -58,7 +56,7 @@ def ask(
     for guest, (source, target) in moves.items():
         by_node.setdefault(source, {})[guest] = target
     questions = {
-        node: partial(_of_node, node, guests, nodes, deadline)
+        node: partial(_of_node, node, guests, context, deadline)
         for node, guests in by_node.items()
     }
     answers = together(questions, deadline) if questions else {}
@@ -74,13 +72,13 @@ def ask(
 
 
 def _of_node(
-    node: str, moves: Mapping[str, str], nodes: Nodes, deadline: Deadline
+    node: str, moves: Mapping[str, str], context: Context, deadline: Deadline
 ) -> dict[str, Rehearsed]:
-    if node == nodes.own:
-        return here(moves, deadline)
+    if node == context.nodes.own:
+        return here(context, moves, deadline)
     text = REQUEST.text(dict(moves))
-    answer = remote.vmha(node, "node-rehearsal", nodes.environ, deadline, text)
-    return read(answer, moves)
+    answer = context.nodes.call(node, ["node-rehearsal"], deadline, text)
+    return read(answer.stdout, moves)
 
 
 def read(text: str, moves: Mapping[str, str]) -> dict[str, Rehearsed]:
@@ -91,9 +89,11 @@ def read(text: str, moves: Mapping[str, str]) -> dict[str, Rehearsed]:
     return {guest: answers[guest] for guest in moves}
 
 
-def here(moves: Mapping[str, str], deadline: Deadline) -> dict[str, Rehearsed]:
+def here(
+    context: Context, moves: Mapping[str, str], deadline: Deadline
+) -> dict[str, Rehearsed]:
     """Return what is known of guests that run on this node, with their targets."""
-    cib = pacemaker.Cluster({}).read(deadline)
+    cib = context.tools.read(deadline)
     questions = {
         guest: partial(rehearsed, cib, guest, target, deadline)
         for guest, target in moves.items()

@@ -19,6 +19,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operations.balance.decision import Move
 
 PROCESSOR = "grep -m 3 -E '^(model name|microcode|flags)' /proc/cpuinfo"
@@ -31,15 +32,15 @@ TEXTS = {
 
 
 def objection(
-    move: Move, domain: str, nodes: Nodes, deadline: Deadline
+    move: Move, domain: str, context: Context, deadline: Deadline
 ) -> Objection | None:
     """Return what speaks against a migration, None for nothing.
 
     ``domain`` is libvirt's name of the guest. A problem that only libvirt could confirm
     counts too: no relief is worth a restart.
     """
-    places = {move.guest: (move.source, move.target)}
-    found = rehearsal.ask(places, nodes, deadline)[move.guest]
+    nodes, places = context.nodes, {move.guest: (move.source, move.target)}
+    found = rehearsal.ask(places, context, deadline)[move.guest]
     if found.problem:
         return Objection(move, UNFIT, found.problem)
     question = virsh.activity(domain)

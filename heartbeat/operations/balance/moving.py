@@ -12,14 +12,11 @@ expires, later than any migration, and the next run removes it.
 from __future__ import annotations
 
 import shlex
-import time
 
 from vmha.agents.protocol import events
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import observed, unchanged
 from vmha.heartbeat.cluster.interruption import uninterrupted
-from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves
 from vmha.heartbeat.operations.balance.proposal import INTERRUPTED, longest_s
@@ -27,11 +24,10 @@ from vmha.heartbeat.records.event import BALANCE, BALANCED, OK
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.agents.cib import Configuration
+    from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operations.balance.decision import Move
-    from vmha.heartbeat.operations.balance.proposal import Known
 
-NAME = "balance"
 FAILED = "failed"
 ANSWERS_S = 60.0
 SETTLES_S = 120.0
@@ -52,28 +48,29 @@ done
 """
 
 
-def make(move: Move, known: Known, nodes: Nodes) -> str:
+def terms(move: Move, cib: Configuration) -> claim.Terms:
+    """Return the claim that a move needs."""
+    limit_s = longest_s(move, cib)
+    return claim.Terms(moves.SETTLES_S + limit_s, ending=ended(move.guest, limit_s))
+
+
+def make(context: Context, move: Move, cib: Configuration) -> str:
     """Move a guest; return "", or what happened instead.
 
-    Raises Refused, Claimed or Unfit if nothing was done: the cluster has changed since
-    the forecast, or another operation runs.
+    Raises Refused or Unfit if nothing was done.
     """
-    limit_s = longest_s(move, known.cib)
-    ending = ended(move.guest, limit_s)
-    with claim.held(NAME, nodes, moves.SETTLES_S + limit_s, ending=ending):
-        unchanged.check(known.document, known.seen, Deadline(ANSWERS_S))
-        place = {"node": move.target, "text": move.source}
-        if not events.add(BALANCE, move.guest, **place):
-            raise Refused(
-                f"nothing was moved, because {events.PATH} cannot be written: it keeps "
-                "a guest from being moved again too soon"
-            )
-        result = INTERRUPTED
-        try:
-            problem = _made(move, known, time.time() + limit_s)
-            result = FAILED if problem else OK
-        finally:
-            events.add(BALANCED, move.guest, result=result, **place)
+    place = {"node": move.target, "text": move.source}
+    if not context.record(BALANCE, move.guest, **place):
+        raise Refused(
+            f"nothing was moved, because {events.PATH} cannot be written: it keeps "
+            "a guest from being moved again too soon"
+        )
+    result = INTERRUPTED
+    try:
+        problem = _made(context, move, cib)
+        result = FAILED if problem else OK
+    finally:
+        context.record(BALANCED, move.guest, result=result, **place)
     return problem
 
 
@@ -84,34 +81,25 @@ def ended(guest: str, limit_s: float) -> str:
     return ENDING.format(limit_s=limit_s, remove=remove)
 
 
-def _made(move: Move, known: Known, until_s: float) -> str:
-    cluster = Cluster({})
+def _made(context: Context, move: Move, cib: Configuration) -> str:
+    cluster, until_s = context.cluster, context.now_s() + longest_s(move, cib)
     try:
-        mover = moves.Mover(cluster, known.guests)
+        mover = moves.Mover(context, meant_to_run(cib))
         mover.carry_out([{move.guest: move.target}], until_s)
     except moves.Halted as error:
         return str(error)
     finally:
         with uninterrupted():
-            if cluster.settle(Deadline(max(SETTLES_S, until_s - time.time()))):
-                _release(cluster, [move.guest])
-    if not cluster.settle(Deadline(SETTLES_S)):
+            left_s = max(SETTLES_S, until_s - context.now_s())
+            if cluster.settle(context.deadline(left_s)):
+                release(context, [move.guest])
+    if not cluster.settle(context.deadline(SETTLES_S)):
         return "Pacemaker has not finished afterwards"
-    place = observed.look(Deadline(ANSWERS_S), {}).where(move.guest)
+    place = context.state(context.deadline(ANSWERS_S)).where(move.guest)
     return "" if place == move.target else f"it went on to {place or 'no node'}"
 
 
-def _release(cluster: Cluster, guests: list[str]) -> None:
-    cluster.amend(lambda cib: moves.released(cib, guests), Deadline(ANSWERS_S))
-
-
-def clean(known: Known, nodes: Nodes) -> bool:
-    """Remove the constraints that have expired; return whether there were any.
-
-    They are from a command whose node has died. Raises Claimed.
-    """
-    expired = moves.expired(known.document, time.time())
-    if expired:
-        with claim.held(NAME, nodes, ANSWERS_S):
-            _release(Cluster({}), expired)
-    return bool(expired)
+def release(context: Context, guests: list[str]) -> None:
+    """Remove the constraints of these guests."""
+    deadline = context.deadline(ANSWERS_S)
+    context.cluster.amend(lambda cib: moves.released(cib, guests), deadline)

@@ -1,29 +1,20 @@
 """The next move, with the consent of Pacemaker's forecast and of both nodes.
 
-Called by ``command.balance`` after each measurement; changes nothing. The decision
+Called by ``api.balance`` after each measurement; changes nothing. The decision
 names the best move, and is asked again without it if something speaks against it.
 """
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from lxml import etree
-
-from vmha.agents.cib import Configuration, is_true
+from vmha.agents.cib import Configuration
 from vmha.agents.cib.times import seconds
-from vmha.heartbeat.cluster import observed, sleepers
-from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.forecast.failures import Forecast
-from vmha.heartbeat.forecast.guests import Guest, meant_to_run
-from vmha.heartbeat.operation import refusal
+from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations import moves
-from vmha.heartbeat.operations.balance import decision, fitness, load, rounds, trial
+from vmha.heartbeat.operations.balance import decision, fitness, load, trial
 from vmha.heartbeat.operations.balance.decision import Answer, Limits, Move, Past
 from vmha.heartbeat.operations.balance.load import Load
 from vmha.heartbeat.operations.balance.trial import Objection
@@ -32,8 +23,8 @@ from vmha.heartbeat.render.timeouts import MIGRATE_FROM_S, MIGRATION_LEAST_S, SE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.operation.view import ClusterView
     from vmha.heartbeat.operations.balance.load import Round
 
 INTERRUPTED = "interrupted"
@@ -45,16 +36,6 @@ OF_GUEST = (fitness.JOB, fitness.CHANGES)
 """Objections that hold for every target."""
 
 
-class Known(NamedTuple):
-    """The cluster at one moment; ``domains`` has the resource of libvirt's names."""
-
-    document: etree._Element
-    cib: Configuration
-    seen: Observed
-    guests: dict[str, Guest]
-    domains: dict[str, str]
-
-
 class Proposal(NamedTuple):
     """The answer for a load, and the moves that were refused on the way to it."""
 
@@ -63,37 +44,39 @@ class Proposal(NamedTuple):
     answer: Answer
     objections: tuple[Objection, ...] = ()
 
+    def as_json(self) -> dict[str, object]:
+        """Return it for programs; shares are of 1."""
+        return {
+            "proposal": self.answer.move._asdict() if self.answer.move else None,
+            "reason": self.answer.reason,
+            "subject": self.answer.subject,
+            "objections": [
+                {"guest": move.guest, "target": move.target, "code": code, "text": text}
+                for move, code, text in self.objections
+            ],
+            "hosts": {
+                name: {
+                    "processors": round(host.shares.cpu, 3),
+                    "memory": round(host.shares.memory, 3),
+                    "waits_for_processors": round(host.waits.cpu, 3),
+                    "waits_for_memory": round(host.waits.memory, 3),
+                }
+                for name, host in sorted(self.load.hosts.items())
+            },
+            "measured_s": round(self.load.measured_s),
+        }
 
-def look(deadline: Deadline) -> Known:
-    """Return the cluster; raises AgentError where it does not answer."""
-    document = Cluster({}).read(deadline)
-    cib = Configuration(document)
-    seen = sleepers.marked(observed.look(deadline, {}), cib)
-    guests = meant_to_run(cib)
-    return Known(document, cib, seen, guests, rounds.domains(cib, guests, deadline))
 
-
-def refusals(known: Known, deadline: Deadline) -> list[Refusal]:
-    """Return why nothing may be moved now."""
-    found = refusal.of_cluster(
-        "balancing",
-        {name: state.word for name, state in known.seen.nodes.items()},
-        known.seen.has_quorum,
-        is_true(known.cib.options.get("maintenance-mode")),
-        Cluster({}).is_idle(deadline),
-    )
-    return [*found, *_unfinished(known)]
-
-
-def _unfinished(known: Known) -> Iterator[Refusal]:
-    """Yield a refusal if another operation still needs guests where they are."""
-    kept = moves.kept(known.document)
-    for guest in sorted(kept.keys() - moves.expired(known.document, time.time())):
+def refusals(context: Context, view: ClusterView) -> Iterator[Refusal]:
+    """Yield why nothing may be moved now."""
+    yield from view.refusals("balancing", context.cluster.is_idle(view.deadline))
+    kept = moves.kept(view.document)
+    for guest in sorted(kept.keys() - moves.expired(view.document, context.now_s())):
         text = (
             f"an unfinished operation keeps {guest} on {kept[guest]}: end it with vmha "
             "maintain --resume or --undo, or wait until its constraint expires"
         )
-        yield Refusal("unfinished", text)
+        yield Refusal("unfinished", text, facts={"guest": guest})
 
 
 def past(events: Iterable[Event]) -> list[Past]:
@@ -114,58 +97,39 @@ def past(events: Iterable[Event]) -> list[Past]:
 
 
 def propose(
-    known: Known,
+    context: Context,
+    view: ClusterView,
     measured: Sequence[Round],
-    nodes: Nodes,
-    deadline: Deadline,
-    is_spread: bool = False,
-    progress: Callable[[str], None] = lambda _: None,
+    domains: Mapping[str, str],
+    is_spread: bool,
 ) -> Proposal:
-    """Return what to do about the load in these rounds."""
-    sizes = {name: guest.memory_mib for name, guest in known.guests.items()}
-    found = load.of(measured, sizes)
-    limits = decision.spreading(found) if is_spread else decision.WAITING
-    earlier = past(event for one in measured[-1].values() for event in one.moves)
+    """Return what to do about the load in these rounds; see ``rounds.domains``."""
+    sizes = {name: guest.memory_mib for name, guest in meant_to_run(view.cib).items()}
+    current = load.of(measured, sizes)
+    limits = decision.spreading(current) if is_spread else decision.WAITING
+    earlier = past(event for node in measured[-1].values() for event in node.moves)
     held: set[tuple[str, str]] = set()
     objections: list[Objection] = []
-    judge: _Judge | None = None
+    cover = None
     while True:
-        answer = decision.decide(found, earlier, time.time(), held, limits)
-        if answer.move is None or len(objections) == MOST_TRIALS:
+        answer = decision.decide(current, earlier, context.now_s(), held, limits)
+        if (move := answer.move) is None:
             break
-        progress(f"asking Pacemaker's scheduler about {answer.move.guest}")
-        judge = judge or _Judge(known, nodes, deadline)
-        against = judge.objection(answer.move)
+        if len(objections) == MOST_TRIALS:
+            answer = Answer(None, decision.REFUSED, move.source)
+            break
+        context.progress(f"asking Pacemaker's scheduler about {move.guest}")
+        cover = cover or view.forecast.plan(1)
+        until_s = context.now_s() + longest_s(move, view.cib)
+        domain = next(name for name, guest in domains.items() if guest == move.guest)
+        against = trial.objection(view.forecast, cover, move, until_s)
+        against = against or fitness.objection(move, domain, context, view.deadline)
         if against is None:
-            return Proposal(found, limits, answer, tuple(objections))
+            break
         objections.append(against)
-        is_general = against.code in OF_GUEST
-        targets = found.hosts if is_general else (answer.move.target,)
-        held.update((answer.move.guest, node) for node in targets)
-    if answer.move is not None:
-        answer = Answer(None, decision.REFUSED, answer.move.source)
-    return Proposal(found, limits, answer, tuple(objections))
-
-
-class _Judge:
-    """Asks the forecast, then the guest's node, whether a move can be made."""
-
-    def __init__(self, known: Known, nodes: Nodes, deadline: Deadline) -> None:
-        votes = qdevice.own_quorum(deadline)
-        self._known = known
-        self._nodes = nodes
-        self._deadline = deadline
-        self._forecast = Forecast(known.document, votes, deadline)
-        self._plan = self._forecast.plan(1)
-
-    def objection(self, move: Move) -> Objection | None:
-        """Return what speaks against a move, None for nothing."""
-        until_s = time.time() + longest_s(move, self._known.cib)
-        against = trial.objection(self._forecast, self._plan, move, until_s)
-        if against:
-            return against
-        domain = next(d for d, g in self._known.domains.items() if g == move.guest)
-        return fitness.objection(move, domain, self._nodes, self._deadline)
+        targets = current.hosts if against.code in OF_GUEST else (move.target,)
+        held.update((move.guest, node) for node in targets)
+    return Proposal(current, limits, answer, tuple(objections))
 
 
 def longest_s(move: Move, cib: Configuration) -> float:

@@ -11,21 +11,22 @@ import contextlib
 import math
 import os
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Mapping
 from functools import partial
 
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import read_text, write_atomically
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.site import domain_name
+from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.operations.balance import counters
+from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.agents.cib import Configuration
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.operation.view import ClusterView
     from vmha.heartbeat.operations.balance.load import Round
 
     Texts = Mapping[str, str]
@@ -40,33 +41,31 @@ KEPT_S = 3600.0
 SLICES = 4
 
 
-def ask(nodes: Nodes, members: Collection[str], deadline: Deadline) -> Texts:
+def ask(context: Context, view: ClusterView) -> Texts:
     """Return what each node has counted; raises Refused if one does not answer.
 
     Its guests would be missing in the load, and its earlier moves in the records.
     """
-    question = counters.QUESTION
-    questions = {name: partial(nodes.run, name, question, deadline) for name in members}
-    answers = together(questions, deadline)
+    questions = {
+        name: partial(context.nodes.run, name, counters.QUESTION, view.deadline)
+        for name, node in sorted(view.state.nodes.items())
+        if node.is_online
+    }
+    answers = together(questions, view.deadline)
     for name, answer in answers.items():
         if isinstance(answer, AgentError):
             raise Refused(f"{name} does not say how busy it is: {answer}")
     return {name: str(answer) for name, answer in answers.items()}
 
 
-def measure(
-    look: Callable[[], Texts],
-    seconds: float,
-    deadline: Deadline,
-    progress: Callable[[int], None],
-) -> list[Texts]:
-    """Return several rounds; ``progress`` gets the seconds that are left."""
-    found = [look()]
-    for number in range(1, SLICES + 1):
-        progress(round(seconds * (SLICES + 1 - number) / SLICES))
-        deadline.sleep(seconds / SLICES)
-        found.append(look())
-    return found
+def measure(context: Context, view: ClusterView, seconds: float) -> list[Texts]:
+    """Return several rounds, spread over so many seconds."""
+    rounds = [ask(context, view)]
+    for left in range(SLICES, 0, -1):
+        context.progress(f"measuring: {duration(round(seconds * left / SLICES))} left")
+        view.deadline.sleep(seconds / SLICES)
+        rounds.append(ask(context, view))
+    return rounds
 
 
 def read(texts: Texts, domains: Mapping[str, str]) -> Round:
@@ -79,21 +78,19 @@ def read(texts: Texts, domains: Mapping[str, str]) -> Round:
     return found
 
 
-def domains(
-    cib: Configuration, guests: Collection[str], deadline: Deadline
-) -> dict[str, str]:
+def domains(view: ClusterView) -> dict[str, str]:
     """Return the resource of each of libvirt's names; a definition may have another.
 
     One that cannot be read on this node is left out: its guest then counts as
     something else that keeps its host busy.
     """
     found = {}
-    for guest in guests:
-        given = cib.parameters(guest) or {}
+    for guest in meant_to_run(view.cib):
+        given = view.cib.parameters(guest) or {}
         name = given.get("domain", "")
         if given.get("config") and not name:
             try:
-                name = domain_name(read_text(given["config"], deadline))
+                name = domain_name(read_text(given["config"], view.deadline))
             except AgentError:
                 continue
         found[name] = guest

@@ -1,7 +1,7 @@
 """Maintenance, step by step: each step reads the record, acts, and writes the next one.
 
-Called by ``command.maintain``. One node at a time, and between two steps Pacemaker must
-be idle: where a clone stops on one node while it starts on another, Pacemaker restarts
+Called with the claim. One node at a time, and between two steps Pacemaker must be
+idle: where a clone stops on one node while it starts on another, Pacemaker restarts
 guests instead of migrating them (Pacemaker Explained, "Migrating Resources"). At the
 first problem everything stays as it is: ``resume`` goes on, ``undo`` takes it back.
 """
@@ -9,16 +9,11 @@ first problem everything stays as it is: ``resume`` goes on, ``undo`` takes it b
 from __future__ import annotations
 
 import contextlib
-import time
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import events
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import observed, site, sleepers
-from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.corosync import qdevice
+from vmha.heartbeat.cluster import site
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.obstacles import Rules
 from vmha.heartbeat.operation import claim
@@ -43,28 +38,21 @@ from vmha.heartbeat.operations.maintenance.record import (
 from vmha.heartbeat.operations.maintenance.work import Failed, Work
 from vmha.heartbeat.operations.moves import Halted, Mover, Unfit
 from vmha.heartbeat.records import event
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from lxml import etree
 
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.agents.protocol.deadline import Deadline
+    from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operations.moves import Make
 
-    Tell = Callable[["Stage"], None]
-
-ASKS_S = 120.0
-LONGEST_S = 86_400.0  # for which nobody else begins, if even the guard has died
+CLAIM = claim.Terms(86_400.0)  # so long nobody else begins, if even the guard has died
 KEPT_S = 3_600.0  # for which guests are kept at their places, if this is killed
 PAUSE_S = 1.0
-CONTINUE = """\
-if [ -d {systemd} ]; then
-    systemd-run --quiet --collect --unit=vmha-maintain {command}
-else
-    setsid --fork {command} </dev/null >/dev/null 2>&1
-fi"""
 
 MOVED, EMPTIED, WORKED, BACK, RETURNED = "moved", "empty", "worked", "back", "returned"
 DONE, BY_HAND, OWN = "done", "by-hand", "own"
@@ -79,6 +67,15 @@ class Stage(NamedTuple):
     done: int = 0
     total: int = 0
     text: str = ""
+
+    def sentence(self) -> str:
+        """Say how far the node is."""
+        if self.kind == MOVED:
+            return f"{self.node}  {self.done} of {self.total} guests moved"
+        states = {EMPTIED: "empty", WORKED: "a member again", RETURNED: "done"}
+        state = states.get(self.kind, "back" if self.text else "healthy")
+        remark = f"\n{self.node}  {self.text}" if self.text else ""
+        return f"{self.node}  is {state}, after {duration(self.after_s)}{remark}"
 
 
 class End(NamedTuple):
@@ -99,15 +96,14 @@ class Maintenance:
     With ``sleeper`` it is only that of a node which ``vmha power`` switches off.
     """
 
-    def __init__(
-        self, nodes: Nodes, wait_s: float, tell: Tell, sleeper: str = ""
-    ) -> None:
-        self._nodes = nodes
+    def __init__(self, context: Context, wait_s: float, sleeper: str = "") -> None:
+        self._context = context
+        self._nodes = context.nodes
         self._wait_s = wait_s
-        self._tell = tell
+        self.stages: list[Stage] = []
         self._sleeper = sleeper
-        self._cluster = Cluster({})
-        self._since_s = time.monotonic()
+        self._cluster = context.cluster
+        self._stopwatch = self._limit()
         self._steps = {
             WAITING: self._empty,
             EMPTYING: self._empty,
@@ -117,7 +113,7 @@ class Maintenance:
             RETURNING: self._return,
         }
 
-    def conduct(self, planned: Sequence[Record]) -> End:
+    def begin(self, planned: Sequence[Record]) -> End:
         """Do what is planned; raises Halted if something went otherwise than forecast.
 
         Raises Refused while other maintenance has not ended.
@@ -146,30 +142,27 @@ class Maintenance:
         if not found or found[0].phase != WORKING:
             return False
         node = found[0].node
-        if recovery.absence(node, observed.look(Deadline(ASKS_S), {})):
+        if recovery.absence(node, self._context.state(self._limit())):
             return True
         script = job.asked(found[0].ident)
-        answer = job.read(self._nodes.run(node, script, Deadline(ASKS_S)))
+        answer = job.read(self._nodes.run(node, script, self._limit()))
         if answer.state is job.State.RUNNING:
             raise Refused(f"the command still runs on {node}: end it there first")
         return False
 
     def _carry_out(self, make: Make) -> End:
-        what = "power" if self._sleeper else "maintain"
-        with claim.held(what, self._nodes, LONGEST_S):
-            if not self._cluster.settle(Deadline(moves.SETTLES_S)):
-                why = standstill.awaited() or "see crm_mon"
-                raise Halted(f"Pacemaker is still busy: {why}")
-            self._cluster.amend(make, Deadline(ASKS_S))
-            self._note("")
-            while True:
-                cib = self._cluster.read(Deadline(ASKS_S))
-                found = records.records(cib, self._sleeper)
-                if not found:
-                    return End(DONE)
-                end = self._step(found[0])
-                if end is not None:
-                    return end
+        if not self._cluster.settle(self._context.deadline(moves.SETTLES_S)):
+            why = standstill.awaited(self._context) or "see crm_mon"
+            raise Halted(f"Pacemaker is still busy: {why}")
+        self._cluster.amend(make, self._limit())
+        self._note("")
+        while left := records.records(self._cluster.read(self._limit()), self._sleeper):
+            if (end := self._step(left[0])) is not None:
+                return end
+        return End(DONE)
+
+    def _limit(self) -> Deadline:
+        return self._context.deadline(situation.ASKS_S)
 
     def _step(self, one: Record) -> End | None:
         """Take a step; keep why it fails, because it may run in the background."""
@@ -179,35 +172,43 @@ class Maintenance:
             # The output of a command may hold secrets, so it stays on its node.
             failed = f"the command has failed: see {job.FOLDER} there"
             with contextlib.suppress(AgentError):
-                if self._cluster.is_idle(Deadline(ASKS_S)):  # no change in a migration
+                if self._cluster.is_idle(self._limit()):  # no change in a migration
                     self._note(failed if isinstance(error, Failed) else str(error))
             raise
 
     def _note(self, problem: str) -> None:
         self._cluster.amend(
-            lambda cib: records.stopped(cib, problem, self._sleeper), Deadline(ASKS_S)
+            lambda cib: records.stopped(cib, problem, self._sleeper), self._limit()
         )
 
     def _reach(self, one: Record, kind: str, text: str = "") -> None:
-        now_s = time.monotonic()
-        self._tell(Stage(one.node, kind, round(now_s - self._since_s, 1), text=text))
-        self._since_s = now_s
+        after_s = round(self._stopwatch.elapsed_s(), 1)
+        self._tell(Stage(one.node, kind, after_s, text=text))
+        self._stopwatch = self._limit()
+
+    def _tell(self, stage: Stage) -> None:
+        self.stages.append(stage)
+        if stage.kind == MOVED:
+            facts = {"node": stage.node, "done": stage.done, "total": stage.total}
+            self._context.progress(stage.sentence(), **facts)
+        elif not self._sleeper:
+            self._context.stage(stage.sentence(), stage)
 
     def _keep(self, one: Record) -> None:
         """Write the record of a node; raises Halted if somebody has deleted it."""
-        self._cluster.amend(lambda cib: records.known(cib, one), Deadline(ASKS_S))
+        self._cluster.amend(lambda cib: records.known(cib, one), self._limit())
 
     def _mover(self, restarted: Sequence[str] = ()) -> Mover:
-        cib = Configuration(self._cluster.read(Deadline(ASKS_S)))
-        return Mover(self._cluster, cib.of_agents(AGENTS), restarted)
+        cib = Configuration(self._cluster.read(self._limit()))
+        return Mover(self._context, cib.of_agents(AGENTS), restarted)
 
     def _empty(self, one: Record) -> End | None:
         """Check the node and its guests again, and move them away."""
         if one.command and one.node == self._nodes.own:
             return End(OWN, one.node)
-        self._cluster.settle(Deadline(ASKS_S))  # the record itself was a change
-        self._since_s = time.monotonic()
-        now = situation.look(one.node, self._nodes, Deadline(ASKS_S))
+        self._cluster.settle(self._limit())  # the record itself was a change
+        self._stopwatch = self._limit()
+        now = situation.look(self._context, one.node)
         accepted = refusal.Accepted(one.restarts, one.uncovered)
         against = [r.text for r in refusal.reasons(now) if not accepted.covers(r)]
         if against:
@@ -219,7 +220,9 @@ class Maintenance:
         )
         self._keep(one)
         command = "power" if self._sleeper else "maintain"
-        events.add(event.STANDBY, one.node, node=one.node, result="on", text=command)
+        self._context.record(
+            event.STANDBY, one.node, node=one.node, result="on", text=command
+        )
         mover = self._mover(tuple(now.unable()))
         self._move(mover, now.prediction.targets, one.node, now.at_once)
         self._put_on_standby(one, mover)
@@ -228,7 +231,7 @@ class Maintenance:
 
     def _put_on_standby(self, one: Record, mover: Mover) -> None:
         """Take the node out; guests that would not leave before leave now."""
-        seen = observed.look(Deadline(ASKS_S), {})
+        seen = self._context.state(self._limit())
         places = {guest: seen.where(guest) or "" for guest in one.guests}
         left = {guest: "" for guest, place in places.items() if place == one.node}
         empty = one._replace(phase=EMPTY, guests={**places, **left})
@@ -241,8 +244,8 @@ class Maintenance:
 
     def _move(self, mover: Mover, wanted: moves.Moves, node: str, at_once: int) -> None:
         """Move guests in small groups, as far as a constraint can move them."""
-        rules = Rules(Configuration(self._cluster.read(Deadline(ASKS_S))))
-        until_s = time.time() + KEPT_S
+        rules = Rules(Configuration(self._cluster.read(self._limit())))
+        until_s = self._context.now_s() + KEPT_S
         able = mover.willing(wanted, until_s)
         together = {
             guest: {other for other, _ in rules.together.get(guest, ())}
@@ -257,13 +260,11 @@ class Maintenance:
 
     def _check_spare(self, one: Record) -> None:
         """Raise Halted unless the node is empty, and the cluster can do without it."""
-        cib = Configuration(self._cluster.read(Deadline(ASKS_S)))
-        seen = sleepers.marked(observed.look(Deadline(ASKS_S), {}), cib)
-        why = refusal.needed(one.node, seen, qdevice.own_quorum(Deadline(ASKS_S)))
-        if why:
+        view = self._context.view(situation.ASKS_S)
+        if why := refusal.needed(one.node, view.state, view.votes):
             raise Halted(why)
         script = site.question({}, "")
-        found = site.read(self._nodes.run(one.node, script, Deadline(ASKS_S)))
+        found = site.read(self._nodes.run(one.node, script, self._limit()))
         if found.domains or found.is_silent:
             names = ", ".join(found.domains) or "guests that libvirt does not name"
             raise Halted(f"{one.node} is not empty: it still runs {names}")
@@ -274,23 +275,26 @@ class Maintenance:
         if not one.command:
             self._keep(one._replace(phase=WORKING))
             return End(BY_HAND, one.node)
-        ident = f"{time.time_ns() // 1_000_000}-{one.turn}"
+        ident = f"{int(self._context.now_s() * 1000)}-{one.turn}"
         self._keep(one._replace(phase=WORKING, ident=ident))
         return None
 
     def _await(self, one: Record) -> End | None:
         """Wait until the node is back, and end its standby."""
         try:
-            Work(one, self._nodes, self._check_spare).wait(Deadline(self._wait_s))
+            work = Work(self._context, one, self._check_spare)
+            work.wait(self._context.deadline(self._wait_s))
         except Failed:
             # It is run again by --resume, with another ident.
             self._keep(one._replace(phase=EMPTY, ident=""))
             raise
         if one.ident:
-            took_s = time.time() - int(one.ident.partition("-")[0]) / 1000
-            events.add(event.MAINTAINED, one.node, node=one.node, took_s=took_s)
+            took_s = self._context.now_s() - int(one.ident.partition("-")[0]) / 1000
+            self._context.record(
+                event.MAINTAINED, one.node, node=one.node, took_s=took_s
+            )
         self._reach(one, WORKED)
-        seen = observed.look(Deadline(ASKS_S), {})
+        seen = self._context.state(self._limit())
         places = {guest: seen.where(guest) or "" for guest in one.guests}
         held = {guest: n for guest, n in places.items() if n not in ("", one.node)}
 
@@ -298,7 +302,9 @@ class Maintenance:
             if not records.is_on_standby(cib, one.node) and one.ident:
                 raise Halted(f"somebody has ended the standby of {one.node}")
             there = records.known(cib, one._replace(phase=CHECKING))
-            kept = moves.placed(there, held, time.time() + self._wait_s + KEPT_S)
+            kept = moves.placed(
+                there, held, self._context.now_s() + self._wait_s + KEPT_S
+            )
             return records.on_standby(kept, one.node, is_on=False)
 
         # Guests that belong here by INFINITY come back at once.
@@ -307,34 +313,34 @@ class Maintenance:
 
     def _check(self, one: Record) -> End | None:
         """Wait until everything else runs there again; else put it on standby again."""
-        limit, why = Deadline(self._wait_s), "it was not asked yet"
+        limit, why = self._context.deadline(self._wait_s), "it was not asked yet"
         while why and not limit.expired():
             limit.sleep(PAUSE_S)
             why = self._lacking(one)
         if why:
             why = f"{one.node} is back, but {why}"
             self._cluster.amend(
-                lambda cib: recovery.withdrawn(cib, one, why, Deadline(ASKS_S)),
-                Deadline(ASKS_S),
+                lambda cib: recovery.withdrawn(cib, one, why, self._limit()),
+                self._limit(),
             )
             raise Halted(f"{why}; it is on standby again")
-        seen = observed.look(Deadline(ASKS_S), {})
+        seen = self._context.state(self._limit())
         self._keep(one._replace(phase=RETURNING))
         self._reach(one, BACK, recovery.fault(one.node, seen))
         return None
 
     def _lacking(self, one: Record) -> str:
         try:
-            seen = observed.look(Deadline(ASKS_S), {})
+            seen = self._context.state(self._limit())
         except AgentError as error:
             return str(error)
         why = recovery.lacking(one.node, one.others, seen)
-        is_idle = self._cluster.is_idle(Deadline(ASKS_S))
+        is_idle = self._cluster.is_idle(self._limit())
         return why or ("" if is_idle else "Pacemaker is still busy")
 
     def _return(self, one: Record) -> End | None:
         """Let guests come back that are where they were put, and forget the node."""
-        seen = observed.look(Deadline(ASKS_S), {})
+        seen = self._context.state(self._limit())
         places = {guest: seen.where(guest) for guest in one.guests}
         away = {guest: n for guest, n in places.items() if n not in (None, one.node)}
         there = {g: str(n) for g, n in away.items() if one.guests[g] in ("", n)}
@@ -346,25 +352,27 @@ class Maintenance:
         if one.returns:
             left += self._bring_back(one.node, there)
         if not one.restarts:
-            standstill.check_release(self._cluster.read(Deadline(ASKS_S)), self._nodes)
+            standstill.check_release(self._context, self._cluster.read(self._limit()))
 
         def make(cib: etree._Element) -> etree._Element:
             return records.erased(moves.released(cib), one.node)
 
-        self._cluster.amend(make, Deadline(ASKS_S))
-        self._cluster.settle(Deadline(moves.SETTLES_S))
-        events.add(event.STANDBY, one.node, node=one.node, result="off")
+        self._cluster.amend(make, self._limit())
+        self._cluster.settle(self._context.deadline(moves.SETTLES_S))
+        self._context.record(event.STANDBY, one.node, node=one.node, result="off")
         if one.ident:
             script = job.forgotten(one.ident)
-            self._nodes.run(one.node, script, Deadline(ASKS_S))
+            self._nodes.run(one.node, script, self._limit())
         self._reach(one, RETURNED, "; ".join(left))
         return None
 
     def _bring_back(self, node: str, away: moves.Moves) -> list[str]:
         """Move guests back to their node; return why some of them stay away."""
-        cib = Configuration(self._cluster.read(Deadline(ASKS_S)))
+        cib = Configuration(self._cluster.read(self._limit()))
         asked = {guest: (place, node) for guest, place in away.items()}
-        answers = rehearsal.ask(asked, self._nodes, Deadline(rehearsal.LONGEST_S))
+        answers = rehearsal.ask(
+            asked, self._context, self._context.deadline(rehearsal.LONGEST_S)
+        )
         able = {guest: node for guest in away if not answers[guest].problem}
         left = [f"{g} stays away: {answers[g].problem}" for g in away if g not in able]
         try:
@@ -372,14 +380,3 @@ class Maintenance:
         except Unfit as unfit:
             left.append(f"not all guests return: {unfit}")
         return left
-
-
-def hand_over(nodes: Nodes, wait_s: float) -> str:
-    """Let another node go on with this one; return its name, "" if there is none."""
-    seen = observed.look(Deadline(ASKS_S), {})
-    able = [n for n, one in seen.nodes.items() if n != nodes.own and one.is_online]
-    command = f"vmha maintain --resume --yes --wait {wait_s:.0f}"
-    script = CONTINUE.format(command=command, systemd=job.SYSTEMD)
-    for node in able[:1]:
-        nodes.run(node, script, Deadline(ASKS_S))
-    return able[0] if able else ""

@@ -1,16 +1,18 @@
-"""How long maintenance will take. Pure.
+"""How long maintenance will take.
 
-Called by ``command.maintain`` before the administrator is asked. The guests' moves are
+Called by ``api.maintain`` before the administrator is asked. The guests' moves are
 calculated; how long a node is away is known only from the last time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from math import ceil
 from statistics import median
 
-from vmha.heartbeat.records.event import MAINTAINED, Event
+from vmha.agents.protocol import events
+from vmha.heartbeat.records.event import MAINTAINED
+from vmha.heartbeat.records.written import of_agents
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,12 +31,17 @@ def moving_s(now: Situation, returns: bool) -> float:
     return STEPS_S + once_s * (2 if returns else 1)
 
 
-def away_s(events: Iterable[Event], nodes: Sequence[str]) -> float | None:
+def away_s(nodes: Sequence[str]) -> float | None:
     """Return how long a node is usually away, None if that never was measured.
 
     The last time of each of these nodes counts; without any, that of the others.
     """
-    last = {one.subject: one.took_s for one in events if one.kind == MAINTAINED}
+    try:
+        with open(events.PATH, encoding="utf-8", errors="replace") as log:
+            history = of_agents(log, "")
+    except OSError:
+        return None
+    last = {e.subject: e.took_s for e in history if e.kind == MAINTAINED}
     own = [last[node] for node in nodes if node in last]
     known = own or list(last.values())
     return median(known) if known else None

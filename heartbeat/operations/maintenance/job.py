@@ -59,6 +59,12 @@ kill -0 "$(cat {file}.pid 2>/dev/null)" 2>/dev/null && echo runs=yes
 tail -n {lines} {file}.out 2>/dev/null | sed 's/^/said=/'
 :
 """
+CONTINUE = """\
+if [ -d {systemd} ]; then
+    systemd-run --quiet --collect --unit=vmha-maintain {command}
+else
+    setsid --fork {command} </dev/null >/dev/null 2>&1
+fi"""
 ENDED = "rm -f {file}.*; rmdir {folder} 2>/dev/null; :"
 
 
@@ -102,6 +108,12 @@ def asked(ident: str) -> str:
 def forgotten(ident: str) -> str:
     """Return the script that removes what a job has left."""
     return ENDED.format(**_words(ident))
+
+
+def resumed(wait_s: float) -> str:
+    """Return the script with which a node continues maintenance in the background."""
+    command = f"vmha maintain --resume --yes --wait {wait_s:.0f}"
+    return CONTINUE.format(command=command, systemd=SYSTEMD)
 
 
 def _words(ident: str) -> dict[str, str]:

@@ -7,7 +7,7 @@ are risks that he may accept: see ACCEPTED_BY.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from vmha.heartbeat.cluster.observed import Observed
@@ -38,7 +38,7 @@ class Accepted(NamedTuple):
 
 def reasons(now: Situation) -> list[Refusal]:
     """Return what speaks against emptying a node, the gravest first."""
-    return [found for look in _LOOKS for found in look(now)]
+    return [*_of_cluster(now), *_of_node(now), *_of_guests(now), *uncovered(now)]
 
 
 def needed(node: str, seen: Observed, votes: Quorum) -> str:
@@ -109,28 +109,17 @@ def _of_guests(now: Situation) -> Iterator[Refusal]:
         yield Refusal("stuck", text)
     for guest, why in sorted(now.unable().items()):
         text = f"{guest} cannot move live: {why.rstrip('.')}"
-        yield Refusal(NOT_LIVE, text, ACCEPTED_BY[NOT_LIVE])
+        yield Refusal(NOT_LIVE, text, ACCEPTED_BY[NOT_LIVE], {"guest": guest})
 
 
-def uncovered(now: Situation) -> Iterator[str]:
+def uncovered(now: Situation) -> Iterator[Refusal]:
     """Yield what the failure of another node would cost while this one is away."""
     names = now.prediction.uncovered
     why = ", because the rest has no quorum" if now.prediction.is_quorum_at_risk else ""
     if names:
-        yield (
+        text = (
             f"while {now.node} is away, the failure of another node would leave "
             f"{listed(names)} down{why}"
         )
-
-
-def _of_cover(now: Situation) -> Iterator[Refusal]:
-    for text in uncovered(now):
-        yield Refusal(UNCOVERED, text, ACCEPTED_BY[UNCOVERED])
-
-
-_LOOKS: tuple[Callable[[Situation], Iterator[Refusal]], ...] = (
-    _of_cluster,
-    _of_node,
-    _of_guests,
-    _of_cover,
-)
+        facts = {"node": now.node, "guests": names}
+        yield Refusal(UNCOVERED, text, ACCEPTED_BY[UNCOVERED], facts)

@@ -6,25 +6,21 @@ has come.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration, is_true
-from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.cluster import observed, site, sleepers
-from vmha.heartbeat.cluster.live import Cluster
+from vmha.agents.cib import Configuration
+from vmha.heartbeat.cluster import site
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.site import Site
-from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.forecast.failures import Forecast
-from vmha.heartbeat.forecast.guests import AGENTS
+from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.operations import moves, rehearsal
 from vmha.heartbeat.operations.maintenance import prediction
 from vmha.heartbeat.operations.maintenance.prediction import Prediction
 from vmha.heartbeat.operations.rehearsal import Rehearsed
 
+ASKS_S = 120.0
 SITE_S = 20.0
 
 
@@ -56,38 +52,34 @@ class Situation(NamedTuple):
         return {**self.prediction.restarts, **told}
 
 
-def check_names(wanted: list[str], seen: Observed) -> None:
+def check_names(wanted: Iterable[str], seen: Observed) -> None:
     """Raise Refused for a node that the cluster does not have."""
     for name in wanted:
         if name not in seen.nodes:
             raise unknown("node", name, seen.nodes)
 
 
-def look(node: str, nodes: Nodes, deadline: Deadline) -> Situation:
+def look(context: Context, node: str, limit_s: float = ASKS_S) -> Situation:
     """Ask the cluster about one node, and its guests' nodes; raises AgentError."""
-    cluster = Cluster({})
-    document = cluster.read(deadline)
-    cib = Configuration(document)
-    seen = sleepers.marked(observed.look(deadline, {}), cib)
-    votes = qdevice.own_quorum(deadline)
-    found = prediction.of(node, Forecast(document, votes, deadline))
-    here = tuple(name for name, one in seen.resources.items() if node in one.nodes)
-    guests = set(cib.of_agents(AGENTS))
-    asked = {guest: (node, target) for guest, target in found.targets.items()}
+    view = context.view(limit_s)
+    deadline, resources = view.deadline, view.state.resources
+    predicted = prediction.of(node, view.forecast)
+    here = tuple(name for name, state in resources.items() if node in state.nodes)
+    asked = {guest: (node, target) for guest, target in predicted.targets.items()}
     script = site.question({}, "")
     return Situation(
         node,
-        {name: state.word for name, state in seen.nodes.items()},
-        site.read(nodes.run(node, script, deadline.part(SITE_S))),
-        found,
-        residents=tuple(sorted(guests.intersection(here))),
-        others=tuple(sorted(_clones(cib, here))),
-        rehearsed=rehearsal.ask(asked, nodes, deadline.part(rehearsal.LONGEST_S)),
-        has_quorum=seen.has_quorum,
-        is_idle=cluster.is_idle(deadline),
-        is_maintained=is_true(cib.options.get("maintenance-mode")),
-        at_once=moves.limit(cib.options),
-        unvoted=votes.unvoted,
+        view.node_states,
+        site.read(context.nodes.run(node, script, deadline.part(SITE_S))),
+        predicted,
+        residents=tuple(sorted({*view.guests} & {*here})),
+        others=tuple(sorted(_clones(view.cib, here))),
+        rehearsed=rehearsal.ask(asked, context, deadline.part(rehearsal.LONGEST_S)),
+        has_quorum=view.state.has_quorum,
+        is_idle=context.cluster.is_idle(deadline),
+        is_maintained=view.is_maintained,
+        at_once=moves.limit(view.cib.options),
+        unvoted=view.votes.unvoted,
     )
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.operations.maintenance import job
 from vmha.heartbeat.operations.maintenance.job import State
@@ -21,7 +20,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operations.maintenance.job import Answer
     from vmha.heartbeat.operations.maintenance.record import Record
 
@@ -44,12 +43,13 @@ class Work:
     """
 
     def __init__(
-        self, record: Record, nodes: Nodes, check: Callable[[Record], None]
+        self, context: Context, record: Record, check: Callable[[Record], None]
     ) -> None:
         self._check = check
         self._record = record
         self._node = record.node
-        self._nodes = nodes
+        self._context = context
+        self._nodes = context.nodes
         self._lost = 0
         self._alone = 0
         self.why = "it was not asked yet"
@@ -74,7 +74,9 @@ class Work:
         """Return why the node is not ready now, "" if it is."""
         try:
             script = job.asked(self._record.ident)
-            answer = job.read(self._nodes.run(self._node, script, Deadline(LOOK_S)))
+            answer = job.read(
+                self._nodes.run(self._node, script, self._context.deadline(LOOK_S))
+            )
         except AgentError as error:
             return str(error)
         why = self._of_job(answer) if self._record.ident else ""
@@ -97,7 +99,7 @@ class Work:
     def _begin(self) -> None:
         self._check(self._record)
         script = job.begun(self._record.command, self._record.ident)
-        self._nodes.run(self._node, script, Deadline(LOOK_S))
+        self._nodes.run(self._node, script, self._context.deadline(LOOK_S))
 
     def _failure(self, how: str, answer: Answer) -> str:
         said = f": {' / '.join(answer.said)}" if answer.said else ""
@@ -107,10 +109,12 @@ class Work:
     def _of_cluster(self) -> str:
         """Return why the node is no member; start its cluster if the boot does not."""
         try:
-            why = absence(self._node, observed.look(Deadline(LOOK_S), {}))
+            why = absence(
+                self._node, self._context.state(self._context.deadline(LOOK_S))
+            )
             self._alone = self._alone + 1 if why else 0
             if self._alone == LATE:
-                self._nodes.run(self._node, START, Deadline(LOOK_S))
+                self._nodes.run(self._node, START, self._context.deadline(LOOK_S))
         except AgentError as error:
             return str(error)
         return why

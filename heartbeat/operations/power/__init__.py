@@ -2,8 +2,8 @@
 
 - ``decision``  what to do next, if anything; pure
 - ``proposal``  what is known, and what speaks against the decision
-- ``falling``   a host is emptied, leaves the cluster in order, and is switched off
-- ``waking``    a host is switched on, proves itself, and takes guests again
+- ``shutdown``  a host is emptied, leaves the cluster in order, and is switched off
+- ``boot``      a host is switched on, proves itself, and takes guests again
 
 A host that sleeps is maintained: its guests have left live, it is on standby, and it
 takes guests again only after the checks of ``maintenance``. It keeps its vote, so a

@@ -9,15 +9,13 @@ until somebody wakes it by hand.
 from __future__ import annotations
 
 import contextlib
-import time
 from functools import partial
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import events, process
+from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import answers, observed, sleepers
-from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.cluster import answers, sleepers
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.sleepers import AWAKE, BOOT_S, FAILED, WAKING, Rest
 from vmha.heartbeat.forecast.guests import AGENTS
@@ -25,7 +23,7 @@ from vmha.heartbeat.operations.maintenance import record
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
 from vmha.heartbeat.operations.moves import Halted, Unfit
 from vmha.heartbeat.operations.power.decision import pause_s
-from vmha.heartbeat.operations.power.shutdown import ASKS_S, RETURN, is_off, keep
+from vmha.heartbeat.operations.power.shutdown import ASKS_S, RETURN, is_off, keep, word
 from vmha.heartbeat.records import event
 from vmha.heartbeat.render import alerts
 
@@ -35,8 +33,7 @@ if TYPE_CHECKING:
 
     from lxml import etree
 
-    from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.operations.maintenance.conduct import Tell
+    from vmha.heartbeat.operation.context import Context
 
 ORDER_S = 120.0
 PAUSE_S = 5.0
@@ -46,7 +43,7 @@ CHECKS_S = 600.0
 REPORT = ("runuser", "--user", "hacluster", "--", alerts.PATH)
 
 
-def order(hosts: Mapping[str, float], has_quorum: bool) -> None:
+def order(context: Context, hosts: Mapping[str, float], has_quorum: bool) -> None:
     """Switch hosts on; each does not sleep again before the time that is given.
 
     Without quorum nothing is written: another part of the cluster may know better.
@@ -54,8 +51,8 @@ def order(hosts: Mapping[str, float], has_quorum: bool) -> None:
     """
     for node, until_s in hosts.items():
         if has_quorum:
-            keep(node, Rest(WAKING, time.time(), until_s))
-    deadline = Deadline(ORDER_S)
+            keep(context, node, Rest(WAKING, context.now_s(), until_s))
+    deadline = context.deadline(ORDER_S)
     found = together({n: partial(_switch_on, n, deadline) for n in hosts}, deadline)
     failed = [f"{n}: {why}" for n, why in found.items() if isinstance(why, AgentError)]
     if failed:
@@ -70,64 +67,66 @@ def _switch_on(node: str, deadline: Deadline) -> None:
         raise Refused(answers.reason(answer))
 
 
-def urge(node: str, nodes: Nodes) -> None:
+def urge(context: Context, node: str) -> None:
     """Help a host that was to wake: the order may have come while it was shutting down.
 
     Where the boot does not start the cluster, that is done here.
     """
-    cib = Configuration(Cluster({}).read(Deadline(ASKS_S)))
+    cib = Configuration(context.cluster.read(context.deadline(ASKS_S)))
     with contextlib.suppress(AgentError):
-        if is_off(cib, node):
-            _switch_on(node, Deadline(ORDER_S))
+        if is_off(context, cib, node):
+            _switch_on(node, context.deadline(ORDER_S))
         else:
-            nodes.run(node, RETURN, Deadline(ASKS_S))
+            context.nodes.run(node, RETURN, context.deadline(ASKS_S))
 
 
-def await_member(node: str, nodes: Nodes) -> None:
+def await_member(context: Context, node: str) -> None:
     """Wait until a host has booted; raises Halted, and then it is reported."""
-    deadline = Deadline(BOOT_S)
-    while True:
-        state = observed.look(Deadline(ASKS_S), {}).nodes.get(node)
-        if state is not None and state.word in ("standby", "online"):
-            return
-        if deadline.expired():
-            give_up(node, nodes, LATE)
-        urge(node, nodes)
-        deadline.sleep(PAUSE_S)
+    deadline = context.deadline(BOOT_S)
+
+    def is_member() -> bool:
+        if word(context, node) in ("standby", "online"):
+            return True
+        if not deadline.expired():
+            urge(context, node)
+        return False
+
+    if not deadline.until(is_member, PAUSE_S):
+        give_up(context, node, LATE)
 
 
-def admit(node: str, nodes: Nodes, tell: Tell) -> None:
+def admit(context: Context, node: str) -> None:
     """End the standby of a host once its storage and health are good.
 
-    Raises Claimed while another operation runs, and Halted if the host is not fit. One
-    that was interrupted on its way to sleep gets its guests back.
+    Called with the claim. Raises Halted if the host is not fit. One that was
+    interrupted on its way to sleep gets its guests back.
     """
-    document = Cluster({}).read(Deadline(ASKS_S))
+    document = context.cluster.read(context.deadline(ASKS_S))
     if node not in record.sleepers(document):
         return  # the timer was faster than a person
     rest = sleepers.read(Configuration(document))[node]
-    work = Maintenance(nodes, CHECKS_S, tell, sleeper=node)
+    work = Maintenance(context, CHECKS_S, sleeper=node)
     try:
         if rest.state == AWAKE:
             work.undo()
         else:
-            _update(node)
+            _update(context, node)
             work.resume()
     except (Halted, Unfit) as problem:
-        give_up(node, nodes, str(problem))
-    now_s = time.time()
+        give_up(context, node, str(problem))
+    now_s = context.now_s()
     until_s = rest.until_s if rest.state == WAKING else now_s + pause_s(rest, now_s)
-    keep(node, Rest(AWAKE, now_s, until_s))
-    events.add(event.WAKE, node, node=nodes.own)
+    keep(context, node, Rest(AWAKE, now_s, until_s))
+    context.record(event.WAKE, node, node=context.nodes.own)
 
 
-def _update(node: str) -> None:
+def _update(context: Context, node: str) -> None:
     """Adapt the record of a host to a cluster that has changed while it slept.
 
     All guests stay where they are until it has proven itself, and storage that is used
     nowhere any more is not expected there.
     """
-    seen = observed.look(Deadline(ASKS_S), {})
+    seen = context.state(context.deadline(ASKS_S))
 
     def updated(cib: etree._Element) -> etree._Element:
         for one in record.records(cib, node):
@@ -138,14 +137,14 @@ def _update(node: str) -> None:
             cib = record.kept(cib, now)
         return cib
 
-    Cluster({}).amend(updated, Deadline(ASKS_S))
+    context.cluster.amend(updated, context.deadline(ASKS_S))
 
 
-def give_up(node: str, nodes: Nodes, why: str) -> None:
+def give_up(context: Context, node: str, why: str) -> None:
     """Report a host that does not wake, and raise Halted; it is left as it is."""
-    keep(node, Rest(FAILED, time.time()))
-    events.add(event.WAKE, node, node=nodes.own, result="failed", text=why)
-    now_s = time.time()
+    keep(context, node, Rest(FAILED, context.now_s()))
+    context.record(event.WAKE, node, node=context.nodes.own, result="failed", text=why)
+    now_s = context.now_s()
     words = {
         "timestamp_epoch": f"{now_s:.0f}",
         "kind": event.WAKE,
@@ -155,5 +154,5 @@ def give_up(node: str, nodes: Nodes, why: str) -> None:
     }
     environ = {f"CRM_alert_{name}": value for name, value in words.items()}
     with contextlib.suppress(AgentError):
-        process.run(REPORT, Deadline(ASKS_S), environ)
+        process.run(REPORT, context.deadline(ASKS_S), environ)
     raise Halted(f"{node} was asleep and does not wake: {why}")

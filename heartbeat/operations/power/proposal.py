@@ -1,19 +1,22 @@
 """What is known of the hosts, and whether one of them can really sleep.
 
-Called by ``command.power``; changes nothing. The decision names a host, and is asked
+Called by ``api.power``; changes nothing. The decision names a host, and is asked
 again without it if Pacemaker's forecast or the host itself speaks against it.
 """
 
 from __future__ import annotations
 
-import time
+from itertools import islice
+from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import fence_agent, sleepers
 from vmha.heartbeat.cluster.sleepers import ASLEEP
-from vmha.heartbeat.corosync import qdevice, quorum, reading
+from vmha.heartbeat.corosync import quorum, reading
 from vmha.heartbeat.forecast import fencing, fit, proof
 from vmha.heartbeat.forecast.failures import Forecast
+from vmha.heartbeat.forecast.guests import meant_to_run
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operations.balance import load, rounds
 from vmha.heartbeat.operations.maintenance import (
     prediction,
@@ -28,14 +31,13 @@ from vmha.heartbeat.render.marks import POWER
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
-    from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.corosync.quorum import Quorum
-    from vmha.heartbeat.operations.balance import proposal as balance
+    from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.operation.view import ClusterView
 
-    Progress = Callable[[str], None]
+    Reasons = Iterator[tuple[str, str]]  # the code and the text of each
 
 WAITS = "wait_for_all"  # votequorum(5)
 SURVIVED = 1
@@ -50,32 +52,39 @@ QUESTION = f"pgrep -lx '{SERVICES}' | cut -d' ' -f2 | sort -u"
 """Processes of a host that others need, although Pacemaker knows nothing of them."""
 
 
-def hosts(seen: balance.Known) -> dict[str, Host]:
+class PowerProposal(NamedTuple):
+    """The next step; ``held`` are the hosts that cannot sleep, with the reasons."""
+
+    view: ClusterView
+    facts: Known
+    answer: Answer
+    held: Mapping[str, Sequence[str]] = {}
+
+
+def hosts(view: ClusterView) -> dict[str, Host]:
     """Return every node as the decision knows it."""
-    rests = sleepers.read(seen.cib)
-    empty = record.sleepers(seen.document)
+    rests = sleepers.read(view.cib)
+    empty = record.sleepers(view.document)
     return {
         name: Host(state.word, rests.get(name, sleepers.Rest()), name in empty)
-        for name, state in seen.seen.nodes.items()
+        for name, state in view.state.nodes.items()
     }
 
 
 def known(
-    seen: balance.Known, texts: Sequence[Mapping[str, str]], deadline: Deadline
+    context: Context, view: ClusterView, texts: Sequence[Mapping[str, str]] = ()
 ) -> Known:
     """Return what the decision is made from; ``texts`` are rounds, none: not now."""
-    votes = qdevice.own_quorum(deadline)
-    found = Known(hosts(seen), time.time(), most(votes, len(seen.seen.nodes)))
+    facts = Known(hosts(view), context.now_s(), most(view.votes, len(view.state.nodes)))
     if not texts:
-        return found
-    same = load.comparable([rounds.read(one, seen.domains) for one in texts])
-    sizes = {name: guest.memory_mib for name, guest in seen.guests.items()}
-    pairs = zip(same, same[1:])
-    found = found._replace(loads=[load.of(pair, sizes) for pair in pairs])
-    if any(one.word == ASLEEP for one in found.hosts.values()):
-        forecast = Forecast(seen.document, votes, deadline)
-        found = found._replace(is_covered=has_room(forecast, RESERVE))
-    return found
+        return facts
+    domains = rounds.domains(view)
+    same = load.comparable([rounds.read(text, domains) for text in texts])
+    sizes = {name: guest.memory_mib for name, guest in meant_to_run(view.cib).items()}
+    facts = facts._replace(loads=[load.of(pair, sizes) for pair in zip(same, same[1:])])
+    if any(host.word == ASLEEP for host in facts.hosts.values()):
+        return facts._replace(is_covered=has_room(view.forecast, RESERVE))
+    return facts
 
 
 def most(votes: Quorum, nodes: int) -> int:
@@ -93,78 +102,72 @@ def has_room(forecast: Forecast, count: int) -> bool:
     return fit.holds(forecast, count, SURVIVED, size, lambda *_: None)
 
 
-def decide(
-    found: Known,
-    seen: balance.Known,
-    nodes: Nodes,
-    deadline: Deadline,
-    progress: Progress,
-) -> tuple[Answer, dict[str, list[str]]]:
-    """Return what to do, and which hosts cannot sleep, each with the reasons."""
+def propose(
+    context: Context, view: ClusterView, texts: Sequence[Mapping[str, str]]
+) -> PowerProposal:
+    """Return what to do after these rounds of measurement."""
+    facts = known(context, view, texts)
     held: dict[str, list[str]] = {}
-    while True:
-        answer = decision.decide(found, held)
-        if answer.what != SLEEP:
-            return answer, held
+    while (answer := decision.decide(facts, held)).what == SLEEP:
         if len(held) == MOST_TRIALS:
-            return Answer(decision.NOTHING, (), decision.REFUSED), held
+            answer = Answer(decision.NOTHING, (), decision.REFUSED)
+            break
         node = answer.hosts[0]
-        progress(f"asking Pacemaker's scheduler about {node}")
-        against = list(objections(node, seen, nodes, deadline))
+        context.progress(f"asking Pacemaker's scheduler about {node}")
+        against = [reason.text for reason in objections(context, view, node)]
         if not against:
-            return answer, held
+            break
         held[node] = against
+    return PowerProposal(view, facts, answer, held)
 
 
-def objections(
-    node: str, seen: balance.Known, nodes: Nodes, deadline: Deadline
-) -> Iterator[str]:
-    """Yield what speaks against the sleep of a host that is online."""
-    if node == nodes.own:
-        yield f"this command runs on {node}: use another node"
-        return
-    rest = sleepers.read(seen.cib)[node]
+def objections(context: Context, view: ClusterView, node: str) -> Iterator[Refusal]:
+    """Yield what speaks against the sleep of an online host; no flag overrides it."""
+    first = islice(_of_configuration(view, node, context.nodes.own), 1)
+    for code, text in list(first) or _of_host(context, view, node):
+        yield Refusal(code, text, facts={"node": node})
+
+
+def _of_configuration(view: ClusterView, node: str, own: str) -> Reasons:
+    if node == own:
+        yield "own-node", f"this command runs on {node}: use another node"
+    rest = sleepers.read(view.cib)[node]
     if rest.state == sleepers.NEVER:
-        yield (
-            rest.problem
-            or f"{node} is excluded: its attribute {POWER} is {sleepers.NEVER}"
-        )
-        return
+        text = f"{node} is excluded: its attribute {POWER} is {sleepers.NEVER}"
+        yield "excluded", rest.problem or text
     if node in unproven.nodes():  # its device may switch another server
-        yield f"the fencing of {node} is not proven: run vmha setup again"
-        return
-    if proof.is_outdated(seen.cib, node):
-        yield f"the fence address of {node} is not proven: run vmha drill power {node}"
-        return
-    conf, _ = reading.read_own(deadline, None)
+        yield "unproven", f"the fencing of {node} is not proven: run vmha setup again"
+    if proof.is_outdated(view.cib, node):
+        text = f"the fence address of {node} is not proven: run vmha drill power {node}"
+        yield "unproven", text
+    conf, _ = reading.read_own(view.deadline, None)
     if conf.first("quorum").words.get(WAITS) == quorum.ON:
-        yield f"{WAITS} is on: after a power cut all guests would wait for {node}"
-        return
-    ways = fencing.own_ways(seen.cib, node)
-    if not ways:
-        yield f"no fence device is known to be {node}'s: vmha check says why"
-        return
-    silent = fence_agent.unproven(seen.cib, ways[0], deadline)
+        text = f"{WAITS} is on: after a power cut all guests would wait for {node}"
+        yield "wait-for-all", text
+    if not fencing.own_ways(view.cib, node):
+        text = f"no fence device is known to be {node}'s: vmha check says why"
+        yield "no-device", text
+
+
+def _of_host(context: Context, view: ClusterView, node: str) -> Reasons:
+    cib, deadline = view.cib, view.deadline
+    silent = fence_agent.unproven(cib, fencing.own_ways(cib, node)[0], deadline)
     for device, why in silent.items():
-        yield f"{device} could not switch {node} on again: {why}"
-    if not silent and shutdown.is_off(seen.cib, node):
-        yield f"{node} runs, but its fence device says off: correct its address"
+        yield "device", f"{device} could not switch {node} on again: {why}"
+    if not silent and shutdown.is_off(context, cib, node):
+        text = f"{node} runs, but its fence device says off: correct its address"
+        yield "wrong-address", text
         return
     try:
-        serves = nodes.run(node, QUESTION, deadline).split()
-        now = situation.look(node, nodes, deadline)
+        serves = context.nodes.run(node, QUESTION, deadline).split()
+        now = situation.look(context, node, deadline.remaining_s())
     except AgentError as error:
-        yield f"{node} does not answer: {error}"
+        yield "silent", f"{node} does not answer: {error}"
         return
     if serves:
-        yield f"other machines need {', '.join(serves)} on {node}"
-    reasons = [reason.text for reason in refusal.reasons(now)]
+        yield "serves", f"other machines need {', '.join(serves)} on {node}"
+    reasons = [(reason.code, reason.text) for reason in refusal.reasons(now)]
     yield from reasons
-    if not (reasons or silent or serves) and not _leaves_room(node, seen, deadline):
-        yield f"without {node}, there is too little room for further guests"
-
-
-def _leaves_room(node: str, seen: balance.Known, deadline: Deadline) -> bool:
-    votes = qdevice.own_quorum(deadline)
-    forecast = Forecast(seen.document, votes, deadline)
-    return has_room(prediction.without(node, forecast), SPARE)
+    is_fit = not (reasons or silent or serves)
+    if is_fit and not has_room(prediction.without(node, view.forecast), SPARE):
+        yield "no-room", f"without {node}, there is too little room for further guests"

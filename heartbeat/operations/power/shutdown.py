@@ -1,6 +1,6 @@
 """A host is emptied, leaves the cluster in order, and is switched off.
 
-Called after consent, on another node. Each step waits until the cluster has seen the
+Called with the claim, on another node. Each step waits until the cluster has seen the
 one before: first no guest is left, then the host has left as one that is shut down, and
 only then its power goes. So Pacemaker has no reason to fence it. A host that does not
 get so far takes guests again.
@@ -9,14 +9,10 @@ get so far takes guests again.
 from __future__ import annotations
 
 import contextlib
-import time
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import events
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.cluster import fence_agent, observed
-from vmha.heartbeat.cluster.live import Cluster
+from vmha.heartbeat.cluster import fence_agent
 from vmha.heartbeat.cluster.sleepers import (
     ASLEEP,
     AWAKE,
@@ -30,8 +26,6 @@ from vmha.heartbeat.cluster.sleepers import (
 )
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import fencing
-from vmha.heartbeat.operation import claim
-from vmha.heartbeat.operation.claim import Claimed
 from vmha.heartbeat.operations.maintenance import record, refusal
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
 from vmha.heartbeat.operations.moves import Halted, Unfit
@@ -41,18 +35,12 @@ from vmha.heartbeat.render.marks import POWER
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from lxml import etree
 
-    from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.operations.maintenance.conduct import Tell
+    from vmha.heartbeat.operation.context import Context
 
-NAME = "power"
 ASKS_S = 60.0
 LEAVES_S = 300.0
-OFF_S = 600.0
-WAITS_S = 300.0
 PAUSE_S = 2.0
 LOOK_S = 10.0
 LEAVE = "systemctl stop pacemaker corosync"
@@ -66,40 +54,23 @@ systemctl --no-block poweroff
 """
 
 
-def put_to_sleep(node: str, nodes: Nodes, tell: Tell) -> None:
-    """Switch a host off; raises Halted, Unfit or Claimed, and then it stays on."""
-    work = Maintenance(nodes, LEAVES_S, tell, sleeper=node)
+def put_to_sleep(context: Context, node: str) -> None:
+    """Switch a host off; raises Halted or Unfit, and then it stays on."""
+    work = Maintenance(context, LEAVES_S, sleeper=node)
     try:
-        work.conduct([record.Record(node, 1, returns=False, sleeps=True)])
+        work.begin([record.Record(node, 1, returns=False, sleeps=True)])
     except (Halted, Unfit):
-        now_s = time.time()
+        now_s = context.now_s()
         with contextlib.suppress(AgentError):
             work.undo()
-            keep(node, Rest(AWAKE, now_s, now_s + RESTLESS_S))  # not again at once
+            keep(context, node, Rest(AWAKE, now_s, now_s + RESTLESS_S))  # not at once
         raise
-
-    def leave() -> None:
-        with claim.held(NAME, nodes, ASKS_S + LEAVES_S + OFF_S):
-            _leave(node, nodes)
-            _prove_off(node)
-
-    in_turn(leave)
-    events.add(event.SLEEP, node, node=nodes.own)
+    _leave(context, node)
+    _prove_off(context, node)
+    context.record(event.SLEEP, node, node=context.nodes.own)
 
 
-def in_turn(do: Callable[[], None]) -> None:
-    """Do what needs the claim, when others have given it back; raises Claimed."""
-    deadline = Deadline(WAITS_S)
-    while True:
-        try:
-            return do()
-        except Claimed:
-            if deadline.expired():
-                raise
-        deadline.sleep(PAUSE_S)
-
-
-def keep(node: str, rest: Rest) -> None:
+def keep(context: Context, node: str, rest: Rest) -> None:
     """Write down what was done with a host; one that was excluded meanwhile stays so.
 
     FAILED is written even then: it keeps the timer from trying again and again. An
@@ -112,12 +83,12 @@ def keep(node: str, rest: Rest) -> None:
             return cib
         return record.with_attribute(cib, node, POWER, text(rest, former))
 
-    Cluster({}).amend(make, Deadline(ASKS_S))
+    context.cluster.amend(make, context.deadline(ASKS_S))
 
 
-def _leave(node: str, nodes: Nodes) -> None:
+def _leave(context: Context, node: str) -> None:
     """Let an empty host leave the cluster, and shut it down."""
-    now_s = time.time()
+    now_s = context.now_s()
 
     def asleep(cib: etree._Element) -> etree._Element:
         found = record.records(cib, node)
@@ -125,8 +96,8 @@ def _leave(node: str, nodes: Nodes) -> None:
         if not (is_ours and record.is_on_standby(cib, node)):
             raise Halted(f"{node} stays on: somebody has ended its standby")
         known = Configuration(cib)
-        seen = marked(observed.look(Deadline(ASKS_S), {}), known)
-        why = refusal.needed(node, seen, qdevice.own_quorum(Deadline(ASKS_S)))
+        seen = marked(context.state(context.deadline(ASKS_S)), known, now_s)
+        why = refusal.needed(node, seen, context.votes(known, context.deadline(ASKS_S)))
         if why or read(known)[node].state == NEVER:
             raise Halted(
                 f"{node} stays on: {why or 'somebody has excluded it'}. To end its "
@@ -136,65 +107,67 @@ def _leave(node: str, nodes: Nodes) -> None:
         return record.with_attribute(cib, node, POWER, value)
 
     # From now on it does not count as lost.
-    Cluster({}).amend(asleep, Deadline(ASKS_S))
+    context.cluster.amend(asleep, context.deadline(ASKS_S))
     try:
-        nodes.run(node, LEAVE, Deadline(LEAVES_S))
-        _await_left(node, Deadline(ASKS_S))
-        nodes.run(node, SWITCH_OFF, Deadline(ASKS_S))
+        context.nodes.run(node, LEAVE, context.deadline(LEAVES_S))
+        _await_left(context, node)
+        context.nodes.run(node, SWITCH_OFF, context.deadline(ASKS_S))
     except AgentError as error:
-        keep(node, Rest(WAKING, now_s, now_s + RESTLESS_S))
+        keep(context, node, Rest(WAKING, now_s, now_s + RESTLESS_S))
         with contextlib.suppress(AgentError):
-            nodes.run(node, RETURN, Deadline(ASKS_S))
+            context.nodes.run(node, RETURN, context.deadline(ASKS_S))
         raise Halted(f"{node} stays on: {error}") from error
 
 
-def _await_left(node: str, deadline: Deadline) -> None:
+def _await_left(context: Context, node: str) -> None:
     """Wait until the others see a host as one that was shut down."""
-    while True:
-        state = observed.look(deadline, {}).nodes.get(node)
-        word = state.word if state else "gone"
-        if word == "offline":
-            return
-        if deadline.expired():
-            raise Halted(f"it has not left the cluster: it is {word}")
-        deadline.sleep(PAUSE_S)
+    if not context.deadline(ASKS_S).until(
+        lambda: word(context, node) == "offline", PAUSE_S
+    ):
+        raise Halted(f"it has not left the cluster: it is {word(context, node)}")
 
 
-def _prove_off(node: str) -> None:
+def word(context: Context, node: str) -> str:
+    """Return Pacemaker's state of a node, such as standby or offline."""
+    state = context.state(context.deadline(ASKS_S)).nodes.get(node)
+    return state.word if state else "gone"
+
+
+def _prove_off(context: Context, node: str) -> None:
     """Wait until the controller says "off"; raises Halted if it does not.
 
     The power is never cut. "On" after a clean shutdown is also what a device says that
     has the address of another server, and that one may run guests.
     """
-    deadline = Deadline(LEAVES_S)
-    while True:
-        cib = Configuration(Cluster({}).read(Deadline(ASKS_S)))
-        if is_off(cib, node):
-            return
-        seen = observed.look(Deadline(ASKS_S), {}).nodes
-        if read(cib)[node].state != ASLEEP or seen[node].word != "offline":
+
+    def has_no_power() -> bool:
+        cib = Configuration(context.cluster.read(context.deadline(ASKS_S)))
+        if is_off(context, cib, node):
+            return True
+        if read(cib)[node].state != ASLEEP or word(context, node) != "offline":
             raise Halted(f"{node} does not sleep: it was woken at once")
-        if deadline.expired():
-            break
-        deadline.sleep(PAUSE_S)
-    keep(node, Rest(FAILED, time.time()))
+        return False
+
+    if context.deadline(LEAVES_S).until(has_no_power, PAUSE_S):
+        return
+    keep(context, node, Rest(FAILED, context.now_s()))
     raise Halted(
         f"{node} was shut down, but its fence device does not say that it is off: look "
         "at its console. If it is off, the device has the address of another server"
     )
 
 
-def is_off(cib: Configuration, node: str) -> bool:
+def is_off(context: Context, cib: Configuration, node: str) -> bool:
     """Return whether its fence devices say that a host has no power."""
     return any(
-        all(_has_no_power(cib, name, node) for name in way)
+        all(_has_no_power(context, cib, name, node) for name in way)
         for way in fencing.own_ways(cib, node)
     )
 
 
-def _has_no_power(cib: Configuration, device: str, node: str) -> bool:
+def _has_no_power(context: Context, cib: Configuration, device: str, node: str) -> bool:
     try:
-        asked = Deadline(LOOK_S)
+        asked = context.deadline(LOOK_S)
         answer = fence_agent.switch(cib, device, node, fence_agent.STATUS, asked)
     except AgentError:
         return False

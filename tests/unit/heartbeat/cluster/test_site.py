@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 
 import pytest
+from lab.clusters.context import FakeContext
 
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
@@ -49,7 +50,7 @@ def test_a_guest_is_busy_with_a_job_or_without_an_answer(monkeypatch, job, is_bu
     monkeypatch.setattr(rehearsal, "ask", lambda *_: fit)
     monkeypatch.setattr(remote.Nodes, "run", lambda *given: answer(given[2], job))
     move, nodes = Move("web", "n1", "n2", 1.0, 0.1, 5.0), remote.Nodes("n1", {})
-    against = fitness.objection(move, "web", nodes, Deadline(60))
+    against = fitness.objection(move, "web", FakeContext(nodes=nodes), Deadline(60))
     assert (against is not None) == is_busy
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from lab.clusters.context import FakeContext
 from lxml import etree
 
 from vmha.agents.cib import Configuration
@@ -40,7 +41,9 @@ def test_a_problem_that_only_libvirt_could_confirm_keeps_the_guest_where_it_is(
     found = {"web": rehearsal.Rehearsed("", unconfirmed)}
     monkeypatch.setattr(rehearsal, "ask", lambda *_: found)
     monkeypatch.setattr(Nodes, "run", lambda _, node, *__: said[node])
-    against = fitness.objection(MOVE, "web", Nodes("n1", {}), Deadline(5))
+    against = fitness.objection(
+        MOVE, "web", FakeContext(nodes=Nodes("n1", {})), Deadline(5)
+    )
     assert (against is None) == moves
 
 

@@ -8,20 +8,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from lab.clusters.context import FakeContext
 from lab.clusters.examples import live
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import observed, unchanged
 from vmha.heartbeat.cluster.observed import Observed, ResourceState
-from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves
 from vmha.heartbeat.operations.balance import moving, proposal
 from vmha.heartbeat.operations.balance.decision import Move, Past
-from vmha.heartbeat.operations.balance.proposal import Known
 from vmha.heartbeat.records.event import AGENT, BALANCE, BALANCED, Event
 
 if TYPE_CHECKING:
@@ -50,9 +46,6 @@ class Cluster:
         self.cib = make(self.cib)
         return self.cib
 
-    def is_idle(self, _: Deadline) -> bool:
-        return True
-
     def settle(self, _: Deadline) -> bool:
         self.node = self.goes_to or self.node
         return not self.is_busy
@@ -69,8 +62,8 @@ class Cluster:
 class Mover:
     """Adds the constraint, as the real one does, and moves the guest at once."""
 
-    def __init__(self, cluster: Cluster, _: object) -> None:
-        self._cluster = cluster
+    def __init__(self, context: FakeContext, _: object) -> None:
+        self._cluster = context.cluster
 
     def carry_out(self, groups: list[dict[str, str]], until_s: float) -> None:
         self._cluster.cib = moves.placed(self._cluster.cib, groups[0], until_s)
@@ -81,20 +74,14 @@ class Mover:
 
 @pytest.fixture
 def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    made = Cluster()
-    monkeypatch.setattr(moving, "Cluster", lambda _: made)
     monkeypatch.setattr(moves, "Mover", Mover)
-    monkeypatch.setattr(claim, "held", lambda *_, **__: contextlib.nullcontext())
-    monkeypatch.setattr(unchanged, "check", lambda *_: None)
-    monkeypatch.setattr(observed, "look", made.look)
-    monkeypatch.setattr(events, "add", made.note)
-    return made
+    return Cluster()
 
 
 def make(cluster: Cluster) -> str:
-    cib = Configuration(cluster.cib)
-    known = Known(cluster.cib, cib, cluster.look(), {}, {})
-    return moving.make(MOVE, known, Nodes("n3", {}))
+    context = FakeContext(cluster)
+    context.state, context.record = cluster.look, cluster.note
+    return moving.make(context, MOVE, Configuration(cluster.cib))
 
 
 def test_a_guest_moves_and_nothing_is_left(cluster: Cluster) -> None:
@@ -167,32 +154,10 @@ def test_a_guest_that_goes_on_to_another_node_is_a_failure(cluster: Cluster) -> 
 def test_without_a_record_nothing_moves(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(events, "add", lambda *_, **__: False)
+    monkeypatch.setattr(cluster, "note", lambda *_, **__: False)
     with pytest.raises(Refused):
         make(cluster)
     assert cluster.node == "n1"
-
-
-def test_the_constraint_of_a_dead_node_is_removed_when_it_has_expired(
-    cluster: Cluster,
-) -> None:
-    for until_s, is_left in ((4e9, True), (1e9, False)):
-        cluster.cib = moves.placed(cluster.cib, {"web1": "n2"}, until_s)
-        cib = Configuration(cluster.cib)
-        known = Known(cluster.cib, cib, cluster.look(), {}, {})
-        assert moving.clean(known, Nodes("n3", {})) is not is_left
-        assert bool(moves.kept(cluster.cib)) is is_left
-
-
-def test_guests_that_maintenance_still_needs_in_their_place_stay(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(proposal, "Cluster", lambda _: cluster)
-    for until_s, codes in ((4e9, ["unfinished"]), (1e9, [])):
-        cib = moves.placed(cluster.cib, {"web1": "n2"}, until_s)
-        known = Known(cib, Configuration(cib), cluster.look(), {}, {})
-        found = proposal.refusals(known, Deadline(1.0))
-        assert [one.code for one in found] == codes
 
 
 def test_earlier_moves_are_read_from_the_records() -> None:

@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
-import time
 from collections.abc import Callable
 
 import pytest
-from unit.heartbeat.operations.town import HOMES, Killed, Town
+from lab.clusters.context import Killed
+from lab.clusters.town import HOMES, Town
 
-from vmha.agents.protocol import events
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import observed
-from vmha.heartbeat.forecast import scheduler
-from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operations import moves, rehearsal
-from vmha.heartbeat.operations.maintenance import conduct, record, situation, work
+from vmha.heartbeat.operations.maintenance import conduct, record, work
 from vmha.heartbeat.operations.maintenance.conduct import (
     BY_HAND,
     DONE,
@@ -31,38 +26,23 @@ Do = Callable[[Maintenance], End]
 @pytest.fixture
 def build(monkeypatch: pytest.MonkeyPatch) -> Callable[[], Town]:
     """Return what makes a cluster, and lets everything speak to it."""
-    monkeypatch.setattr(work, "PAUSE_S", 0.0)
-    monkeypatch.setattr(conduct, "PAUSE_S", 0.0)
-    monkeypatch.setattr(claim, "held", lambda *_: contextlib.nullcontext())
-    monkeypatch.setattr(events, "add", lambda *_, **__: True)
-    monkeypatch.setattr(
-        rehearsal, "ask", lambda asked, *_: dict.fromkeys(asked, Rehearsed(""))
-    )
-
-    def made() -> Town:
-        town = Town()
-        monkeypatch.setattr(conduct, "Cluster", lambda _: town)
-        monkeypatch.setattr(observed, "look", town.look)
-        monkeypatch.setattr(scheduler, "decide", town.decide)
-        monkeypatch.setattr(situation, "look", town.situation)
-        return town
-
-    return made
+    return lambda: Town(monkeypatch)
 
 
 def maintain(town: Town, do: Do) -> End:
-    return do(Maintenance(town, 60.0, lambda _: None))
+    return do(Maintenance(town.context, 60.0))
 
 
 def begin(*names: str, command: str = "reboot", returns: bool = True) -> Do:
     planned = record.planned(names, "n3", command, returns, False, False)
-    return lambda work: work.conduct(planned)
+    return lambda work: work.begin(planned)
 
 
-def is_clean(town: Town) -> bool:
-    """Return whether nothing of any maintenance is left."""
-    standby = [n for n in ("n1", "n2", "n3") if record.is_on_standby(town.cib, n)]
-    return not (record.records(town.cib) or moves.kept(town.cib) or standby)
+def kill(town: Town, do: Do, after: int) -> None:
+    town.context.dies_after = after
+    with pytest.raises(Killed):
+        maintain(town, do)
+    town.context.dies_after = None
 
 
 def test_each_node_is_worked_on_once_and_gets_its_guests_back(
@@ -73,7 +53,7 @@ def test_each_node_is_worked_on_once_and_gets_its_guests_back(
     assert [node for node, _ in town.jobs] == ["n1", "n2"]
     assert town.places == HOMES
     assert town.moved == 10
-    assert is_clean(town)
+    assert town.is_clean()
 
 
 def test_guests_stay_where_they_are_if_they_are_not_to_return(
@@ -82,7 +62,7 @@ def test_guests_stay_where_they_are_if_they_are_not_to_return(
     town = build()
     maintain(town, begin("n1", returns=False))
     assert (town.places["a"], town.places["b"], town.moved) == ("n3", "n3", 2)
-    assert is_clean(town)
+    assert town.is_clean()
 
 
 def test_killed_before_any_effect_it_is_continued_to_the_same_end(
@@ -90,16 +70,14 @@ def test_killed_before_any_effect_it_is_continued_to_the_same_end(
 ) -> None:
     whole = build()
     maintain(whole, begin("n1", "n2"))
-    assert whole.effects > 15
-    for at in range(2, whole.effects + 1):
+    assert len(whole.context.effects) > 15
+    for at in range(1, len(whole.context.effects)):
         town = build()
-        town.killed_at = at
-        with pytest.raises(Killed):
-            maintain(town, begin("n1", "n2"))
+        kill(town, begin("n1", "n2"), at)
         assert maintain(town, lambda work: work.resume()) == End(DONE), at
         assert [node for node, _ in town.jobs] == ["n1", "n2"], at
         assert town.places == HOMES, at
-        assert is_clean(town), at
+        assert town.is_clean(), at
 
 
 def test_killed_before_any_effect_it_can_be_taken_back(
@@ -107,16 +85,14 @@ def test_killed_before_any_effect_it_can_be_taken_back(
 ) -> None:
     whole = build()
     maintain(whole, begin("n1", "n2"))
-    for at in range(2, whole.effects + 1):
+    for at in range(1, len(whole.context.effects)):
         town = build()
-        town.killed_at = at
-        with pytest.raises(Killed):
-            maintain(town, begin("n1", "n2"))
+        kill(town, begin("n1", "n2"), at)
         jobs = list(town.jobs)
         assert maintain(town, lambda work: work.undo()) == End(DONE), at
         assert town.jobs == jobs, at
         assert town.places == HOMES, at
-        assert is_clean(town), at
+        assert town.is_clean(), at
 
 
 def test_without_a_command_the_node_waits_for_its_administrator(
@@ -128,7 +104,7 @@ def test_without_a_command_the_node_waits_for_its_administrator(
     assert maintain(town, lambda work: work.resume()) == End(BY_HAND, "n2")
     assert town.places["a"] == "n1"
     assert maintain(town, lambda work: work.resume()) == End(DONE)
-    assert is_clean(town)
+    assert town.is_clean()
 
 
 def test_the_node_of_the_command_is_left_for_another_one(
@@ -162,7 +138,7 @@ def test_a_node_that_does_not_come_back_ends_everything(
     town = build()
     town.dies = True
     with pytest.raises(moves.Halted, match="offline"):
-        begin("n1", "n2")(Maintenance(town, 0.2, lambda _: None))
+        begin("n1", "n2")(Maintenance(town.context, 10.0))
     assert [node for node, _ in town.jobs] == ["n1"]
     assert "n1" not in town.places.values()
     assert maintain(town, lambda work: work.undo()) == End(DONE, "n1")
@@ -175,12 +151,11 @@ def test_guests_that_somebody_else_has_moved_stay_there(
     build: Callable[[], Town],
 ) -> None:
     town = build()
-    told: list[str] = []
-    begin("n1", command="")(Maintenance(town, 60.0, lambda _: None))
+    begin("n1", command="")(Maintenance(town.context, 60.0))
     town.places["a"] = town.by_hand["a"] = "n2"
-    Maintenance(town, 60.0, lambda stage: told.append(stage.text)).resume()
+    Maintenance(town.context, 60.0).resume()
     assert (town.places["a"], town.places["b"]) == ("n2", "n1")
-    assert "a stays on n2" in told[-1]
+    assert "a stays on n2" in town.context.events[-1].text
 
 
 def test_a_standby_that_somebody_has_ended_is_noticed(
@@ -230,13 +205,14 @@ def test_no_constraint_expires_while_a_large_node_is_emptied(
 ) -> None:
     town = build()
     town.places = dict.fromkeys(HOMES, "n1")
-    monkeypatch.setattr(time, "time", lambda: 1.8e9 + 800 * town.moved)
+    town.context.now_s = lambda: 1.8e9 + 800 * town.moved
     expired: list[str] = []
 
     def tell(_: object) -> None:
-        expired.extend(moves.expired(town.cib, time.time()))
+        expired.extend(moves.expired(town.cib, town.context.now_s()))
 
-    begin("n1")(Maintenance(town, 60.0, tell))
+    town.context.report = tell
+    maintain(town, begin("n1"))
     assert (town.moved, expired) == (12, [])
 
 
@@ -270,9 +246,7 @@ def test_the_reason_of_a_stop_is_kept_until_maintenance_goes_on(
             maintain(town, begin("n1"))
     (one,) = record.records(town.cib)
     assert (one.phase, one.problem) == (record.RETURNING, "n3 does not answer")
-    town.killed_at = town.effects + 2
-    with pytest.raises(Killed):
-        maintain(town, lambda work: work.resume())
+    kill(town, Maintenance.resume, len(town.context.effects) + 1)
     assert not record.records(town.cib)[0].problem
 
 
@@ -281,11 +255,11 @@ def test_nothing_is_taken_back_while_pacemaker_is_still_busy(
 ) -> None:
     town = build()
     maintain(town, begin("n1", command=""))
-    effects = town.effects
+    effects = len(town.context.effects)
     monkeypatch.setattr(town, "settle", lambda _: False)
     with pytest.raises(moves.Halted):
         maintain(town, lambda work: work.undo())
-    assert town.effects == effects
+    assert len(town.context.effects) == effects
 
 
 def returning(town, monkeypatch, health, taken=()):
@@ -300,7 +274,7 @@ def returning(town, monkeypatch, health, taken=()):
         seen.nodes["n1"] = seen.nodes["n1"]._replace(health=health)
         return seen
 
-    monkeypatch.setattr(observed, "look", look)
+    monkeypatch.setattr(town.context, "state", look)
 
 
 @pytest.mark.parametrize("taken", [(), ("c",)])
@@ -310,17 +284,17 @@ def test_a_sick_node_goes_on_standby_again_only_without_guests(
     town = build()
     returning(town, monkeypatch, "leave (a DIMM fails)", taken)
     with pytest.raises(moves.Halted, match="is back, but"):
-        Maintenance(town, 0.05, lambda _: None).resume()
+        Maintenance(town.context, 10.0).resume()
     assert record.is_on_standby(town.cib, "n1") == (not taken)
     assert tuple(g for g, node in town.places.items() if node == "n1") == taken
-    monkeypatch.setattr(observed, "look", town.look)
+    monkeypatch.setattr(town.context, "state", town.look)
     assert maintain(town, lambda work: work.resume()) == End(DONE)
-    assert is_clean(town)
+    assert town.is_clean()
 
 
 def test_a_node_that_is_back_with_a_lesser_fault_has_it_named(build, monkeypatch):
-    town, stages = build(), []
+    town = build()
     returning(town, monkeypatch, "no-new-guests (a fan has stopped)")
-    assert Maintenance(town, 60.0, stages.append).resume() == End(DONE)
-    (back,) = (one for one in stages if one.kind == conduct.BACK)
+    assert Maintenance(town.context, 60.0).resume() == End(DONE)
+    (back,) = (e for e in town.context.events if e.facts.get("kind") == conduct.BACK)
     assert "a fan has stopped" in back.text

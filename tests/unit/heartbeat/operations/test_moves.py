@@ -9,7 +9,6 @@ from lxml import etree
 from vmha.heartbeat.cluster.observed import Observed, ResourceState, Start
 from vmha.heartbeat.forecast.scheduler import Action, Decision
 from vmha.heartbeat.operations import moves
-from vmha.heartbeat.operations.moves import Seen
 
 GUESTS = ("web1", "web2", "db1")
 END_S = 1_797_000_000.0
@@ -101,8 +100,7 @@ OLD, NEW = Start("web1", "n2", "4 x", 1.0), Start("web1", "n2", "9 y", 1.0)
 def test_a_guest_must_arrive_and_must_not_have_been_restarted(
     after: Observed, is_fine: bool
 ) -> None:
-    seen = Seen(looked("n1", OLD), after)
-    assert (moves.failed({"web1": "n2"}, seen) == []) is is_fine
+    assert (moves.failed({"web1": "n2"}, looked("n1", OLD), after) == []) is is_fine
 
 
 def test_the_cluster_itself_may_limit_how_many_move_at_once() -> None:

@@ -5,25 +5,14 @@ Played on the cluster in memory that maintenance is tested on.
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Callable
-from types import SimpleNamespace
-from typing import Any
-
 import pytest
-from unit.heartbeat.operations.test_conduct import build
-from unit.heartbeat.operations.town import HOMES, Town
+from lab.clusters.town import HOMES
+from lab.operations.power import NODE, Hosts
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import process
-from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused
-from vmha.agents.protocol.process import Result
-from vmha.heartbeat.cluster import fence_agent, observed, sleepers
+from vmha.heartbeat.cluster import fence_agent, sleepers
 from vmha.heartbeat.cluster.fence_agent import Answer
-from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, WAKING, Rest
-from vmha.heartbeat.forecast import fencing
-from vmha.heartbeat.operation import claim
+from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, WAKING
 from vmha.heartbeat.operations.maintenance import record
 from vmha.heartbeat.operations.maintenance.conduct import Maintenance
 from vmha.heartbeat.operations.moves import Halted
@@ -31,70 +20,14 @@ from vmha.heartbeat.operations.power import boot, proposal, shutdown
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.marks import POWER
 
-__all__ = ["build"]
-NODE = "n1"
-
-
-class Hosts(Town):
-    """The cluster with power switches; ``log`` has what was done to n1, in order."""
-
-    log: list[str]
-    refuses = ""
-    hangs = False
-
-    def run(self, node: str, script: str, deadline: Deadline, stdin: str = "") -> str:
-        if script == shutdown.LEAVE:
-            self.log.append("leave")
-            self.away.add(node)
-        elif script == shutdown.SWITCH_OFF:
-            if self.refuses:
-                raise Refused(self.refuses)
-            self.log.append("shut down")
-        elif script == shutdown.RETURN:
-            self.log.append("return")
-            self.away.discard(node)
-        else:
-            return super().run(node, script, deadline, stdin)
-        return ""
-
-    def switch(self, _: object, __: str, node: str, action: str, ___: object) -> Answer:
-        assert node in self.away, "it was still a member"
-        if action == fence_agent.OFF:
-            self.log.append("cut")
-            return Answer(0, "", 0.0)
-        return Answer(0 if self.hangs else fence_agent.IS_OFF, "", 0.0)
-
-    def rest(self) -> Rest:
-        return sleepers.read(Configuration(self.cib))[NODE]
-
 
 @pytest.fixture
-def town(build: Callable[[], Town], monkeypatch: pytest.MonkeyPatch) -> Hosts:
-    """Return the cluster, which everything speaks to."""
-    town = build()
-    town.__class__ = Hosts
-    assert isinstance(town, Hosts)
-    town.log = []
-    monkeypatch.setattr(claim, "held", lambda *_, **__: contextlib.nullcontext())
-    monkeypatch.setattr(observed, "look", town.look)
-    monkeypatch.setattr(shutdown, "Cluster", lambda _: town)
-    monkeypatch.setattr(boot, "Cluster", lambda _: town)
-    monkeypatch.setattr(shutdown, "LEAVES_S", 0.1)
-    monkeypatch.setattr(fencing, "own_ways", lambda *_: [("fence-n1",)])
-    monkeypatch.setattr(fence_agent, "switch", town.switch)
-
-    def ordered(words: list[str], *_: object) -> Result:
-        town.log.append(words[0])
-        if words[0] == "stonith_admin":
-            town.away.discard(NODE)
-        return Result(0, "", "")
-
-    monkeypatch.setattr(process, "run", ordered)
-    return town
+def town(monkeypatch: pytest.MonkeyPatch) -> Hosts:
+    return Hosts(monkeypatch)
 
 
 def sleep(town: Hosts) -> None:
-    shutdown.put_to_sleep(NODE, town, lambda _: None)
+    shutdown.put_to_sleep(town.context, NODE)
 
 
 def test_a_host_is_emptied_before_it_leaves_and_has_left_before_it_is_off(
@@ -113,9 +46,9 @@ def test_a_host_is_emptied_before_it_leaves_and_has_left_before_it_is_off(
 def test_a_woken_host_takes_part_again_and_no_guest_moves_for_it(town: Hosts) -> None:
     sleep(town)
     places = dict(town.places)
-    boot.order({NODE: 7.0}, has_quorum=True)
+    boot.order(town.context, {NODE: 7.0}, has_quorum=True)
     assert town.rest().state == WAKING
-    boot.admit(NODE, town, lambda _: None)
+    boot.admit(town.context, NODE)
     assert (town.rest().state, town.rest().until_s) == (AWAKE, 7.0)
     assert not record.is_on_standby(town.cib, NODE)
     assert record.sleepers(town.cib) == []
@@ -126,8 +59,8 @@ def test_storage_that_was_removed_meanwhile_is_not_expected(town: Hosts) -> None
     sleep(town)
     (slept,) = record.records(town.cib, NODE)
     town.cib = record.kept(town.cib, slept._replace(others=("removed",)))
-    boot.order({NODE: 7.0}, has_quorum=True)
-    boot.admit(NODE, town, lambda _: None)
+    boot.order(town.context, {NODE: 7.0}, has_quorum=True)
+    boot.admit(town.context, NODE)
     assert town.rest().state == AWAKE
 
 
@@ -135,7 +68,7 @@ def test_without_quorum_a_host_is_switched_on_and_nothing_is_written(
     town: Hosts,
 ) -> None:
     sleep(town)
-    boot.order({NODE: 7.0}, has_quorum=False)
+    boot.order(town.context, {NODE: 7.0}, has_quorum=False)
     assert town.log[-1] == "stonith_admin"
     assert town.rest().state == ASLEEP
 
@@ -146,7 +79,7 @@ def test_a_host_that_still_runs_a_guest_stays_on(town: Hosts) -> None:
         sleep(town)
     assert town.log == ["leave", "return"]
     assert town.rest().state == WAKING
-    boot.admit(NODE, town, lambda _: None)
+    boot.admit(town.context, NODE)
     assert town.rest().state == AWAKE
 
 
@@ -169,13 +102,13 @@ def test_the_power_of_a_host_that_was_woken_meanwhile_is_left_alone(
     monkeypatch.setattr(fence_agent, "switch", woken)
     with pytest.raises(Halted, match="woken"):
         sleep(town)
-    assert "cut" not in town.log
+    assert town.log == ["leave", "shut down"]
 
 
 def test_an_interrupted_sleep_is_taken_back_with_all_guests(town: Hosts) -> None:
-    work = Maintenance(town, 60.0, lambda _: None, sleeper=NODE)
-    work.conduct([record.Record(NODE, 1, returns=False, sleeps=True)])
-    boot.admit(NODE, town, lambda _: None)
+    work = Maintenance(town.context, 60.0, sleeper=NODE)
+    work.begin([record.Record(NODE, 1, returns=False, sleeps=True)])
+    boot.admit(town.context, NODE)
     assert town.places == HOMES
     assert not record.is_on_standby(town.cib, NODE)
 
@@ -183,7 +116,7 @@ def test_an_interrupted_sleep_is_taken_back_with_all_guests(town: Hosts) -> None
 def test_a_host_that_does_not_wake_is_reported_and_left_alone(town: Hosts) -> None:
     sleep(town)
     with pytest.raises(Halted, match="does not wake"):
-        boot.give_up(NODE, town, boot.LATE)
+        boot.give_up(town.context, NODE, boot.LATE)
     assert town.rest().state == FAILED
     assert town.log[-1] == "runuser", "Pacemaker's alert agent passes it on"
     seen = sleepers.marked(town.look(), Configuration(town.cib))
@@ -194,18 +127,20 @@ def test_a_host_that_does_not_wake_is_reported_and_left_alone(town: Hosts) -> No
 def test_an_emptied_host_stays_on_if_another_is_lost_or_it_is_excluded(
     town: Hosts, monkeypatch: pytest.MonkeyPatch, is_lost: bool
 ) -> None:
-    def later(leave: Callable[[], None]) -> None:
+    empty = Maintenance.begin
+
+    def later(*arguments) -> None:
+        empty(*arguments)
         if is_lost:
             town.away.add("n2")
         else:
             town.cib = record.with_attribute(town.cib, NODE, POWER, sleepers.NEVER)
-        leave()
 
-    monkeypatch.setattr(shutdown, "in_turn", later)
+    monkeypatch.setattr(Maintenance, "begin", later)
     with pytest.raises(Halted):
         sleep(town)
     assert town.log == []
-    boot.admit(NODE, town, lambda _: None)
+    boot.admit(town.context, NODE)
     assert not record.is_on_standby(town.cib, NODE)
     assert town.rest().state == (AWAKE if is_lost else sleepers.NEVER)
 
@@ -216,9 +151,8 @@ def test_a_host_whose_fencing_is_not_proven_does_not_sleep(
     """Its device may be another server's, and would cut that one's power."""
     node = next(name for name in HOMES.values() if name != town.own)
     monkeypatch.setattr(unproven, "nodes", lambda: [node])
-    seen: Any = SimpleNamespace(cib=Configuration(town.cib))
-    (only,) = proposal.objections(node, seen, town, Deadline(5))
-    assert "not proven" in only
+    (only,) = proposal.objections(town.context, town.context.view(), node)
+    assert "not proven" in only.text
 
 
 def test_a_running_host_whose_device_says_off_does_not_sleep(town, monkeypatch):
@@ -226,6 +160,5 @@ def test_a_running_host_whose_device_says_off_does_not_sleep(town, monkeypatch):
     monkeypatch.setattr(
         fence_agent, "switch", lambda *_: Answer(fence_agent.IS_OFF, "", 0.0)
     )
-    seen = SimpleNamespace(cib=Configuration(town.cib))
-    (only,) = proposal.objections(NODE, seen, town, Deadline(60))
-    assert "says off" in only
+    (only,) = proposal.objections(town.context, town.context.view(), NODE)
+    assert "says off" in only.text

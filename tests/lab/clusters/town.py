@@ -1,23 +1,25 @@
 """A small cluster in memory: it does what Pacemaker would, and can end its caller.
 
 ``Town`` moves guests by constraints and standby, runs jobs once, and lets a node reboot
-with its job. It counts every effect, and raises Killed before the one that is named.
+with its job. Its ``context`` notes every effect.
 """
 
 from __future__ import annotations
 
 import re
 
-from lab.clusters.examples import live
 from lxml import etree
 
+from lab.clusters.context import FakeContext
+from lab.clusters.examples import live
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.site import Site
+from vmha.heartbeat.forecast import failures, scheduler
 from vmha.heartbeat.forecast.scheduler import Action, Decision
-from vmha.heartbeat.operations import moves
-from vmha.heartbeat.operations.maintenance import record
+from vmha.heartbeat.operations import moves, rehearsal
+from vmha.heartbeat.operations.maintenance import record, situation
 from vmha.heartbeat.operations.maintenance.prediction import Prediction
 from vmha.heartbeat.operations.maintenance.situation import Situation
 from vmha.heartbeat.operations.rehearsal import Rehearsed
@@ -29,15 +31,11 @@ GUEST = (
 HOMES = {"a": "n1", "b": "n1", "c": "n2", "d": "n2", "e": "n2", "f": "n3"}
 
 
-class Killed(BaseException):
-    """kill -9: nothing of the command runs after it."""
-
-
 class Town(Nodes):
     """The cluster, its nodes, and what was done to them."""
 
-    def __init__(self, own: str = "n3") -> None:
-        super().__init__(own, {})
+    def __init__(self, monkeypatch) -> None:
+        super().__init__("n3", {})
         primitives = "".join(GUEST.format(*[name] * 3) for name in HOMES)
         self.cib: etree._Element = live(3, primitives)
         self.places = dict(HOMES)
@@ -48,14 +46,19 @@ class Town(Nodes):
         self.prefers: dict[str, str] = {}
         self.code = 0
         self.dies = False
-        self.effects = 0
-        self.killed_at = 0
         self.moved = 0
+        self.context = FakeContext(self, self)
+        self.context.state = self.look
+        fit = Rehearsed("")
+        monkeypatch.setattr(rehearsal, "ask", lambda of, *_: dict.fromkeys(of, fit))
+        monkeypatch.setattr(scheduler, "decide", self.decide)
+        monkeypatch.setattr(failures, "decide", self.decide)
+        monkeypatch.setattr(situation, "look", self.situation)
 
-    def _effect(self) -> None:
-        self.effects += 1
-        if self.effects == self.killed_at:
-            raise Killed
+    def is_clean(self) -> bool:
+        """Return whether nothing of any maintenance is left."""
+        standby = [n for n in ("n1", "n2", "n3") if record.is_on_standby(self.cib, n)]
+        return not (record.records(self.cib) or moves.kept(self.cib) or standby)
 
     # The cluster
 
@@ -65,7 +68,7 @@ class Town(Nodes):
     def amend(self, make: moves.Make, _: Deadline) -> etree._Element:
         made = make(self.cib)
         if etree.tostring(made) != etree.tostring(self.cib):
-            self._effect()
+            self.context.effect("cib")
             self.cib = made
             after = self.after(made)
             self.moved += sum(after[g] != at for g, at in self.places.items())
@@ -121,7 +124,7 @@ class Town(Nodes):
         if "set -C" in script:
             ident = re.findall(r"(\d+-\d+)\.life", script)[0]
             if (node, ident) not in self.jobs:
-                self._effect()
+                self.context.effect("job")
                 self.jobs.append((node, ident))
                 self.rebooted.add(node)
                 self.away.update([node] if self.dies else [])
@@ -134,7 +137,7 @@ class Town(Nodes):
             return f"{life}begun=old\n" + (f"code={self.code}\n" if self.code else "")
         return ""
 
-    def situation(self, node: str, *_: object) -> Situation:
+    def situation(self, _context: object, node: str, *_: object) -> Situation:
         """Return what is known before a node is emptied."""
         here = tuple(guest for guest, place in self.places.items() if place == node)
         target = next(name for name in ("n3", "n2", "n1") if name != node)

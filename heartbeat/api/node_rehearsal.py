@@ -1,0 +1,12 @@
+"""``vmha node-rehearsal``: whether guests of this node could move live now."""
+
+from __future__ import annotations
+
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operations.rehearsal import LONGEST_S, REQUEST, Rehearsed, here
+
+
+def rehearse(context: Context, request: str) -> dict[str, Rehearsed]:
+    """Answer another node's request; raises BadRecord if it cannot be read."""
+    moves = REQUEST.read(request, "standard input")
+    return here(context, moves, context.deadline(LONGEST_S))
