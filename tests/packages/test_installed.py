@@ -183,3 +183,8 @@ def _texts(metadata: ET.Element) -> dict[str, str]:
         name: _squeezed(parameter.findtext("shortdesc"))
         for name, parameter in _parameters(metadata).items()
     }
+
+
+def test_the_events_schema_is_where_the_manual_says(installed: OverlayRoot) -> None:
+    schema = installed.output(["cat", f"{LIBRARY}heartbeat/command/events.schema.json"])
+    assert "--json-lines" in schema
