@@ -18,6 +18,12 @@ from vmha.agents.hypervisor.uri import SYSTEM
 PROGRAM = "/usr/bin/virsh"
 AGENT_ANSWERS_S = 5
 
+ALL_UUIDS = "timeout 20 virsh list --all --uuid 2>/dev/null || :"
+START_DEFAULT_NETWORK = """\
+if virsh net-info default >/dev/null 2>&1; then
+    virsh -q net-autostart default
+    virsh -q net-list --name | grep -qx default || virsh -q net-start default
+fi"""
 # Needs $virsh, with timeout(1). A guest that does not answer in time may have a job.
 _HAS_JOB = """\
 has_job() {
@@ -193,6 +199,16 @@ def define(uri: str) -> str:
 def undefine(uri: str, uuid: str) -> str:
     """Return the script that takes ``define`` back; it gets the same input."""
     return f"cat >&2; {_line(uri, 'undefine', uuid, '--nvram')} >&2 || :"
+
+
+def persistent(uri: str) -> str:
+    """Return the script that lists the guests with a definition, for ``lists``."""
+    return _line(uri, "list", "--all", "--persistent", "--name", "--uuid")
+
+
+def lists(output: str, domain: str) -> bool:
+    """Return whether a list of guests has this name or UUID."""
+    return any(domain in guest for guest in uuids(output).items())
 
 
 def _line(uri: str, *words: str) -> str:

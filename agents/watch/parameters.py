@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.parameters import STRING, Parameter
 from vmha.agents.vm.declared.checks import connection_uri
 
@@ -26,7 +27,7 @@ PARAMETERS: tuple[Parameter, ...] = (
         "libvirt connection URI",
         "URI of the local libvirt connection whose guests are watched. For guests of "
         "other connections, GuestWatch has no effect.",
-        default="qemu:///system",
+        default=SYSTEM,
         check=connection_uri,
     ),
 )

@@ -9,6 +9,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document, identity, needs
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_name
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.api.apply import (
@@ -20,7 +21,6 @@ from vmha.heartbeat.api.apply import (
 )
 from vmha.heartbeat.api.diff import Scope
 from vmha.heartbeat.cluster import disks
-from vmha.heartbeat.cluster.site import QEMU
 from vmha.heartbeat.clusterfile import editing, reading, sizes, writing
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.forecast import locks
@@ -89,7 +89,7 @@ def _ask_nodes(
 def _report_locks(guest: Guest, context: Context, deadline: Deadline) -> None:
     """Say how long a failover of the guest would wait for its storage."""
     xml = read_text(str(guest.config), deadline)
-    for share in disks.of_definition(xml, QEMU, disks.mounts(), deadline):
+    for share in disks.of_definition(xml, SYSTEM, disks.mounts(), deadline):
         for line in locks.advice(share, guest.name):
             context.stage(line)
 

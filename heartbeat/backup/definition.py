@@ -7,6 +7,7 @@ from lxml import etree
 from vmha.agents.domainxml import document
 from vmha.agents.hypervisor import definitions, volumes
 from vmha.agents.hypervisor.connection import connect
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import read_text
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.disks import Disk
 
 ANSWERS_S = 20.0
-URI = "qemu:///system"
 _VOLUMES = "devices/disk[@type='volume']/source"
 
 
@@ -36,7 +36,7 @@ def definition_of(guest: str, parameters: Mapping[str, str]) -> document.Documen
     """
     path = parameters.get("config", "")
     text = read_text(path, Deadline(ANSWERS_S)) if path else _defined(parameters)
-    uri = parameters.get("hypervisor") or URI
+    uri = parameters.get("hypervisor") or SYSTEM
     return resolved(document.parse(text, path or guest), uri)
 
 
@@ -72,7 +72,7 @@ def _put(source: etree._Element, place: volumes.Place | None) -> None:
 def _defined(parameters: Mapping[str, str]) -> str:
     """Return the definition that this node's libvirt has."""
     deadline, name = Deadline(ANSWERS_S), parameters.get("domain", "")
-    connection = connect(parameters.get("hypervisor") or URI, deadline)
+    connection = connect(parameters.get("hypervisor") or SYSTEM, deadline)
     try:
         for one in definitions.find(connection, deadline, name, ""):
             return definitions.persistent_xml(connection, deadline, one.domain)

@@ -25,7 +25,6 @@ NETWORKED = ("nfs", "nfs4", "cifs", "smb3", GLUSTER)
 CEPH = ("ceph", "fuse.ceph-fuse")
 CLUSTERED = ("gfs2", "ocfs2")
 MAPPED = "/dev/mapper/"
-QEMU = "qemu:///system"
 
 BUSY = "is being migrated or backed up, or does not answer: wait and try again"
 GENERAL = """\

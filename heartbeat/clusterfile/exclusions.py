@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.heartbeat.clusterfile.document import Path, Section
 from vmha.heartbeat.clusterfile.errors import Problem
@@ -14,7 +15,6 @@ from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.clusterfile.secrets import FILE_SENTENCE, OWN_AGENTS
 from vmha.heartbeat.render.hostmap import PLUGS
 
-DEFAULT_URI = "qemu:///system"
 IDENTITY = ("config", "domain", "hypervisor")
 TAKEN = {
     "pcmk_host_list": "vmha sets it to the node that has this device",
@@ -140,7 +140,7 @@ class _Check:
         seen: dict[tuple[str, str], str] = {}
         for name, guest in self._root.section("guests").sections():
             key = "config" if isinstance(guest.get("config"), str) else "domain"
-            value, uri = guest.get(key, name), guest.get("hypervisor", DEFAULT_URI)
+            value, uri = guest.get(key, name), guest.get("hypervisor", SYSTEM)
             if not isinstance(value, str) or not isinstance(uri, str):
                 continue
             first = seen.setdefault((uri if key == "domain" else key, value), name)

@@ -15,6 +15,7 @@ from contextlib import suppress
 
 from vmha.agents import pacemaker
 from vmha.agents.domainxml import document, identity
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled
 from vmha.agents.protocol.files import read_text
@@ -107,7 +108,7 @@ def _libvirt(configuration: Cib | AgentError, deadline: Deadline) -> object:
         raise _no_agents(absent) from absent
     has_cib = not isinstance(configuration, AgentError)
     uris = guests.uris(_known(configuration)) if has_cib else []
-    return hypervisor.tell(uris or [hypervisor.USUAL], deadline)
+    return hypervisor.tell(uris or [SYSTEM], deadline)
 
 
 def _guests(configuration: Cib | AgentError, deadline: Deadline) -> object:

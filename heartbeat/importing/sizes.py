@@ -7,9 +7,9 @@ hypervisor that does not answer is not asked again.
 
 from __future__ import annotations
 
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.clusterfile.exclusions import DEFAULT_URI
 from vmha.heartbeat.clusterfile.sizes import Configs, NoSize, Size
 
 TYPE_CHECKING = False
@@ -37,7 +37,7 @@ class Sizes:
             return self._configs.size(config)
         if not self._asks_libvirt:
             raise NoSize("it has no config file")
-        uri = parameters.get("hypervisor") or DEFAULT_URI
+        uri = parameters.get("hypervisor") or SYSTEM
         return self._of_libvirt(uri, parameters.get("domain") or name)
 
     def _of_libvirt(self, uri: str, who: str) -> Size:

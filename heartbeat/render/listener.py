@@ -11,7 +11,6 @@ from vmha.heartbeat.render.health import EXEMPT, STAYS
 from vmha.heartbeat.render.marks import MARK, MARKED, PREFIX
 
 AGENT = "ocf:vmha:GuestWatch"
-HYPERVISOR = "qemu:///system"
 """The default of the parameter, for guests and the listener."""
 
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.render import (
     alerts,
     backup,
@@ -181,8 +182,8 @@ def _guest(
 
 def _interval_s(guest: Guest) -> int:
     """Return the interval of a guest's monitor; it is long if the listener watches."""
-    uri = guest.hypervisor or guest.options.get("hypervisor", listener.HYPERVISOR)
-    is_watched = uri == listener.HYPERVISOR
+    uri = guest.hypervisor or guest.options.get("hypervisor", SYSTEM)
+    is_watched = uri == SYSTEM
     return timeouts.WATCHED_INTERVAL_S if is_watched else timeouts.MONITOR_INTERVAL_S
 
 

@@ -16,6 +16,7 @@ import tarfile
 from functools import partial
 from typing import TypeVar
 
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
@@ -109,12 +110,9 @@ add ~root/.ssh/known_hosts
 """
 LOG_IN = "ssh -n -o BatchMode=yes -o StrictHostKeyChecking=yes -l root {} true"
 # The mask comes last: it is by that that the step counts as done.
-LEAVE_GUESTS = """\
+LEAVE_GUESTS = f"""\
 set -eu
-if virsh net-info default >/dev/null 2>&1; then
-    virsh -q net-autostart default
-    virsh -q net-list --name | grep -qx default || virsh -q net-start default
-fi
+{virsh.START_DEFAULT_NETWORK}
 systemctl mask libvirt-guests
 """
 # pcs accepts a token in the place of hacluster's password, which so stays as it is.

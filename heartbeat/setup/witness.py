@@ -12,6 +12,7 @@ import re
 import shlex
 from typing import NamedTuple
 
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile import editing
@@ -42,7 +43,6 @@ VOTES_S = 60.0
 PAUSE_S = 1.0
 
 VOTES = "timeout 10 corosync-quorumtool -s 2>/dev/null || :"
-GUESTS = "timeout 20 virsh list --all --uuid 2>/dev/null || :"
 OWN = "{ cat /sys/class/dmi/id/product_uuid; corosync-qnetd-tool -l; } 2>/dev/null || :"
 REACH = """\
 for address in {addresses}; do
@@ -183,7 +183,7 @@ class Witness:
     def look(self, name: str) -> Host:
         """Look at the machine that is to vote."""
         own = self._on(name, OWN)
-        guests = " ".join(self._on_nodes(GUESTS).values()).split()
+        guests = " ".join(self._on_nodes(virsh.ALL_UUIDS).values()).split()
         return Host(
             machine.parse(name, self._on(name, machine.script(()))),
             any(uuid in own.lower() for uuid in guests),

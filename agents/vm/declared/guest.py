@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.parameters import STRING, Parameter
 from vmha.agents.vm.declared.checks import absolute_path, connection_uri
 
@@ -30,7 +31,7 @@ PARAMETERS: tuple[Parameter, ...] = (
         STRING,
         "libvirt connection URI",
         "URI of the local libvirt connection, for example qemu:///system.",
-        default="qemu:///system",
+        default=SYSTEM,
         check=connection_uri,
     ),
 )

@@ -14,11 +14,12 @@ from pathlib import Path
 from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import disks, identity, images, verification
 from vmha.heartbeat.backup.clone import sysprep
 from vmha.heartbeat.backup.clone.sizing import sized
-from vmha.heartbeat.backup.definition import URI, resolved
+from vmha.heartbeat.backup.definition import resolved
 from vmha.heartbeat.backup.images import NEW
 from vmha.heartbeat.backup.progress import SPARE_BYTES, Watch
 from vmha.heartbeat.records.copies import NVRAM
@@ -77,7 +78,9 @@ class NewGuest(NamedTuple):
         return [one.path for one in self.files if one.path.endswith(images.COPIED)]
 
 
-def planned(copy: Copy, place: Path, options: CloneOptions, uri: str = URI) -> NewGuest:
+def planned(
+    copy: Copy, place: Path, options: CloneOptions, uri: str = SYSTEM
+) -> NewGuest:
     """Return the guest that a copy in ``place`` can become; raises Refused."""
     definition = verification.definition(copy, place)
     original = document.parse(definition, copy.guest)

@@ -11,11 +11,11 @@ import os
 from typing import Callable, NamedTuple
 
 from vmha.agents.cib import Configuration
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import new_guest, resource, sysprep
-from vmha.heartbeat.backup.definition import URI
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.cluster.live import Moved, raised
@@ -61,7 +61,7 @@ def planned(
     It is defined as the original is, and needs as much beyond its own size.
     """
     given = cib.parameters(copy.guest) or {}
-    uri = given.get("hypervisor") or URI
+    uri = given.get("hypervisor") or SYSTEM
     guest = new_guest.planned(copy, store.folder / copy.name, options, uri)
     chain = ancestors(copy, store.read())
     if chain is None:

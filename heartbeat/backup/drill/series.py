@@ -8,10 +8,10 @@ from pathlib import Path
 
 from vmha.agents.cib import Configuration
 from vmha.agents.hypervisor.connection import connect
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import schedule, verification
 from vmha.heartbeat.backup.create.node import runs_here
-from vmha.heartbeat.backup.definition import URI
 from vmha.heartbeat.backup.drill.boot import LOCK, Trials, available_mib
 from vmha.heartbeat.backup.drill.life import Result, Sign
 from vmha.heartbeat.backup.drill.network import Enclosure
@@ -42,7 +42,7 @@ def run(
     """Drill the guests if they are named, else those of this node, or its due ones."""
     done = []
     with locked(LOCK, "another restore drill runs on this node"):
-        engine = Trials(connect(URI, context.deadline(ANSWERS_S)), Enclosure())
+        engine = Trials(connect(SYSTEM, context.deadline(ANSWERS_S)), Enclosure())
         engine.clear()
         guests = [n for n in stores if (are_named and not only_due) or runs_here(n)]
         if only_due:

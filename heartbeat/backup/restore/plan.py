@@ -16,10 +16,12 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.domainxml.identity import declared_uuid
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import disks, images, verification
-from vmha.heartbeat.backup.definition import URI, definition_of, disks_of, resolved
+from vmha.heartbeat.backup.definition import definition_of, disks_of, resolved
 from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.records import protection
@@ -37,7 +39,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 HAS_FILE = "[ ! -e {} ] || echo yes"
-DEFINED = "virsh -q -c {} list --all --persistent --name --uuid"
 RECORD_BYTES = 1024**2
 BESIDE = "restore the guest beside this one with --as NAME"
 
@@ -86,7 +87,7 @@ class Planner:
         """
         parameters = self._store.parameters
         text = verification.definition(self._copy, self._place)
-        uri = parameters.get("hypervisor") or URI
+        uri = parameters.get("hypervisor") or SYSTEM
         then = resolved(document.parse(text, str(self._place / DEFINITION)), uri)
         lost = self._lost_definition(then, uri)
         now = then if lost else definition_of(self._store.guest, parameters)
@@ -118,8 +119,8 @@ class Planner:
             with suppress(Refused):
                 definition_of(self._store.guest, self._store.parameters)
                 return None
-            answers = self._hosts.ask(DEFINED.format(shlex.quote(uri)))
-            has = [node for node, said in answers.items() if _lists(said, name)]
+            answers = self._hosts.ask(virsh.persistent(uri))
+            has = [node for node, said in answers.items() if virsh.lists(said, name)]
             if has:
                 return None  # reading it on this node then fails with the reason
         self._notes.append("the guest's definition is lost: it gets that of the copy")
@@ -275,11 +276,6 @@ class Planner:
                 yield self._firmware(str(one.relative_to(self._place)), str(path))
         if why:
             self._notes.append(f"the TPM state is not restored: {why}")
-
-
-def _lists(said: str, domain: str) -> bool:
-    """Return whether virsh has listed a domain, each as "UUID NAME"."""
-    return any(domain in line.split(" ", 1) for line in said.splitlines())
 
 
 def disks_of_others(cib: Configuration, guest: str) -> dict[str, str]:

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from os.path import normpath
 
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.text import virsh_domain
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.heartbeat.cluster import pauses
@@ -228,7 +229,7 @@ def _unreported(evidence: Evidence) -> Iterator[Finding]:
 def dead_guest_late(evidence: Evidence) -> Iterator[Finding]:
     """Compare where the listener runs with where rarely monitored guests run."""
     cib = evidence.cib
-    uri = listener.HYPERVISOR
+    uri = SYSTEM
     guests = [
         guest
         for guest in cib.guests

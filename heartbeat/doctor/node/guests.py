@@ -17,6 +17,7 @@ from vmha.agents.domainxml.firmware import with_kept_tpm
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import domains, hosting, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection, connect
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import files, parameters, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
@@ -33,7 +34,6 @@ from vmha.agents.vm.presence import identity as identities
 from vmha.heartbeat.cluster.disks import mounts, of_definition
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.doctor.cib import Cib, Resource
-from vmha.heartbeat.doctor.node.hypervisor import USUAL
 
 STAT = "/usr/bin/stat"
 MOUNTS = "/proc/mounts"
@@ -86,7 +86,7 @@ def _untold() -> dict[str, object]:
 
 def uris(cib: Cib) -> list[str]:
     """Return the local hypervisors' URIs that guests name."""
-    return sorted({g.parameters.get("hypervisor") or USUAL for g in cib.guests})
+    return sorted({g.parameters.get("hypervisor") or SYSTEM for g in cib.guests})
 
 
 def look(
@@ -99,7 +99,7 @@ def look(
     missing: dict[str, list[str]] = {kind: [] for kind in KINDS}
     found: dict[str, object] = {"missing": missing, "unanswered": []}
     unanswered: list[str] = []
-    uri = guest.parameters.get("hypervisor") or USUAL
+    uri = guest.parameters.get("hypervisor") or SYSTEM
     try:
         text = _definition(guest, uri, libvirts, deadline)
         parsed = document.parse(text, guest.id)

@@ -10,12 +10,12 @@ from vmha.agents.domainxml import host
 from vmha.agents.hypervisor import inventory, suitability
 from vmha.agents.hypervisor.connection import Connection, connect
 from vmha.agents.hypervisor.inventory import Entry
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import files
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 
 QEMU_CONF = "/etc/libvirt/qemu.conf"
-USUAL = "qemu:///system"
 USERFAULTFD = "/proc/sys/vm/unprivileged_userfaultfd"
 USERFAULTFD_DEVICE = "/dev/userfaultfd"
 _LOCKS = re.compile(r'^\s*lock_manager\s*=\s*"([^"]*)"', re.MULTILINE)
@@ -23,7 +23,7 @@ _LOCKS = re.compile(r'^\s*lock_manager\s*=\s*"([^"]*)"', re.MULTILINE)
 
 def tell(uris: list[str], deadline: Deadline) -> dict[str, object]:
     """Return what the libvirt of these URIs has; raises where one does not answer."""
-    connections = [connect(uri, deadline) for uri in uris or [USUAL]]
+    connections = [connect(uri, deadline) for uri in uris or [SYSTEM]]
     domains = [_shown(d) for c in connections for d in inventory.domains(c, deadline)]
     return {
         **_of(connections[0], deadline),
