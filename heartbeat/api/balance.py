@@ -7,6 +7,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
+from vmha.heartbeat.nodes import moves
+from vmha.heartbeat.nodes.balance import load, moving, proposal, rounds
+from vmha.heartbeat.nodes.balance.decision import Move
+from vmha.heartbeat.nodes.balance.proposal import Proposal
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
@@ -14,10 +18,6 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Plan
 from vmha.heartbeat.operation.view import ClusterView
-from vmha.heartbeat.operations import moves
-from vmha.heartbeat.operations.balance import load, moving, proposal, rounds
-from vmha.heartbeat.operations.balance.decision import Move
-from vmha.heartbeat.operations.balance.proposal import Proposal
 from vmha.heartbeat.text.durations import duration
 
 ASKS_S = 120.0

@@ -7,28 +7,28 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from vmha.heartbeat.cluster import sleepers
-from vmha.heartbeat.operation import runner
-from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
-from vmha.heartbeat.operations.maintenance import (
+from vmha.heartbeat.nodes.maintenance import (
     estimate,
     job,
+    plan,
     record,
     refusal,
-    situation,
     standstill,
 )
-from vmha.heartbeat.operations.maintenance.conduct import (
+from vmha.heartbeat.nodes.maintenance.execute import (
     CLAIM,
     OWN,
     End,
     Maintenance,
     Stage,
 )
-from vmha.heartbeat.operations.maintenance.record import Record
-from vmha.heartbeat.operations.maintenance.situation import ASKS_S, Situation
-from vmha.heartbeat.operations.moves import Halted, Unfit
+from vmha.heartbeat.nodes.maintenance.plan import ASKS_S, NodePlan
+from vmha.heartbeat.nodes.maintenance.record import Record
+from vmha.heartbeat.nodes.moves import Halted, Unfit
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 
 WAYS_ON = "To go on: vmha maintain --resume. To bring the node back: --undo"
 
@@ -49,7 +49,7 @@ class MaintenanceOptions(NamedTuple):
 class MaintenancePlan(NamedTuple):
     """``away_s`` is how long a node was away the last time, if that is known."""
 
-    nodes: Sequence[Situation]
+    nodes: Sequence[NodePlan]
     records: Sequence[Record]
     uncovered: Sequence[Refusal]
     moving_s: float
@@ -112,12 +112,12 @@ class Maintain(Operation[MaintenancePlan, MaintenanceResult]):
         options, own = self.options, context.nodes.own
         names = sorted(dict.fromkeys(options.nodes), key=lambda name: name == own)
         state = context.view(ASKS_S).state
-        situation.check_names(names, state)
+        plan.check_names(names, state)
         sleepers.check_awake(names, state)
         nodes = []
         for name in names:
             context.progress(f"asking the cluster, and {name} about its guests")
-            nodes.append(situation.look(context, name))
+            nodes.append(plan.look(context, name))
         reasons = [reason for node in nodes for reason in refusal.reasons(node)]
         uncovered = [reason for reason in reasons if reason.code == refusal.UNCOVERED]
         asked = uncovered if options.is_asked else []

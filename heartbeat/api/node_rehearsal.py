@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from vmha.heartbeat.nodes.preflight import LONGEST_S, REQUEST, Rehearsed, here
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operations.rehearsal import LONGEST_S, REQUEST, Rehearsed, here
 
 
 def rehearse(context: Context, request: str) -> dict[str, Rehearsed]:

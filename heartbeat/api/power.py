@@ -11,18 +11,18 @@ from dataclasses import dataclass
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.sleepers import WAKING, check_awake
+from vmha.heartbeat.nodes.balance import rounds
+from vmha.heartbeat.nodes.maintenance import estimate, plan, record
+from vmha.heartbeat.nodes.maintenance.execute import CLAIM
+from vmha.heartbeat.nodes.moves import Halted, Unfit
+from vmha.heartbeat.nodes.power import boot, decision, proposal, shutdown
+from vmha.heartbeat.nodes.power.proposal import PowerProposal
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Claimed, Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Details, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
-from vmha.heartbeat.operations.balance import rounds
-from vmha.heartbeat.operations.maintenance import estimate, record, situation
-from vmha.heartbeat.operations.maintenance.conduct import CLAIM
-from vmha.heartbeat.operations.moves import Halted, Unfit
-from vmha.heartbeat.operations.power import boot, decision, proposal, shutdown
-from vmha.heartbeat.operations.power.proposal import PowerProposal
 
 ASKS_S = 300.0
 MEASURES_S = 10.0
@@ -94,12 +94,12 @@ class Sleep(Power[float]):
     def plan(self, context: Context) -> Plan[float]:
         """Ask the forecast, the host and its fence device."""
         node, view = self.node, context.view(ASKS_S)
-        situation.check_names([node], view.state)
+        plan.check_names([node], view.state)
         check_awake([node], view.state)
         context.progress(f"asking the cluster, and {node} about its guests")
         if refusals := list(proposal.objections(context, view, node)):
             return Plan(0.0, "", CLAIM, refusals, {"node": node})
-        moving_s = estimate.moving_s(situation.look(context, node), returns=False)
+        moving_s = estimate.moving_s(plan.look(context, node), returns=False)
         return Plan(moving_s, f"Switch {node} off?", CLAIM, (), {"node": node})
 
     def _switch(self, context: Context, _: float) -> None:
@@ -115,7 +115,7 @@ class Wake(Power[ClusterView]):
     def plan(self, context: Context) -> Plan[ClusterView]:
         """Refuse a host that is not asleep."""
         view, facts = context.view(ASKS_S), {"node": self.node}
-        situation.check_names([self.node], view.state)
+        plan.check_names([self.node], view.state)
         awake = Refusal("not-asleep", f"{self.node} is not asleep", facts=facts)
         is_emptied = self.node in record.sleepers(view.document)
         return Plan(view, "", None, [] if is_emptied else [awake], facts)

@@ -6,11 +6,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.nodes.unblock import Blocked, execute, look, refusals
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
-from vmha.heartbeat.operations.unblock import Blocked, execute, look, refusals
 
 FRESH_S = 0.2  # consent that comes so soon was given in advance
 

@@ -8,8 +8,7 @@ another node, ``parallel`` asks many at once, ``site`` asks what a node itself k
 ``definitions`` gives every node the definition of a new guest, ``checkpoints`` removes
 the bitmaps of old backups. Called by every capability. Decides nothing.
 
-For operations that change where guests run: ``refusal`` says why none may begin now,
-``claim`` lets one run at a time, ``unchanged`` notices other administrators, ``arming``
-changes a node with a timer that repairs it, ``interruption`` lets a signal wait,
-``locks`` has the file locks, ``failures`` removes those that an operation has caused.
+For operations: ``arming`` changes a node with a timer that repairs it,
+``interruption`` lets a signal wait, ``locks`` has the file locks, ``failures`` removes
+those that an operation has caused.
 """

@@ -1,6 +1,6 @@
 """Which nodes are switched off to save power: an attribute of each node in the CIB.
 
-Written by ``operations.power``. Read by everybody who would take a sleeping node for a
+Written by ``nodes.power``. Read by everybody who would take a sleeping node for a
 lost one. Pure.
 """
 

@@ -6,15 +6,15 @@ import argparse
 
 from vmha.heartbeat.command import amounts, consent, terminal
 from vmha.heartbeat.command.tables import Table, headline, paragraph, show
+from vmha.heartbeat.nodes.balance import decision
 from vmha.heartbeat.operation.errors import BadUsage
-from vmha.heartbeat.operations.balance import decision
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.balance.load import Load
-    from vmha.heartbeat.operations.balance.proposal import Proposal
+    from vmha.heartbeat.nodes.balance.load import Load
+    from vmha.heartbeat.nodes.balance.proposal import Proposal
 
 DESCRIPTION = """\
 Move guests off hosts on which they wait for a processor, or where memory is short. vmha

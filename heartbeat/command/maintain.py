@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from vmha.heartbeat.api.maintain import MaintenancePlan, MaintenanceResult
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.operations.maintenance.record import Record
+    from vmha.heartbeat.nodes.maintenance.record import Record
 
 TAKES_COMMAND = True
 DESCRIPTION = """\

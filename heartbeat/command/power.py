@@ -7,8 +7,8 @@ import argparse
 from vmha.heartbeat.cluster.sleepers import BOOT_S
 from vmha.heartbeat.command import consent, terminal
 from vmha.heartbeat.command.tables import Table, headline, paragraph, show
+from vmha.heartbeat.nodes.power import decision
 from vmha.heartbeat.operation.errors import BadUsage
-from vmha.heartbeat.operations.power import decision
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.times import moment
 
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from typing import Any
 
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.nodes.power.decision import PowerDecision
+    from vmha.heartbeat.nodes.power.proposal import PowerProposal
     from vmha.heartbeat.operation.runner import Plan
-    from vmha.heartbeat.operations.power.decision import Answer
-    from vmha.heartbeat.operations.power.proposal import PowerProposal
 
 DESCRIPTION = """\
 Switch idle hosts off, and on again before they are needed. Without arguments:
@@ -129,7 +129,7 @@ def _ended(problem: str, arguments: argparse.Namespace, streams: Streams) -> int
     return terminal.NO if problem else 0
 
 
-def _sentence(answer: Answer) -> str:
+def _sentence(answer: PowerDecision) -> str:
     what = DONE.get(answer.what, "Nothing to do").format(" and ".join(answer.hosts))
     return f"{what}: {WHY[answer.reason]}."
 

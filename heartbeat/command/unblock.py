@@ -9,8 +9,8 @@ from vmha.heartbeat.command import consent, terminal
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.nodes.unblock import Blocked
     from vmha.heartbeat.operation.runner import Plan
-    from vmha.heartbeat.operations.unblock import Blocked
 
 DESCRIPTION = """\
 Start the guests although other nodes do not come back: after a power cut of all nodes,

@@ -34,7 +34,6 @@ CAPABILITIES = (
     "history",
     "drill",
     "backup",
-    "operations",
     "guests",
     "nodes",
     "switch",

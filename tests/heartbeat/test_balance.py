@@ -14,9 +14,9 @@ from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.corosync import quorum
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.state import of_file, settled
-from vmha.heartbeat.operations import moves
-from vmha.heartbeat.operations.balance import decision, load, trial
-from vmha.heartbeat.operations.balance.decision import Move, decide
+from vmha.heartbeat.nodes import moves
+from vmha.heartbeat.nodes.balance import decision, load, trial
+from vmha.heartbeat.nodes.balance.decision import Move, decide
 
 if TYPE_CHECKING:
     from lxml import etree

@@ -14,8 +14,8 @@ import pytest
 from lab.commands import run
 from lab.images.initramfs import unpack
 
-from vmha.heartbeat.operations.balance.decision import decide
-from vmha.heartbeat.operations.balance.load import Guest, Host, Load, Pair
+from vmha.heartbeat.nodes.balance.decision import decide
+from vmha.heartbeat.nodes.balance.load import Guest, Host, Load, Pair
 
 PACKAGES = ("ganeti-testsuite", "ganeti-htools-3.0", "libpcre3")
 CASES = "usr/share/ganeti/testsuite/test/data/htools"

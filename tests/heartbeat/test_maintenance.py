@@ -12,9 +12,9 @@ from lxml import etree
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.scheduler import decide
-from vmha.heartbeat.operations import moves
-from vmha.heartbeat.operations.maintenance import prediction, record
-from vmha.heartbeat.operations.maintenance.prediction import Prediction
+from vmha.heartbeat.nodes import moves
+from vmha.heartbeat.nodes.maintenance import prediction, record
+from vmha.heartbeat.nodes.maintenance.prediction import Prediction
 
 DATA = Path(__file__).resolve().parents[1] / "data/doctor"
 GUESTS = ("web1", "web2")

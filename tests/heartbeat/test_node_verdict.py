@@ -19,7 +19,7 @@ from vmha.agents.health.node.findings import (
 )
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import observed
-from vmha.heartbeat.operations.maintenance.recovery import lacking
+from vmha.heartbeat.nodes.maintenance.recovery import lacking
 
 CIB = """\
 <cib validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0"

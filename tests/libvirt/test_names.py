@@ -20,7 +20,7 @@ from vmha.heartbeat.cluster import site
 from vmha.heartbeat.drill import steps
 from vmha.heartbeat.guests import running
 from vmha.heartbeat.guests.resize.calls import LOOK, REQUEST, Request
-from vmha.heartbeat.operations.balance import counters
+from vmha.heartbeat.nodes.balance import counters
 
 AWKWARD = "Büro 10,a;id 'b' \"$c\" \\n"
 

@@ -22,11 +22,11 @@ sys.path.insert(0, sys.argv[1])
 from vmha.agents.cib import parse
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.operations import rehearsal
+from vmha.heartbeat.nodes import preflight
 try:
-    found = rehearsal.rehearsed(parse(sys.argv[2]), *sys.argv[3:], Deadline(20))
+    found = preflight.rehearsed(parse(sys.argv[2]), *sys.argv[3:], Deadline(20))
 except AgentError as error:
-    found = rehearsal.Rehearsed(str(error))
+    found = preflight.Rehearsed(str(error))
 print(json.dumps(found._asdict()))
 """
 CIB = (

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, NamedTuple
 
-from vmha.heartbeat.operations.balance.counters import Counted, Reading
+from vmha.heartbeat.nodes.balance.counters import Counted, Reading
 
 if TYPE_CHECKING:
     from random import Random

@@ -18,11 +18,11 @@ from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.cluster.site import Site
 from vmha.heartbeat.forecast import failures, scheduler
 from vmha.heartbeat.forecast.scheduler import Action, Decision
-from vmha.heartbeat.operations import moves, rehearsal
-from vmha.heartbeat.operations.maintenance import record, situation
-from vmha.heartbeat.operations.maintenance.prediction import Prediction
-from vmha.heartbeat.operations.maintenance.situation import Situation
-from vmha.heartbeat.operations.rehearsal import Rehearsed
+from vmha.heartbeat.nodes import moves, preflight
+from vmha.heartbeat.nodes.maintenance import plan, record
+from vmha.heartbeat.nodes.maintenance.plan import NodePlan
+from vmha.heartbeat.nodes.maintenance.prediction import Prediction
+from vmha.heartbeat.nodes.preflight import Rehearsed
 
 GUEST = (
     '<primitive id="{}" class="ocf" provider="vmha" type="VirtualMachine"/>'
@@ -50,10 +50,10 @@ class Town(Nodes):
         self.context = FakeContext(self, self)
         self.context.state = self.look
         fit = Rehearsed("")
-        monkeypatch.setattr(rehearsal, "ask", lambda of, *_: dict.fromkeys(of, fit))
+        monkeypatch.setattr(preflight, "ask", lambda of, *_: dict.fromkeys(of, fit))
         monkeypatch.setattr(scheduler, "decide", self.decide)
         monkeypatch.setattr(failures, "decide", self.decide)
-        monkeypatch.setattr(situation, "look", self.situation)
+        monkeypatch.setattr(plan, "look", self.situation)
 
     def is_clean(self) -> bool:
         """Return whether nothing of any maintenance is left."""
@@ -137,12 +137,12 @@ class Town(Nodes):
             return f"{life}begun=old\n" + (f"code={self.code}\n" if self.code else "")
         return ""
 
-    def situation(self, _context: object, node: str, *_: object) -> Situation:
+    def situation(self, _context: object, node: str, *_: object) -> NodePlan:
         """Return what is known before a node is emptied."""
         here = tuple(guest for guest, place in self.places.items() if place == node)
         target = next(name for name in ("n3", "n2", "n1") if name != node)
         words = {name: one.word for name, one in self.look().nodes.items()}
-        return Situation(
+        return NodePlan(
             node,
             words,
             Site(domains=here),

@@ -3,8 +3,8 @@
 from lab.clusters.town import Town
 from lab.operations import Case
 from vmha.heartbeat.forecast.failures import Forecast
-from vmha.heartbeat.operations.balance import load, rounds, trial
-from vmha.heartbeat.operations.balance.load import Guest, Host, Load, Pair
+from vmha.heartbeat.nodes.balance import load, rounds, trial
+from vmha.heartbeat.nodes.balance.load import Guest, Host, Load, Pair
 
 HOST = Pair(10.0, 100_000.0)
 

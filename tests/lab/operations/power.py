@@ -9,9 +9,9 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import fence_agent, sleepers
 from vmha.heartbeat.forecast import fencing
-from vmha.heartbeat.operations.balance import rounds
-from vmha.heartbeat.operations.maintenance import prediction, record
-from vmha.heartbeat.operations.power import boot, proposal, shutdown
+from vmha.heartbeat.nodes.balance import rounds
+from vmha.heartbeat.nodes.maintenance import prediction, record
+from vmha.heartbeat.nodes.power import boot, proposal, shutdown
 
 NODE = "n1"
 STEPS = {

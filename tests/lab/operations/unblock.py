@@ -10,7 +10,7 @@ from vmha.heartbeat.cluster import fence_agent
 from vmha.heartbeat.cluster.observed import NodeState, Observed
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.forecast import fencing, proof
-from vmha.heartbeat.operations.unblock import ADMIN, STATUS_IS_OFF, WAITS
+from vmha.heartbeat.nodes.unblock import ADMIN, STATUS_IS_OFF, WAITS
 
 SETTINGS = {
     "nodelist.node.0.name": "n1",

@@ -15,7 +15,7 @@ from vmha.heartbeat.cluster import fence_agent
 from vmha.heartbeat.drill.fault import CRASH, CUT, POWER
 from vmha.heartbeat.drill.refusal import reasons
 from vmha.heartbeat.forecast import proof
-from vmha.heartbeat.operations import unblock
+from vmha.heartbeat.nodes import unblock
 from vmha.heartbeat.render.marks import PROVEN
 from vmha.heartbeat.setup import plan
 from vmha.heartbeat.setup.proof import Proof

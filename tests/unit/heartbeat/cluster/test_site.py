@@ -12,9 +12,9 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import remote, site
 from vmha.heartbeat.guests import running
-from vmha.heartbeat.operations import rehearsal
-from vmha.heartbeat.operations.balance import fitness
-from vmha.heartbeat.operations.balance.decision import Move
+from vmha.heartbeat.nodes import preflight
+from vmha.heartbeat.nodes.balance import fitness
+from vmha.heartbeat.nodes.balance.decision import Move
 
 # It stands for "timeout N virsh", so 124 is a virsh that did not end.
 VIRSH = """\
@@ -46,8 +46,8 @@ def test_a_guest_is_busy_with_a_job_or_without_an_answer(monkeypatch, job, is_bu
     said = answer(virsh.describe(SYSTEM, "web"), job)
     assert running.read("web", "n1", {}, said).is_busy == is_busy
 
-    fit = {"web": rehearsal.Rehearsed("", ())}
-    monkeypatch.setattr(rehearsal, "ask", lambda *_: fit)
+    fit = {"web": preflight.Rehearsed("", ())}
+    monkeypatch.setattr(preflight, "ask", lambda *_: fit)
     monkeypatch.setattr(remote.Nodes, "run", lambda *given: answer(given[2], job))
     move, nodes = Move("web", "n1", "n2", 1.0, 0.1, 5.0), remote.Nodes("n1", {})
     against = fitness.objection(move, "web", FakeContext(nodes=nodes), Deadline(60))

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from unit.heartbeat.drill.test_steps import situation
-from unit.heartbeat.operations.test_refusal import GOOD, good
+from unit.heartbeat.nodes.test_refusal import GOOD, good
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster.observed import NodeState, Observed
@@ -15,8 +15,8 @@ from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.drill import refusal as drills
 from vmha.heartbeat.drill import steps
 from vmha.heartbeat.drill.fault import CONTROLLER, CUT, POWER
-from vmha.heartbeat.operations.maintenance import refusal, work
-from vmha.heartbeat.operations.power import shutdown
+from vmha.heartbeat.nodes.maintenance import refusal, work
+from vmha.heartbeat.nodes.power import shutdown
 
 ANSWER = """\
 Nodes:            2

@@ -22,7 +22,7 @@ from vmha.heartbeat.doctor import verdict
 from vmha.heartbeat.drill import record as drills
 from vmha.heartbeat.history.alerts import delivery, news
 from vmha.heartbeat.history.ledger import Ledger
-from vmha.heartbeat.operations.maintenance import record as maintenance
+from vmha.heartbeat.nodes.maintenance import record as maintenance
 from vmha.heartbeat.records import attempts, copies, node, trials
 from vmha.heartbeat.records.restores import (
     Kind,
