@@ -83,9 +83,7 @@ def decide(known: PowerFacts, held: Collection[str] = ()) -> PowerDecision:
     """
     asleep = tuple(name for name, one in known.hosts.items() if one.word == ASLEEP)
     if asleep and any(one.word in LOST for one in known.hosts.values()):
-        return PowerDecision(
-            WAKE, asleep, NODE_LOST
-        )  # before all that may have to wait
+        return PowerDecision(WAKE, asleep, NODE_LOST)  # before all that may wait
     return _woken(known) or _needed(known) or _spare(known, held)
 
 
