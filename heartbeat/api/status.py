@@ -58,9 +58,10 @@ def status(context: Context, path: str = "", anew: bool = False) -> Iterator[Sta
     ``path`` names a cluster file. With ``anew`` the first one waits for a new forecast.
     """
     memory = Memory()  # fence devices are not asked each time
-    if anew and margin.place(
-        context.environ
-    ):  # it takes minutes: read again afterwards
+    place = margin.place(context.environ)
+    if not anew and (preview := margin.preview(place)):
+        context.notice(preview)
+    if anew and place:  # it takes minutes: read again afterwards
         _overview(context, path, memory, anew)
         anew = False
     while True:

@@ -76,6 +76,7 @@ class Remembered(NamedTuple):
     time: float
     tolerates: int
     text: str
+    is_large: bool = False
 
 
 FORMAT = Record("last forecast", Remembered)
@@ -106,7 +107,8 @@ def of(
     is_same = known.configured == configured and 0 <= age_s < OLDEST_S
     if is_same and known.placed == placed and not anew:
         return Margin(known.tolerates, wanted, known.text, age_s)
-    if len(cib.nodes) * len(cib.guests) > LARGE and not anew:
+    is_large = len(cib.nodes) * len(cib.guests) > LARGE
+    if is_large and not anew:
         return _outdated(known.text, age_s, wanted)
     try:
         plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
@@ -116,8 +118,17 @@ def of(
         return _outdated(known.text, age_s, wanted)
     found = summed_up(plan, wanted)
     known = Remembered(configured, placed, time.time(), found.tolerates, found.text)
-    _remember(path, known)
+    _remember(path, known._replace(is_large=is_large))
     return found
+
+
+def preview(path: str) -> str:
+    """Return a large cluster's last forecast, else "": even reading it takes long."""
+    last = FORMAT.cached(path)
+    if last is None or not last.is_large:
+        return ""
+    age = duration(round(max(0.0, time.time() - last.time)))
+    return f"Forecast of {age} ago, not yet compared with the cluster: {last.text}."
 
 
 def _outdated(last: str, age_s: float, wanted: int) -> Margin:

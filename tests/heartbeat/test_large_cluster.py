@@ -81,6 +81,15 @@ def test_the_last_forecast_answers_until_it_is_out_of_date(cib, monkeypatch, cau
     assert_unknown(cib)
 
 
+@pytest.mark.parametrize("is_large", [True, False])
+def test_the_last_forecast_comes_before_the_cluster_is_read(cib, monkeypatch, is_large):
+    monkeypatch.setattr(margin, "LARGE", 1 if is_large else 1000)
+    text, err = margin_of(cib, "--forecast")["text"], io.StringIO()
+    os.unlink(cib)
+    assert vmha(cib, "status", err=err) == (2, "")
+    assert (text in err.getvalue()) == is_large
+
+
 def test_a_change_during_the_forecast_voids_it(cib, monkeypatch):
     summed_up = margin.summed_up
     monkeypatch.setattr(margin, "summed_up", lambda *a: resize(cib) or summed_up(*a))

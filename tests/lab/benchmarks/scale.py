@@ -115,6 +115,7 @@ def measured(with_large: bool) -> list[Cost]:
             cluster = SavedCluster(folder, *LARGE)
             costs.append(cluster.cost("status, no forecast", OUTDATED))
             cluster.cost("status --forecast", CURRENT, prelude=STAND_IN)
+            costs.append(cluster.cost("status, first line", "not yet compared", True))
             costs.append(cluster.cost("status, last forecast (a stand-in)", CURRENT))
             for done in (0, 1):
                 progress = f"{done} of {LARGE[0]} failures"
