@@ -58,7 +58,7 @@ def test_no_file_names_a_mirror_or_a_private_folder() -> None:
 
 def _private(path: Path) -> set[str]:
     """Return the hosts and folders in a file that no reader can go to."""
-    text = path.read_text(encoding="utf-8")
+    text = path.read_text(encoding="latin-1" if path.suffix == ".png" else "utf-8")
     hosts = set() if path.name == "LICENSE" else set(HOSTS.findall(text))
     others = {h for h in hosts - PUBLIC_HOSTS if not h.endswith(".example")}
     return others | (set(PATHS.findall(text)) - FOLDERS_OF_EVERY_MACHINE)

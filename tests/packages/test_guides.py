@@ -55,6 +55,7 @@ ELSEWHERE = {
     "power.md": "unit/heartbeat/test_pages.py",
     "report.md": "unit/heartbeat/test_pages.py",
     "resizing.md": "unit/heartbeat/test_pages.py",
+    "scripting.md": "unit/heartbeat/test_pages.py",
     "sla.md": "unit/heartbeat/test_pages.py",
     "timing.md": "unit/heartbeat/test_pages.py",
 }
