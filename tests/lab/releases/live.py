@@ -13,11 +13,13 @@ from pathlib import Path
 from lab import Lab
 from lab.commands import Result
 from lab.embedded import readme
+from lab.embedded.node import Node
 from lab.images import initramfs
 from lab.images.cache import CACHE
 from lab.images.guest import Image
 from lab.releases import invocations
 from lab.releases.recording import Recording
+from lab.waiting import until
 
 COMMAND_S = 600.0
 NODE = """\
@@ -47,6 +49,9 @@ def offered(debs: list[Path], release: str, suite: str = "bookworm") -> Recordin
     how = {"boot_delay_s": 0, "token_ms": 3000, "quick": True}
     name = f"offered-{os.getpid()}"
     with Lab(name, 3, suite, debs, more_packages=["restic"], **how) as lab:
+        if release == "2b4736ed":  # it could back up only a QEMU that runs as root
+            for node in lab.nodes:
+                _run_qemu_as_root(node)
         _prepare(lab)
         return invocations.play("live", release, partial(_run, lab))
 
@@ -58,6 +63,15 @@ def _run(lab: Lab, line: str) -> Result:
     if "--yes" in line and result.ok:
         lab.wait_idle()
     return result
+
+
+def _run_qemu_as_root(node: Node) -> None:
+    with node.path("/etc/libvirt/qemu.conf").open("a") as conf:
+        conf.write('user = "root"\ngroup = "root"\nremember_owner = 0\n')
+    node.service("stop", "libvirtd")
+    until(60, lambda: not node.pids("libvirtd"), "libvirtd does not stop")
+    node.service("start", "libvirtd")
+    until(60, lambda: node.run(["virsh", "uri"], check=False).ok, "libvirtd is silent")
 
 
 def _prepare(lab: Lab) -> None:
