@@ -29,6 +29,7 @@ SHARED = (
     "agents/health/node/verdict.py",
     "agents/hypervisor/__init__.py",
     "agents/hypervisor/uri.py",
+    "agents/hypervisor/virsh.py",
     "agents/pacemaker.py",
     "agents/protocol/",
     "agents/vm/__init__.py",
@@ -86,7 +87,12 @@ PLACES = {
     "heartbeat/bin": ("vmha-cluster", "/usr/sbin"),
 }
 TEXTS = ("/usr/share/doc/", "/usr/share/man/", "/usr/share/bash-completion/")
-RUN_BY_A_PATH = ("/usr/sbin/", "/usr/lib/ocf/", "/usr/lib/vmha/")
+RUN_BY_A_PATH = (
+    "/usr/sbin/",
+    "/usr/lib/ocf/",
+    "/usr/lib/vmha/",
+    "/usr/share/vmha/switch-over",
+)
 
 
 class Entry(NamedTuple):
