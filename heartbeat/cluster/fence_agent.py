@@ -37,7 +37,7 @@ _AGENT = re.compile(r"fence_[a-z0-9_]+")
 _OF_PACEMAKER = ("pcmk_", "CRM_meta")
 
 
-class Answer(NamedTuple):
+class FenceResult(NamedTuple):
     """How an agent ended, and what it said."""
 
     exit_code: int
@@ -51,7 +51,7 @@ def call(
     parameters: Mapping[str, str],
     action: Mapping[str, str],
     deadline: Deadline,
-) -> Answer:
+) -> FenceResult:
     """Run an agent; ``action`` are the parameters that the fencer adds.
 
     ``device`` is the resource's id. Raises NotInstalled, and Unreachable if the agent
@@ -67,12 +67,12 @@ def call(
     result = process.run([program], deadline, stdin="".join(lines))
     took_s = round(time.monotonic() - began_s, 2)
     words = " ".join((result.stderr or result.stdout).split())
-    return Answer(result.exit_code, without_secrets(words, own), took_s)
+    return FenceResult(result.exit_code, without_secrets(words, own), took_s)
 
 
 def switch(
     cib: Configuration, device: str, node: str, action: str, deadline: Deadline
-) -> Answer:
+) -> FenceResult:
     """Run a device's agent for one node; Pacemaker is not asked, and does not know."""
     given = cib.parameters(device) or {}
     pairs = hostmap.read(given.get(hostmap.NAME, ""))

@@ -22,14 +22,14 @@ from vmha.heartbeat.doctor.evidence import Facts, Reading
 BOUND_S = 10.0
 
 
-class Answers(NamedTuple):
+class NodeFacts(NamedTuple):
     """The facts of the nodes that answered, and why others did not."""
 
     facts: Mapping[str, Facts]
     unasked: Mapping[str, str]
 
 
-def ask(nodes: Sequence[str], own: str, environ: Mapping[str, str]) -> Answers:
+def ask(nodes: Sequence[str], own: str, environ: Mapping[str, str]) -> NodeFacts:
     """Ask every node for its facts, within BOUND_S for all of them together.
 
     ``own`` is this node's name, "" where it is none of them.
@@ -44,7 +44,7 @@ def ask(nodes: Sequence[str], own: str, environ: Mapping[str, str]) -> Answers:
         for node in nodes
     }
     answers = together(questions, deadline)
-    return Answers(
+    return NodeFacts(
         {n: a for n, a in answers.items() if isinstance(a, Facts)},
         {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)},
     )

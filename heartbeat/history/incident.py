@@ -16,10 +16,6 @@ COMMAND = "command"
 HOST, CRASH, HANG, STORAGE, NETWORK = "host", "crash", "hang", "storage", "network"
 ADMIN, MAINTENANCE, UNKNOWN = "admin", "maintenance", "unknown"
 MIGRATION = "migration"  # it failed or was refused, so Pacemaker restarted the guest
-CAUSES = (
-    *(HOST, CRASH, HANG, STORAGE, NETWORK, MIGRATION),
-    *(ADMIN, DRILL, MAINTENANCE, UNKNOWN),
-)
 """Causes of an outage; a bounded set, because metrics use them as labels."""
 PLANNED = (ADMIN, DRILL, MAINTENANCE)
 

@@ -19,13 +19,11 @@ from vmha.heartbeat.records.event import ALERT, OK, Event
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Iterable
 
 FOLDERS = ("/var/log/vmha/alerts", "/run/vmha-alerts")
 """The second one is for the time when the disk of the first is full."""
 MOST_BYTES = 64 * 1024 * 1024
-SAME_S = 2.0
-"""Within which all nodes have reported the same change of a node."""
 
 _OPEN = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 _END = "."
@@ -184,33 +182,3 @@ def content(path: str, offset: int = 0) -> bytes:
             return file.read(MOST_BYTES)
     except OSError:
         return b""
-
-
-def distinct(events: Iterable[Event]) -> tuple[Event, ...]:
-    """Return the events of several nodes without repetitions, sorted by time.
-
-    Every node reports a change of membership, and every fencing. The description of a
-    fencing contains its reference, so that equal ones are the same fencing.
-    """
-    return tuple(_distinct(sorted(events)))
-
-
-def _distinct(events: Iterable[Event]) -> Iterator[Event]:
-    seen: dict[tuple[str, ...], Event] = {}
-    for one in events:
-        if one.source == ALERT and one.kind in (*_MEMBERSHIP.values(), event.FENCED):
-            key = (one.kind, one.subject, one.text)
-            if _is_same(seen, key, one):
-                continue
-            seen[key] = one
-        yield one
-
-
-def _is_same(
-    seen: Mapping[tuple[str, ...], Event], key: tuple[str, ...], one: Event
-) -> bool:
-    before = seen.get(key)
-    if before is None:
-        return False
-    off_s = SAME_S + before.error_s + one.error_s
-    return bool(one.text) or one.at_s - before.at_s <= off_s

@@ -88,7 +88,7 @@ def test_a_proof_ends_when_the_node_gets_another_address(given, changed, holds):
 def test_unblock_believes_off_only_of_a_proven_address(
     monkeypatch, text, exit_code, seen_off, refused
 ):
-    answer = fence_agent.Answer(exit_code, "", 0.0)
+    answer = fence_agent.FenceResult(exit_code, "", 0.0)
     monkeypatch.setattr(fence_agent, "switch", lambda *_: answer)
     absent = unblock._power(parse(text()), "node2", Deadline(60))
     blocked = unblock.Blocked(False, True, (), (absent,))

@@ -11,7 +11,7 @@ from lab.operations.power import NODE, Hosts
 
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster import fence_agent, sleepers
-from vmha.heartbeat.cluster.fence_agent import Answer
+from vmha.heartbeat.cluster.fence_agent import FenceResult
 from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, WAKING
 from vmha.heartbeat.nodes.maintenance import record
 from vmha.heartbeat.nodes.maintenance.execute import Maintenance
@@ -95,9 +95,9 @@ def test_a_device_that_stays_on_is_reported_and_not_switched(town: Hosts) -> Non
 def test_the_power_of_a_host_that_was_woken_meanwhile_is_left_alone(
     town: Hosts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def woken(*_: object) -> Answer:
+    def woken(*_: object) -> FenceResult:
         town.away.discard(NODE)  # somebody has switched it on
-        return Answer(0, "", 0.0)
+        return FenceResult(0, "", 0.0)
 
     monkeypatch.setattr(fence_agent, "switch", woken)
     with pytest.raises(Halted, match="woken"):
@@ -158,7 +158,7 @@ def test_a_host_whose_fencing_is_not_proven_does_not_sleep(
 def test_a_running_host_whose_device_says_off_does_not_sleep(town, monkeypatch):
     monkeypatch.setattr(fence_agent, "unproven", lambda *_: {})
     monkeypatch.setattr(
-        fence_agent, "switch", lambda *_: Answer(fence_agent.IS_OFF, "", 0.0)
+        fence_agent, "switch", lambda *_: FenceResult(fence_agent.IS_OFF, "", 0.0)
     )
     (only,) = proposal.objections(town.context, town.context.view(), NODE)
     assert "says off" in only.text

@@ -164,24 +164,3 @@ def test_what_is_no_file_is_not_opened(tmp_path: Path) -> None:
     (agent.folders[0] / "3").mkdir()
     assert agent.records() == alerts.Records(())
     assert alerts.read("node3", 0, [str(tmp_path / "missing")]) == alerts.Records(())
-
-
-def test_what_every_node_reports_is_one_event() -> None:
-    def lost(node: str, at_s: float) -> Event:
-        return Event(at_s, "lost", "node2", node, ALERT)
-
-    def fenced(node: str, at_s: float, text: str) -> Event:
-        return Event(at_s, "fenced", "node2", node, ALERT, text=text)
-
-    again = lost("node1", 90.0)
-    start = Event(13.0, "start", "db1", "node1", ALERT)
-    events = [
-        *(lost("node3", 11.5), lost("node1", 10.0), again, start, start),
-        *(fenced("node1", 12.0, "ref=a"), fenced("node3", 17.0, "ref=a")),
-        fenced("node1", 18.0, "ref=b"),
-    ]
-    kept = [(one.kind, one.at_s) for one in alerts.distinct(events)]
-    assert kept == [
-        *(("lost", 10.0), ("fenced", 12.0), ("start", 13.0), ("start", 13.0)),
-        *(("fenced", 18.0), ("lost", 90.0)),
-    ]
