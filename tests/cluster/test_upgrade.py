@@ -56,7 +56,7 @@ def test_a_guest_and_its_monitors_do_not_notice_an_upgrade_or_a_downgrade(
 ) -> None:
     began_s = time.monotonic()
     for packages, version in ((later, OTHER), (debs, VERSION)):
-        _install(busy, packages)
+        install(busy, packages)
         time.sleep(SEVERAL_MONITORS_S)
         assert busy.run(["python3", "-Ic", LIVE]).stdout.strip() == version
         lab.wait_idle()
@@ -95,7 +95,7 @@ def unneeded(lab: Lab, debs: list[Path]) -> Iterator[Node]:
     node.run(["virsh", "create", lab.guest_file(STRAY)])
     yield node
     node.run(["virsh", "destroy", STRAY])
-    _install(node, debs)
+    install(node, debs)
     lab.configure(GUESTS)
 
 
@@ -120,10 +120,10 @@ def whole(lab: Lab, debs: list[Path]) -> Iterator[None]:
     for node in lab.nodes:
         asked = ["dpkg-query", "--show", "--showformat", "${db:Status-Status} ", "vmha"]
         if node.run(asked, check=False).stdout.split() != ["installed"]:
-            _install(node, debs)
+            install(node, debs)
 
 
-def _install(node: Node, packages: Sequence[Path]) -> None:
+def install(node: Node, packages: Sequence[Path]) -> None:
     node.run(["mkdir", "-p", FOLDER])
     for package in packages:
         node.path(f"{FOLDER}/{package.name}").write_bytes(package.read_bytes())

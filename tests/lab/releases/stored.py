@@ -1,0 +1,131 @@
+"""What a release has stored, and today's command on a node that has these files.
+
+tests/data/stored/COMMIT.json has node1 of ``stored_cluster`` at one moment: each file
+as its lines, or as base64 of xz. Beside the node's own paths there are:
+
+    cib.xml               the CIB with its status
+    attributes/NAME       a node attribute that the CIB has only at other times
+    answers/NODE/COMMAND  what the release answers over ssh; requests/ is what it asks
+    printed/COMMAND       what the release itself printed with --json at that moment
+"""
+
+import base64
+import json
+import lzma
+import os
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+from lab.checkout.source import ROOT
+
+FOLDER = ROOT / "tests/data/stored"
+# The node has this machine's programs and the checkout, read-only, and no network.
+# Its root is a tmpfs, because vmha writes no copies to the root file system.
+ENTER = """\
+mkdir -p .root
+mount -t tmpfs root .root
+for name in *; do
+    if [ -d $name ]; then mkdir .root/$name; else touch .root/$name; fi
+    mount --bind $name .root/$name
+done
+cd .root
+for name in usr bin sbin lib lib64; do
+    if [ -L /$name ]; then ln -sfn "$(readlink /$name)" $name
+    elif [ -d /$name ]; then mkdir -p $name; mount --bind -o ro /$name $name
+    fi
+done
+mkdir -p dev proc mnt tmp
+mount --rbind /dev dev
+mount --rbind /proc proc
+mount --bind -o ro "$0" mnt
+hostname node1
+exec chroot . "$@"
+"""
+# The clock stands at the recording. Pacemaker's tools read the recorded CIB, and
+# ssh prints the recorded answer, with the same clock.
+PRELUDE = """\
+import re, subprocess, sys, time
+begin = subprocess.Popen.__init__
+time.time = lambda: {at_s}
+def replayed(self, words, *more, env=None, **options):
+    program = words[0].rpartition("/")[2]
+    if program == "ssh":
+        asked = re.search(r"vmha ([a-z-]+)|$", words[-1])[1]
+        now = r's/^(  "(began|ended)_s": )[0-9.]+/\\1{at_s}/'
+        words = ["sed", "-E", now, f"/answers/{{words[-2]}}/{{asked}}"]
+    elif program == "crm_node":
+        words = ["hostname"]
+    elif program in ("cibadmin", "crm_mon", "crm_attribute", "crm_resource"):
+        env = {{"PATH": "/usr/sbin", "CIB_file": "/cib.xml", **(env or {{}})}}
+    begin(self, words, *more, env=env, **options)
+subprocess.Popen.__init__ = replayed
+"""
+COMMAND = "from vmha.heartbeat.command.main import main; sys.exit(main())"
+
+
+def save(commit, files, at_s):
+    """Write the samples of a release; ``files`` has the bytes of each path."""
+    packed = {path: _packed(data) for path, data in sorted(files.items())}
+    text = json.dumps({"at_s": at_s, "files": packed}, indent=0)
+    FOLDER.mkdir(exist_ok=True)
+    (FOLDER / f"{commit}.json").write_text(f"{text}\n")
+
+
+def _packed(data):
+    try:
+        text = data.decode()
+    except UnicodeDecodeError:
+        return base64.b64encode(lzma.compress(data)).decode()
+    return text.split("\n")
+
+
+def _unpacked(content):
+    if isinstance(content, list):
+        return "\n".join(content).encode()
+    return lzma.decompress(base64.b64decode(content))
+
+
+class UpgradedNode:
+    """node1 with the files of a release, below ``root``, and today's code."""
+
+    def __init__(self, commit, root):
+        samples = json.loads((FOLDER / f"{commit}.json").read_text())
+        self.root, self.at_s = root, samples["at_s"]
+        for path, content in samples["files"].items():
+            file = root / path
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(_unpacked(content))
+            file.chmod(0o600)
+            os.utime(file, (self.at_s, self.at_s))
+        for name in ("passwd", "group"):
+            shutil.copy(Path("/etc", name), root / "etc")
+
+    def text(self, path):
+        """Return the content of one of its files."""
+        return (self.root / path).read_text()
+
+    def json(self, path):
+        """Return the value in one of its files."""
+        return json.loads(self.text(path))
+
+    def run(self, command, stdin=""):
+        """Run ``vmha COMMAND``, and return the completed process."""
+        python = ["python3", "-c", PRELUDE.format(at_s=self.at_s) + COMMAND]
+        alone = ["unshare", "--mount", "--net", "--uts", "sh", "-ec", ENTER, ROOT]
+        return subprocess.run(
+            [*alone, *python, *shlex.split(command)],
+            cwd=self.root,
+            env={"PATH": "/usr/sbin:/usr/bin", "PYTHONPATH": "/mnt/tests/path"},
+            input=stdin,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+
+    def vmha(self, command, code=0):
+        """Run a command that must end with this exit code; return its JSON."""
+        result = self.run(f"{command} --json")
+        assert result.returncode == code, result.stdout + result.stderr
+        return json.loads(result.stdout)
