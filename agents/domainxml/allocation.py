@@ -41,7 +41,8 @@ def memory_kib(document: Document) -> int:
 
 def current_kib(document: Document) -> int:
     """Return the memory that the balloon leaves to the guest."""
-    return sum(amounts_kib(document, "currentMemory[1]")) or memory_kib(document)
+    whole_kib = memory_kib(document)
+    return min(sum(amounts_kib(document, "currentMemory[1]")), whole_kib) or whole_kib
 
 
 def amounts_kib(document: Document, path: str) -> list[int]:

@@ -26,6 +26,7 @@ BODIES = pytest.mark.parametrize(
         MEMORY + "<!-- <vcpu>4</vcpu> --><vcpu current='3'>8</vcpu>",
         MEMORY + "<vcpu>2</vcpu>" + LISTED,
         MEMORY + "<currentMemory unit='M'><!-- less -->256</currentMemory>",
+        MEMORY + "<currentMemory unit='G'>1</currentMemory>",
         "<memory>40<!-- x -->96</memory>",
         "<memory unit='byte'><![CDATA[4194305]]></memory>",
         CELLS,
