@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import runpy
+import sys
+from pathlib import Path
 from xml.etree.ElementTree import Element, SubElement
 
 import pytest
 
+from vmha.heartbeat.command import main
 from vmha.heartbeat.switch import agents
 
 
@@ -24,3 +28,17 @@ def test_the_failure_names_what_differs(
 
     with pytest.raises(agents.Failure, match=said):
         agents.confirm(web, "ocf:a:New", {"n1"})
+
+
+@pytest.mark.parametrize(
+    ("given", "executed"),
+    [("web --detach", "switch web --detach"), ("--task n1:1f", "--task n1:1f")],
+)
+def test_the_former_program_can_be_the_process_of_its_task(
+    monkeypatch: pytest.MonkeyPatch, given: str, executed: str
+) -> None:
+    program = str(Path(__file__).parents[3] / "packaging/installed/switch-over")
+    monkeypatch.setattr(sys, "argv", [program, *given.split()])
+    monkeypatch.setattr(main, "main", lambda: " ".join(sys.argv[1:]))
+    with pytest.raises(SystemExit, match=f"^{executed}$"):
+        runpy.run_path(program)
