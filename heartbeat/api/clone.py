@@ -52,7 +52,9 @@ def clone(
     if options.network and not os.path.exists(MAKES_ISO):
         raise CannotDo("--address needs the package xorriso on this node", "--address")
     if wanted.is_foreign and not wanted.at:
-        raise BadUsage("--foreign needs --at: a fresh copy is the guest's own", "--at")
+        raise BadUsage(
+            "--foreign needs --at: a fresh backup is the guest's own", "--at"
+        )
     is_fresh = not (wanted.at or consent.is_dry_run)
     return runner.run(Clone(guest, wanted, options, is_fresh), context, consent)
 
@@ -123,11 +125,11 @@ class Clone(Operation[Newcomer, CloneResult]):
 
 
 def _fresh_backup(context: Context, store: Store) -> Copy:
-    context.progress(f"{store.guest}: making a fresh copy")
+    context.progress(f"{store.guest}: making a fresh backup")
     try:
         copy = back_up(context, store)
     except Refused as error:
-        raise Refused(f"{error}; --at takes an older copy") from error
+        raise Refused(f"{error}; --at takes an older backup") from error
     if copy.damage:
-        raise Refused(f"the fresh copy is damaged: {copy.damage}")
+        raise Refused(f"the fresh backup is damaged: {copy.damage}")
     return copy

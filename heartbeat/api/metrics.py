@@ -112,7 +112,7 @@ def _protected(
         try:
             notes = protection.look(folders, owners, FOLDER_S)
         except OSError as error:
-            problems.append(f"the ages of copies cannot be noted: {error}")
+            problems.append(f"the ages of backups cannot be noted: {error}")
     return protection.of(cib, notes)
 
 

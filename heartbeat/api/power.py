@@ -154,7 +154,7 @@ class PowerStep(Power[PowerProposal]):
                 if proposed.answer.reason == decision.REFUSED:
                     rounds.forget(PATH)  # asking again costs more than measuring
             except AgentError as error:
-                context.notice(f"no host goes to sleep: {error}")
+                context.notice(f"no node goes to sleep: {error}")
         answer = proposed.answer
         waking = None if answer.reason == decision.NODE_LOST else Terms(boot.ORDER_S)
         claim = {decision.WAKE: waking, decision.GIVE_UP: None}.get(answer.what, CLAIM)

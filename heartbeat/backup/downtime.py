@@ -74,7 +74,7 @@ class Downtime:
         if ban and ban.split()[0] != subcommand:
             raise Refused(
                 f"the disks of {self._guest} are being exchanged; if that command was "
-                f"killed, finish it first: vmha {ban}; if that fails, restore a copy: "
+                f"killed, finish it first: vmha {ban}; if that fails, use a backup: "
                 f"vmha backup restore {self._guest} --force"
             )
 

@@ -93,7 +93,7 @@ def renewed(definition: str, identity: Identity) -> Renewed:
 
 def parsed(definition: str) -> etree._Element:
     """Return the element of a definition; raises BadOnThisNode."""
-    text = document.parse(definition, "the definition in the copy").xml()
+    text = document.parse(definition, "the definition in the backup").xml()
     return etree.fromstring(text.encode())
 
 

@@ -82,7 +82,7 @@ class Store:
         """Why no copy counts as the guest's own, "" if its UUID is known."""
         text = (
             f"this node cannot read the definition of {self.guest}, and so cannot tell "
-            "which copies are its own"
+            "which backups are its own"
         )
         return text if self.owner.uuid is None else ""
 
@@ -120,7 +120,7 @@ class Store:
         if len(newest) > 1:
             names = ", ".join(f"{c.name} ({whose(c)})" for c in newest.values())
             raise Refused(
-                f"several guests have had the name {self.guest}; choose a copy with "
+                f"several guests have had the name {self.guest}; choose a backup with "
                 f"--at NAME --foreign. The newest of each: {names}"
             )
         return copies.up_to(foreign, until_s) or copies.up_to(own, until_s)
@@ -142,7 +142,7 @@ class Store:
                 except Refused:
                     if record.exists():
                         reasons[place.name] = (
-                            f"the record of the copy {place.name} is damaged, so it "
+                            f"the record of the backup {place.name} is damaged, so it "
                             f"cannot be verified; move {place} away"
                         )
         return reasons

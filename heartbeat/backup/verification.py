@@ -65,7 +65,7 @@ def checked(folder: Path, name: str, say: Say) -> Iterator[Say]:
     for copy in reversed(chain):
         _refuse(folder, copy, _missing(copy, folder / copy.name))
         if not _has_checksums(copy):
-            say(f"the copy {copy.name} has no checksums: {NEVER_COMPARED}")
+            say(f"the backup {copy.name} has no checksums: {NEVER_COMPARED}")
 
     def task(work: Work) -> None:
         work.begin("verifying", sum(copy.size_bytes for copy in chain))
@@ -107,7 +107,7 @@ def _chain(folder: Path, name: str) -> list[Copy]:
     chain: dict[str, Copy] = {}
     while name:
         if name in chain:
-            raise Refused(f"the record of the copy {name} says that it needs itself")
+            raise Refused(f"the record of the backup {name} says that it needs itself")
         chain[name] = at(folder / name)._replace(name=name)
         name = chain[name].parent
     return list(chain.values())
@@ -119,7 +119,7 @@ def _refuse(folder: Path, copy: Copy, damage: str) -> None:
         with suppress(Refused):  # the folder may be read-only
             noted(folder / copy.name, damage=damage)
         raise Refused(
-            f"the copy {copy.name} is damaged: {damage}; choose another one: "
+            f"the backup {copy.name} is damaged: {damage}; choose another one: "
             f"vmha backup list {copy.guest}"
         )
 

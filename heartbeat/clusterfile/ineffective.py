@@ -58,7 +58,7 @@ def _cluster(file: ClusterFile) -> Iterator[str]:
         )
     if file.tie_break_s is not None and not tiebreak.is_needed(file):
         yield (
-            "quorum.tie_break_s has no effect: only two nodes without an arbiter need "
+            "quorum.tie_break_s has no effect: only two nodes without a witness need "
             "it."
         )
     yield from sizes_not_counted(file)

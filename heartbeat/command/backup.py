@@ -21,14 +21,14 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import Backup
 
 DESCRIPTION = """\
-Copy running guests without stopping them, verify the copies, and restore them. Set the
-folder and the schedule in the cluster file (backup:), or in the guests' meta attributes
-vmha-backup-*.
+Back up running guests without stopping them, verify the backups, and restore them. Set
+the folder and the schedule in the cluster file (backup:), or in the guests' meta
+attributes vmha-backup-*.
 
-A copy is made on the node where the guest runs. The cluster has precedence: if it stops
-or moves the guest, the backup gives way and is tried again.
+A backup is made on the node where the guest runs. The cluster has precedence: if it
+stops or moves the guest, the backup gives way and is tried again.
 
-Exit codes: 0 success; 1 an action failed, or a copy is missing, damaged or too old;
+Exit codes: 0 success; 1 an action failed, or a backup is missing, damaged or too old;
 2 bad input, or refused."""
 EXAMPLES = """\
   vmha backup create db1
@@ -43,15 +43,15 @@ SEND, FETCH = "send", "fetch"
 RESTORE, CONFIRM, REVERT = "restore", "confirm", "revert"
 DRILL = "drill"
 ACTIONS = {
-    CREATE: "copy guests now",
-    LIST: "show the copies, the age of the newest verified one, and why each is kept",
-    VERIFY: "read the copies back, and compare them with their checksums",
-    SEND: "store the newest verified copies off site, with restic",
-    FETCH: "get the newest off-site copies back into the folder of copies",
+    CREATE: "back up guests now",
+    LIST: "show the backups, the age of the newest verified one, and why each is kept",
+    VERIFY: "read the backups again, and compare them with their checksums",
+    SEND: "store the newest verified backups off site, with restic",
+    FETCH: "download the newest off-site backups into the backup folder",
     RESTORE: "stop a guest, restore its disks, start it; its previous disks are kept",
     CONFIRM: "accept a restore: delete the guest's previous disks",
     REVERT: "undo a restore: the guest gets its previous disks back",
-    DRILL: "test the newest copies: boot them in an isolated network",
+    DRILL: "test the newest backups: boot them in an isolated network",
 }
 OF_ONE = (RESTORE, CONFIRM, REVERT)
 COLUMNS = ("time", "copy", "size", "file systems", "state", "kept")
@@ -89,10 +89,10 @@ def add(parser: argparse.ArgumentParser) -> None:
             full = "copy everything, not only the changes"
             action.add_argument("--full", action="store_true", help=full)
         if name == VERIFY:
-            due = "only the copies that were not read for a week"
+            due = "only the backups that were not read for a week"
             action.add_argument("--due", action="store_true", help=due)
         if name in (RESTORE, FETCH):
-            at = f"the newest copy up to {clone.AT}"
+            at = f"the newest backup up to {clone.AT}"
             action.add_argument("--at", metavar="TIME", help=at, default="")
         if name == RESTORE:
             new = "leave the guest alone, and make a new guest with this name"
@@ -100,7 +100,7 @@ def add(parser: argparse.ArgumentParser) -> None:
             forces = "; without --as: give up an interrupted restore, and begin anew"
             clone.add_common(action.add_argument_group("with --as"), forces)
         if name in (RESTORE, FETCH):
-            foreign = "use a copy of another guest or cluster with this name"
+            foreign = "use a backup of another guest or cluster with this name"
             action.add_argument("--foreign", action="store_true", help=foreign)
         if name == FETCH:
             owner = (
@@ -166,8 +166,8 @@ def _verify(context: Context, arguments: argparse.Namespace, streams: Streams) -
     elif read:
         damaged = [(copy, flaw) for copy, flaw in read if flaw]
         for copy, flaw in damaged:
-            streams.line(f"{copy.guest}: the copy {copy.name} is damaged: {flaw}")
-        streams.line(f"{len(read) - len(damaged)} of {len(read)} copies are intact")
+            streams.line(f"{copy.guest}: the backup {copy.name} is damaged: {flaw}")
+        streams.line(f"{len(read) - len(damaged)} of {len(read)} backups are intact")
     return int(is_failed)
 
 
@@ -263,9 +263,9 @@ def _show_catalog(catalog: Catalog, streams: Streams) -> None:
     from vmha.heartbeat.command.tables import Table, show
 
     store, offsite_s = catalog.store, catalog.offsite_age_s
-    ages = "there is no verified copy"
+    ages = "there is no verified backup"
     if catalog.age_s is not None:
-        ages = f"the newest verified copy is {duration(catalog.age_s)} old"
+        ages = f"the newest verified backup is {duration(catalog.age_s)} old"
         ages += " (too old)" if catalog.is_late else ""
     if store.settings.offsite_file:
         ages += f"; off site: {'none' if offsite_s is None else duration(offsite_s)}"
@@ -276,10 +276,10 @@ def _show_catalog(catalog: Catalog, streams: Streams) -> None:
     ]
     show(streams, Table("", COLUMNS, rows, frozenset({"size"})))
     if invalid := ", ".join(store.invalid):
-        streams.line(f"No copy expires while this is invalid: {invalid}")
+        streams.line(f"No backup expires while this is invalid: {invalid}")
     if rows := [_foreign_row(*checked) for checked in catalog.foreign]:
         other = "of another guest or cluster; they neither count nor expire"
-        streams.line(f"Foreign copies ({store.unknown or other}):")
+        streams.line(f"Foreign backups ({store.unknown or other}):")
         show(streams, Table("", FOREIGN, rows, frozenset({"size"})))
 
 

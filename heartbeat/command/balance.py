@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from vmha.heartbeat.nodes.balance.proposal import Proposal
 
 DESCRIPTION = """\
-Move guests off hosts on which they wait for a processor, or where memory is short. vmha
+Move guests off nodes on which they wait for a processor, or where memory is short. vmha
 measures how long guests wait, proposes the live migration that helps most, and asks.
 Then it measures again. Usually there is nothing to do.
 
-A move is proposed only if Pacemaker's forecast agrees: no other guest is touched, the
+A move is proposed only if Pacemaker's forecast agrees: no other guest is affected, the
 guest stays on its new node, and the cluster survives as many failures as before. A
 guest that was moved stays there for 24 hours.
 
@@ -30,7 +30,7 @@ Exit codes: 0 nothing to do, or all moves were made; 1 refused, or a move was no
 EXAMPLES = """\
   vmha balance                   # measures for a minute, then proposes
   vmha balance --dry-run         # moves nothing
-  vmha balance --spread          # fills all hosts alike, as after a node has come back
+  vmha balance --spread          # even distribution, as after a node has come back
   systemctl enable --now vmha-balance.timer    # on every node: automatic mode"""
 
 MEASURES_S = 60
@@ -38,7 +38,7 @@ LEAST_S, MOST_S = 8, 3600
 REASONS = {
     decision.FAILED: "the last move of {} failed, and the next is 24 hours later",
     decision.BUDGET: "{} is crowded, but four guests were moved within the last hour",
-    decision.FULL: "{} is crowded, and no other host has room for one of its guests",
+    decision.FULL: "{} is crowded, and no other node has room for one of its guests",
     decision.SMALL: "{} is crowded, but no move would help more than it costs",
     decision.PAUSED: (
         "{} is crowded, but the guests that could leave were moved within 24 hours"
@@ -54,7 +54,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--spread",
         action="store_true",
-        help="fill all hosts alike, even if no guest waits",
+        help="distribute the guests evenly, even if no guest waits",
     )
     parser.add_argument(
         "--measure",
@@ -148,7 +148,7 @@ def _busiest(proposal: Proposal) -> str:
     shares = proposal.load.hosts[name].shares
     part = "processors" if shares.cpu >= shares.memory else "memory"
     most = f"{_percent(max(shares))} of its {part}"
-    return f"no host is crowded. The busiest is {name}, which uses {most}"
+    return f"no node is crowded. The busiest is {name}, which uses {most}"
 
 
 def _percent(share: float) -> str:
@@ -157,7 +157,7 @@ def _percent(share: float) -> str:
 
 def _figures(load: Load, guest: str, target: str) -> Table:
     """Return the table of hosts; with a move also what they would have after it."""
-    columns = ["host", "guests", "processors", "guests wait", "memory", "memory waits"]
+    columns = ["node", "guests", "processors", "guests wait", "memory", "memory waits"]
     then = load.moved(guest, target) if guest else None
     if then:
         columns += ["processors then", "memory then"]

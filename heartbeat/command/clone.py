@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.runner import Outcome
 
 DESCRIPTION = """\
-Make a new guest from a copy of another one, and add it to the cluster. It gets another
-name, UUID, network addresses (MAC) and disks. The original goes on running; a fresh
-copy of it is made first, unless --at names an older one. Backups of the original must
-be set up: see "vmha backup".
+Make a new guest from a backup of another one, and add it to the cluster. It gets
+another name, UUID, network addresses (MAC) and disks. The original keeps running; a
+fresh backup of it is made first, unless --at names an older one. Backups of the
+original must be set up: see "vmha backup".
 
 vmha asks Pacemaker's scheduler first whether all guests still run after the loss of a
 node. virt-sysprep, if this node has it, renews host name, host keys and machine id.
@@ -49,9 +49,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     parser.add_argument("guest", metavar="GUEST", help="the original")
     parser.add_argument("name", metavar="NEW", help="the name of the new guest")
-    at = f"use the newest copy up to {AT}"
+    at = f"use the newest backup up to {AT}"
     parser.add_argument("--at", metavar="TIME", default="", help=at)
-    foreign = "with --at: use a copy of another guest or cluster with this name"
+    foreign = "with --at: use a backup of another guest or cluster with this name"
     parser.add_argument("--foreign", action="store_true", help=foreign)
     parser.add_argument("--cpu", type=count, metavar="N", help="number of processors")
     parser.add_argument("--memory", type=mib, metavar="SIZE", help="in MiB, or as 8G")
@@ -123,7 +123,7 @@ def restore_as(arguments: argparse.Namespace, streams: Streams) -> int:
 
 def _plan(new: Newcomer, streams: Streams) -> None:
     copy, guest, wanted = new.copy, new.guest, new.wanted
-    streams.line(f"{wanted.name}, from the copy {copy.name} of {copy.guest}:")
+    streams.line(f"{wanted.name}, from the backup {copy.name} of {copy.guest}:")
     streams.line(f"  taken at {both(copy.at_s)}")
     streams.line(f"  processors: {wanted.cpu}, memory: {of_mib(wanted.memory_mib)}")
     for file in guest.files:

@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Cause a failure on purpose. vmha first shows the forecast: which guests start again
-where, and how long they are down. It refuses if the drill would hurt, and asks for
+where, and how long they are down. It refuses if the drill is unsafe, and asks for
 confirmation. Afterwards it compares the forecast with what has happened. Everything
 that a drill breaks repairs itself, even if this command or its node dies; Ctrl-C
 repairs it at once.
 
-Faults of a node (without NODE: the one whose last drill is the longest ago):
+Faults of a node (without NODE: the least recently tested one):
   cut: its cluster network is cut.
   power: its own fence device switches it off.
   freeze: Corosync and pacemakerd are stopped, as if the node hung.
@@ -61,7 +61,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="accept the risk that either of two nodes is fenced, that guests on "
         "NFS 3 stay down until their node has booted, or that an unproven fence "
-        "address is that of another server",
+        "address is that of another machine",
     )
     parser.add_argument(
         "--wait",

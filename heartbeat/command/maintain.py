@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 TAKES_COMMAND = True
 DESCRIPTION = """\
-Work on nodes, one after the other, while their guests run on elsewhere. For each node
+Work on nodes, one after the other, while their guests run elsewhere. For each node
 vmha moves the guests away live, runs the command there, waits until the node is a
 healthy member again, and moves the guests back. The command may reboot the node. All
 guests are checked before the first one moves.
@@ -30,7 +30,7 @@ The command follows "--", in quotes: vmha maintain NODE... -- 'COMMAND'.
 
 Without a command the node stays empty for work by hand, until --resume. If something
 goes wrong, nothing further is done, and the other nodes are left alone. Without nodes:
-show how far maintenance is.
+show the progress of the maintenance.
 
 Exit codes: 0 done, or the node is empty for you; 1 refused, or stopped at a problem;
 2 bad input, or the cluster does not answer."""
@@ -47,7 +47,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     text = "in this order, but the node of this command comes last"
     parser.add_argument("nodes", metavar="NODE", nargs="*", help=text)
     ways = parser.add_mutually_exclusive_group()
-    text = "go on with maintenance that was interrupted, or with the next node"
+    text = "continue an interrupted maintenance, or begin the next node"
     ways.add_argument("--resume", action="store_true", help=text)
     text = "bring the node back that is being worked on, and begin no other"
     ways.add_argument("--undo", action="store_true", help=text)

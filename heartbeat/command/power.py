@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\
-Switch idle hosts off, and on again before they are needed. Without arguments:
-show which hosts sleep, and which one could. A host sleeps only if the others carry all
+Switch idle nodes off, and on again before they are needed. Without arguments:
+show which nodes sleep, and which one could. A node sleeps only if the others carry all
 guests also when one of them fails, and keep quorum. Its guests migrate away first.
 
 Exit codes: 0 done, or nothing to do; 1 refused, or stopped at a problem; 2 bad input,
@@ -43,16 +43,16 @@ DONE = {
 WHY = {
     decision.NODE_LOST: "a node is lost",
     decision.UNCOVERED: "the others could hardly carry all guests after a failure",
-    decision.BUSY: "the hosts are too busy for one less",
+    decision.BUSY: "the nodes are too busy to spare one",
     decision.PROOF: "it has slept for a week, and proves that it can be woken",
     decision.BACK: "it has booted, or has never gone to sleep",
     decision.LATE: "it was switched on, and is not in the cluster",
     decision.SPARE: "the others carry everything, also after a failure",
     decision.UNREST: "a node is not online",
-    decision.QUORUM: "with one host less, a failure could cost the quorum",
-    decision.PAUSED: "each host was awake for too short a time, or is excluded",
+    decision.QUORUM: "with one node less, a failure could cost the quorum",
+    decision.PAUSED: "each node was awake for too short a time, or is excluded",
     decision.MEASURES: "the load was not measured for long enough",
-    decision.REFUSED: "no host can be spared",
+    decision.REFUSED: "no node can be spared",
 }
 
 
@@ -60,7 +60,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     text = f"{SLEEP} or {WAKE}"
     parser.add_argument("what", metavar="ACTION", nargs="?", help=text)
-    parser.add_argument("node", metavar="NODE", nargs="?", help="the host")
+    parser.add_argument("node", metavar="NODE", nargs="?", help="the node")
     consent.add(parser)
     parser.add_argument("--dry-run", action="store_true", help="only check")
     parser.add_argument(
@@ -79,7 +79,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         text = f"the action is {SLEEP} or {WAKE}, not {arguments.what!r}"
         raise BadUsage(text, "ACTION")
     if arguments.what and not arguments.node:
-        raise BadUsage(f"name the host: vmha power {arguments.what} NODE", "NODE")
+        raise BadUsage(f"name the node: vmha power {arguments.what} NODE", "NODE")
     if arguments.what and arguments.timer:
         raise BadUsage("--timer decides itself: leave out the action")
     context = terminal.context(
@@ -99,7 +99,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         streams.json({"done": False, "refused": [r.text for r in outcome.refusals]})
     elif not terminal.refused(outcome.refusals, streams):
-        streams.line("Nothing speaks against it.")
+        streams.line("No objections.")
     return terminal.NO if outcome.refusals else 0
 
 
@@ -155,4 +155,4 @@ def _show(proposal: PowerProposal, is_json: bool, streams: Streams) -> None:
         load = facts.loads[-1].hosts.get(name) if facts.loads else None
         shares = [f"{100 * part:.0f} %" for part in load.shares] if load else ["-"] * 2
         rows.append((name, host.word, since, *shares))
-    show(streams, Table("", ("host", "state", "since", "processors", "memory"), rows))
+    show(streams, Table("", ("node", "state", "since", "processors", "memory"), rows))

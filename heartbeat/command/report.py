@@ -11,7 +11,7 @@ from vmha.heartbeat.command.streams import Streams
 DESCRIPTION = """\
 Write a report for people who do not know Pacemaker: one HTML file, without anything
 that a browser would have to load. Its first line says whether the business is safe.
-Then follow servers, spare capacity, failovers and drills, outages of each guest, the
+It then shows nodes, spare capacity, failovers and drills, outages of each guest, the
 last proof of fencing, the age of backups, and open points.
 
 Exit codes: 0 written, 2 the cluster does not answer, or the file cannot be written."""

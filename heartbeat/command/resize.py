@@ -30,7 +30,7 @@ Disks are never made smaller.
 
 What needs a restart of the guest is refused before anything is changed.
 
-Exit codes: 0 the guest has it; 1 refused or undone; 2 bad input, or the cluster
+Exit codes: 0 changed; 1 refused or undone; 2 bad input, or the cluster
 does not answer."""
 EXAMPLES = """\
   vmha resize web1 --cpu 4 --memory 8192

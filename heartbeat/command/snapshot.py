@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Keep the state of a guest's disks before an update, and revert to it if the update
-fails. A snapshot takes a moment, and the guest goes on running. It does not hinder live
+fails. A snapshot takes a moment, and the guest keeps running. It does not hinder live
 migration, and it is deleted automatically when it expires. It is on the same storage
 as the disks: it does not replace a backup.
 
@@ -92,7 +92,7 @@ def _created(
     else:
         streams.line(
             f"{guest}: snapshot {snapshot.name}, until {moment(snapshot.ends_s)}; the "
-            f"guest stood still for {duration(made.stood_s)}"
+            f"guest was paused for {duration(made.stood_s)}"
         )
 
 

@@ -83,13 +83,13 @@ OBSERVATION: tuple[Subcommand, ...] = (
 )
 
 OPERATION: tuple[Subcommand, ...] = (
-    Subcommand("maintain", "work on nodes, one after the other; their guests run on"),
+    Subcommand("maintain", "work on one node at a time; the guests keep running"),
     Subcommand("reboot", "restart a guest in place"),
-    Subcommand("balance", "move guests off hosts on which they wait"),
+    Subcommand("balance", "move guests off overloaded nodes"),
     Subcommand("resize", "give a running guest other processors, memory, disks, cards"),
     Subcommand("address", "give a running guest another IP address, on trial"),
     Subcommand("limit", "limit what running guests use, by class"),
-    Subcommand("power", "switch hosts off that are not needed, and on in time"),
+    Subcommand("power", "switch idle nodes off, and on again when needed"),
     Subcommand("unblock", "start the guests although other nodes do not come back"),
     Subcommand("tasks", "list, follow or cancel operations that run with --detach"),
 )
@@ -97,20 +97,20 @@ OPERATION: tuple[Subcommand, ...] = (
 FAILURES: tuple[Subcommand, ...] = (
     Subcommand("drill", "cause a failure on purpose, and compare it with the forecast"),
     Subcommand("history", "what happened to nodes and guests, how long, and why"),
-    Subcommand("sla", "how long each guest was down, and what the target has left"),
+    Subcommand("sla", "how long each guest was down, and the downtime still allowed"),
     Subcommand("alerts", "who gets messages about failures; send a test message"),
-    Subcommand("report", "an HTML page for the person who pays"),
+    Subcommand("report", "an HTML page for management"),
     Subcommand("metrics", "metrics for Prometheus"),
 )
 
 PROTECTION: tuple[Subcommand, ...] = (
-    Subcommand("backup", "copy running guests, verify the copies, restore them"),
+    Subcommand("backup", "back up running guests; verify and restore the backups"),
     Subcommand("snapshot", "keep a guest's disks before an update, and revert to them"),
-    Subcommand("clone", "make a new guest from a copy of another one"),
+    Subcommand("clone", "make a new guest from a backup of another one"),
 )
 
 INSTALLATION: tuple[Subcommand, ...] = (
-    Subcommand("setup", "make bare Debian servers a cluster, and prove its fencing"),
+    Subcommand("setup", "make a cluster of bare Debian nodes, and prove its fencing"),
     Subcommand("install-agents", "install the agents after an installation with pip"),
 )
 

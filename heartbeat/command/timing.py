@@ -21,11 +21,11 @@ for a processor. Recommends a setting. Nothing is configured.
 Only what happens meanwhile is measured. Measure over a busy day (--seconds 86400) to
 set less than the default. After less than an hour nothing shorter is recommended.
 
-With --load all processors calculate for the first minute at most, and this node sends
+With --load all processors are busy for the first minute at most, and this node sends
 to the others as fast as it can, as if its guests migrated. Guests are slower meanwhile.
 The load ends early where it delays Corosync.
 
-Exit code 0: nothing was measured that the running setting does not accept; 1: it is too
+Exit code 0: the running setting covers all measured delays; 1: it is too
 short."""
 EXAMPLES = """\
   vmha timing
@@ -46,7 +46,7 @@ LIMITS = {
     "brief": "The measurement was short. Measure over a busy day (--seconds 86400): "
     "less may be possible.",
     "pause": "Corosync did not get a processor on {node} for too long. Leave a "
-    "processor to the host, and turn deep sleep states of the processors off.",
+    "processor to the node, and turn deep sleep states of the processors off.",
     "network": "The links of {node} are slow at times. Give Corosync a link of its "
     "own, or its traffic priority on the switch (ip_dscp, from Corosync 3.1.10).",
     "shortest": "Nothing measured is in the way. With a shorter token the surviving "

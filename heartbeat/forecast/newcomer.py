@@ -27,7 +27,7 @@ def objections(
     """
     if not now.cib.utilization_counts:
         yield (
-            "Pacemaker does not count the sizes of guests here, so nobody knows "
+            "Pacemaker does not count the sizes of guests here, so it is unknown "
             f"whether {guest} fits: see docs/capacity.md"
         )
     at_once, already = then.outcome(then.now), now.outcome(now.now)

@@ -41,9 +41,9 @@ HELP = {
     "drill_timestamp_seconds": "When the last drill began, 0 for none.",
     "drill_passed": "Whether the last drill ended as it was forecast.",
     "fencing_proven_timestamp_seconds": "When fencing last switched a node off.",
-    "backup_timestamp_seconds": "Moment of a guest's newest verified copy, 0 for none.",
-    "backup_allowed_age_seconds": "How old that copy may be.",
-    "backup_folder_readable": "Whether this node can read the folder of copies.",
+    "backup_timestamp_seconds": "Time of a guest's newest verified backup, 0 for none.",
+    "backup_allowed_age_seconds": "How old that backup may be.",
+    "backup_folder_readable": "Whether this node can read the backup folder.",
     "failures_tolerated": "How many nodes may fail now, and all guests run again.",
 }
 

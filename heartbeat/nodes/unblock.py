@@ -175,7 +175,7 @@ def _how_to_confirm(node: Absent) -> str:
         )
         later = f". When it is back, vmha drill power {node.name} proves the address"
     return (
-        f"nobody knows whether {node.name} is off ({node.said}). {look}. Then run vmha "
+        f"it is unknown if {node.name} is off ({node.said}). {look}. Then run vmha "
         f"unblock --off {node.name}{later}"
     )
 

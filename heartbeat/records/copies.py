@@ -235,7 +235,7 @@ def texts(
     found = _by_path(answer.stdout)
     if answer.exit_code != 0 and answer.stderr and not any(found.values()):
         said = " ".join(answer.stderr.split()).removeprefix(f"{FIND}: ")
-        raise Refused(f"the copies in {folder} cannot be read: {said}")
+        raise Refused(f"the backups in {folder} cannot be read: {said}")
     return {p: t for p, t in found.items() if f"{p}: No such file" not in answer.stderr}
 
 
@@ -329,7 +329,7 @@ def flaw(copy: Copy, copies: Iterable[Copy]) -> str:
     """Return why a copy cannot be restored, "" if it can."""
     chain = ancestors(copy, copies)
     if chain is None:
-        return copy.damage or "a copy that it needs is missing"
+        return copy.damage or "a backup that it needs is missing"
     for one in chain:
         if one is copy and not one.is_verified:
             return one.damage or "not verified"

@@ -60,7 +60,7 @@ def test_changes_to_a_damaged_copy_are_not_verified(site):
     last = site.copy(0, full)
     site.rot(full)
     assert site.vmha("backup", "verify") == 1
-    assert "1 of 3 copies are intact" in site.vmha.said
+    assert "1 of 3 backups are intact" in site.vmha.said
     assert site.vmha("backup", "list") == 1, "although the oldest one is young enough"
     copy = site.listed()["copies"][0]
     assert (copy["name"], full in copy["flaw"]) == (last, True)

@@ -98,7 +98,7 @@ def _verify_all(context: Context, store: Store) -> list[Copy]:
     """Verify the guest's backups; all with its name if its UUID is not known."""
     backups = store.read() if store.unknown else store.own()
     if not backups:
-        context.notice(f"{store.guest}: there is no copy in {store.settings.folder}")
+        context.notice(f"{store.guest}: there is no backup in {store.settings.folder}")
     elif store.unknown:
         context.notice(store.unknown)
     return store.reread_all(backups, lambda _: True, context.progress)

@@ -43,7 +43,7 @@ def send(context: Context, guests: Sequence[str], only_due: bool = False) -> Tra
             say(f"{guest}: {error}")
             continue
         sent.guests[guest] = names
-        done = f"{names[0]} is off site" if names else "no new verified copy to send"
+        done = f"{names[0]} is off site" if names else "no new verified backup to send"
         context.stage(f"{guest}: {done}")
     return sent
 

@@ -175,9 +175,9 @@ class Restore(_RestoreOperation):
             duration(context.now_s() - copy.at_s),
             self._store.owner.owns(copy),
         )
-        foreign = "" if is_own else f" It is a copy of {whose(copy)}."
+        foreign = "" if is_own else f" It is a backup of {whose(copy)}."
         return (
-            f"The copy {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
+            f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
             f"{foreign}\nStop {self.guest} and restore its disks from it?"
         )
 
@@ -189,4 +189,4 @@ class Restore(_RestoreOperation):
             return self._machine.finish(self._name)
         is_own = self._store.owner.owns(self._copy)
         notes = self._machine.restore(self._copy, self._is_forced)
-        return notes if is_own else (*notes, f"the copy is of {whose(self._copy)}")
+        return notes if is_own else (*notes, f"the backup is of {whose(self._copy)}")

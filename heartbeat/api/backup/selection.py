@@ -68,10 +68,10 @@ def named_backup(store: Store, at: str, is_foreign: bool = False) -> Copy:
         return copy
     other = store.up_to(until_s, True, at.strip())
     if other is not None:
-        why = store.unknown or f"the copy {other.name} is of {whose(other)}"
+        why = store.unknown or f"the backup {other.name} is of {whose(other)}"
         raise CannotDo(f"{why}; to use {other.name}, add --foreign", "--foreign")
     raise CannotDo(
-        f"guest {store.guest} has no verified copy{f' for --at {at}' if at else ''}: "
+        f"guest {store.guest} has no verified backup{f' for --at {at}' if at else ''}: "
         f"vmha backup list {store.guest}"
     )
 

@@ -65,7 +65,7 @@ def planned(
     guest = new_guest.planned(copy, store.folder / copy.name, options, uri)
     chain = ancestors(copy, store.read())
     if chain is None:
-        raise Refused(f"a copy that {copy.name} needs is missing")
+        raise Refused(f"a backup that {copy.name} needs is missing")
     new_guest.check_room(guest, chain)
     place: File | Persistent = Persistent(guest.uuid, uri)
     parameters = {"domain": options.name}

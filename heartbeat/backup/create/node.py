@@ -109,7 +109,7 @@ def back_up(store: Store, say: Callable[[str], None], wants_full: str = "") -> C
         raise
     except OSError as error:
         reason = f"{error.filename or store.folder}: {error.strerror}"
-        failure = Refused(f"the copy cannot be written: {reason}")
+        failure = Refused(f"the backup cannot be written: {reason}")
         _note(guest, str(failure))
         raise failure from error
     _note(guest, copy.damage)
@@ -190,7 +190,7 @@ def guest_folder(root: str, guest: str) -> Path:
         if os.stat(root).st_dev == os.stat("/").st_dev:
             raise Refused(
                 f"{root} is on this node's root file system: mount the shared storage "
-                "for the copies there"
+                "for the backups there"
             )
         folder.mkdir(mode=0o700, exist_ok=True)
     except OSError as error:

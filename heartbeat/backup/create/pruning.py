@@ -40,7 +40,7 @@ def prune(store: Store, say: Callable[[str], None], proven: str = "") -> list[Co
     if len(retention.kept(own, store.settings, time.time())) == len(own):
         return own
     if reason := objection(store):
-        say(f"{store.guest}: no copy is deleted: {reason}")
+        say(f"{store.guest}: no backup is deleted: {reason}")
         return own
     while True:
         kept = retention.kept(own, store.settings, time.time())

@@ -147,7 +147,7 @@ def _overlay(copy: str, path: str, devices: ExitStack) -> list[str]:
     try:
         files = images.chain(copy)
     except Refused as error:
-        raise CannotBoot(f"the copy cannot be opened: {error}") from error
+        raise CannotBoot(f"the backup cannot be opened: {error}") from error
     images.create(path, images.size_bytes(copy))
     return [devices.enter_context(loop.attached(file)) for file in files]
 

@@ -60,7 +60,7 @@ def _tried(store: Store, engine: Trials, sign: Sign, context: Context) -> Trial:
     began_s, guest, folder = context.now_s(), store.guest, store.folder
     copy = store.up_to()
     if copy is None:
-        result = Result(FAILED, store.unknown or "there is no verified copy")
+        result = Result(FAILED, store.unknown or "there is no verified backup")
     else:
         try:
             result = _booted(copy, folder, engine, sign, context)

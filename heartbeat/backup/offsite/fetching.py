@@ -58,14 +58,14 @@ def fetch(store: Store, wanted: Wanted, say: Say) -> Fetched:
     snapshots = _candidates(repository, store, wanted)
     stage = store.folder.with_name(f".fetched-{store.folder.name}")
     way, failures = _Way(repository, store, stage, say), []
-    with exclusive(stage.with_name(f"{stage.name}.lock"), "fetches its copies"):
+    with exclusive(stage.with_name(f"{stage.name}.lock"), "fetches its backups"):
         for snapshot in snapshots:
             try:
                 way.bring(snapshot)
             except Busy:
                 raise
             except Refused as error:
-                failures.append(f"the off-site copy {snapshot.copy} failed: {error}")
+                failures.append(f"the off-site backup {snapshot.copy} failed: {error}")
             except OSError as error:
                 raise Refused(f"{store.folder} cannot be written: {error}") from error
             else:
@@ -78,19 +78,19 @@ def _candidates(repository: Repository, store: Store, wanted: Wanted) -> list[Sn
     """Return the snapshots that fit, the newest first; raises Refused for none."""
     every = repository.snapshots(store.guest)
     if not every:
-        raise Refused("the repository has no copy of a guest with this name")
+        raise Refused("the repository has no backup of a guest with this name")
     if wanted.is_foreign:
         known = [owners.identified(repository, one) for one in every]
         found = owners.chosen(known, wanted.owner)
     else:
         found = owners.own(repository, every, store.owner)
     if not found:
-        reason = "the off-site copies with this name are of another guest or cluster"
+        reason = "the off-site backups with this name are of another guest or cluster"
         raise Refused(f"{store.unknown or reason}; to fetch one anyway, add --foreign")
     named = [one for one in found if one.copy == wanted.name]
     fitting = named or [one for one in found if one.at_s <= wanted.until_s]
     if not fitting:
-        raise Refused(f"no off-site copy is that old; the oldest is {found[-1].copy}")
+        raise Refused(f"no off-site backup is that old; the oldest is {found[-1].copy}")
     return fitting
 
 
@@ -129,14 +129,14 @@ class _Way:
                 raise Refused(reason) from None  # it may be anybody's copy
             return False
         if snapshot.is_tagged and copy.cluster and not snapshot.owner.owns(copy):
-            raise Refused(f"the folder has a copy {name} of another guest")
+            raise Refused(f"the folder has a backup {name} of another guest")
         return self._store.reread(copy, self._say).is_verified
 
     def _staged(self, snapshot: Snapshot, place: str) -> Path:
         """Restore one copy to the stage, verify it, and return its folder there."""
         guest, staged = self._store.guest, self._stage / place.lstrip("/")
         record = self._repository.text(snapshot, f"{place}/{RECORD}")
-        where = f"the record of the off-site copy {staged.name}"
+        where = f"the record of the off-site backup {staged.name}"
         size_bytes = copies.FORMAT.read(record, where).size_bytes
         self._stage.mkdir(mode=0o700, exist_ok=True)
         watch = Watch(f"{guest}: fetching {staged.name}", self._say)

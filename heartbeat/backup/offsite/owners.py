@@ -60,12 +60,12 @@ def chosen(snapshots: Sequence[Snapshot], wanted: str) -> list[Snapshot]:
     if len(fitting) == 1:
         return [one for one in snapshots if one.owner == fitting[0]]
     choices = [
-        f"--owner {shlex.quote(_named(o))} (newest copy {newest[o]})"
+        f"--owner {shlex.quote(_named(o))} (newest backup {newest[o]})"
         for o in fitting or newest
     ]
-    reason = "several guests with this name have off-site copies"
+    reason = "several guests with this name have off-site backups"
     if not fitting:
-        reason = f"no off-site copy with this name belongs to {wanted}"
+        reason = f"no off-site backup with this name belongs to {wanted}"
     raise Refused(f"{reason}: choose {' or '.join(reversed(choices))}")
 
 

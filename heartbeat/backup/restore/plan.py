@@ -78,7 +78,7 @@ class Planner:
         self._work = work
         self._hosts = hosts
         self._needed_bytes = RECORD_BYTES
-        self._notes = [f"the copy lacks {copy.left_out}"] if copy.left_out else []
+        self._notes = [f"the backup lacks {copy.left_out}"] if copy.left_out else []
 
     def plan(self, other_disks: OtherDisks, is_forced: bool) -> RestorePlan:
         """Return the plan; raises OSError or AgentError.
@@ -123,7 +123,7 @@ class Planner:
             has = [node for node, said in answers.items() if virsh.lists(said, name)]
             if has:
                 return None  # reading it on this node then fails with the reason
-        self._notes.append("the guest's definition is lost: it gets that of the copy")
+        self._notes.append("the guest's definition is lost: it gets that of the backup")
         return File(path, path) if path else Persistent(then.text_at("uuid"), uri)
 
     def _is_lost(self, path: str) -> bool:
@@ -166,7 +166,7 @@ class Planner:
         if changed:
             raise Refused(
                 f"disk {min(changed)} was added, removed, moved or converted since "
-                f"{self._copy.name}: give the guest the disks in that copy's "
+                f"{self._copy.name}: give the guest the disks in that backup's "
                 f"domain.xml, or {BESIDE}"
             )
 
@@ -187,7 +187,7 @@ class Planner:
             raise Refused(
                 f"disk {disk.target} ({disk.source or 'on the network'}) is no file or "
                 f"raw block device on this node and cannot be exchanged; {BESIDE} "
-                "--disks FOLDER, or write the copy into the disk with qemu-img (RBD: "
+                "--disks FOLDER, or write the backup into the disk with qemu-img (RBD: "
                 "docs/storage.md)"
             )
         return self._image(copied, disk)
@@ -197,7 +197,7 @@ class Planner:
             has_bytes = file.seek(0, os.SEEK_END)
         if has_bytes < copied.size_bytes:
             raise Refused(
-                f"{device} has {has_bytes} bytes, and the disk in the copy "
+                f"{device} has {has_bytes} bytes, and the disk in the backup "
                 f"{copied.size_bytes}: grow the device first"
             )
         free = shutil.disk_usage(self._store.folder).free
@@ -252,7 +252,9 @@ class Planner:
         if path and is_copied:
             yield self._firmware(NVRAM, path)
         elif path or is_copied:
-            why = "the copy has none" if path else "the guest has no file for them now"
+            why = (
+                "the backup has none" if path else "the guest has no file for them now"
+            )
             self._notes.append(f"the UEFI variables are not restored: {why}")
 
     def _tpm(self, then: Document, now: Document) -> Iterator[Source]:
@@ -262,7 +264,7 @@ class Planner:
         if not firmware.keeps_tpm_state(firmware.with_kept_tpm(now)):
             why = "the guest keeps none now" if found else ""
         elif not found:
-            why = "the copy has none"
+            why = "the backup has none"
         elif firmware.tpm_source(then) != firmware.tpm_source(now):
             why = "its <source> has changed"
         else:

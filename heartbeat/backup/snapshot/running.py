@@ -147,7 +147,7 @@ class RunningGuest:
         if reasons:
             raise Refused(
                 f"{self.guest} cannot have snapshots: {'; '.join(reasons)}. Make a "
-                f"copy instead: vmha backup create {self.guest}"
+                f"backup instead: vmha backup create {self.guest}"
             )
         return {disk.target: images[disk.target] for disk in chosen}
 
@@ -176,10 +176,10 @@ def opened(guest: str) -> Iterator[RunningGuest]:
 
 
 def _too_long(guest: str, expected_s: float) -> str:
-    what = f"{guest} would stand still for about {duration(round(expected_s))}"
+    what = f"{guest} would be paused for about {duration(round(expected_s))}"
     if expected_s > LONGEST_S:
         return (
-            f"{what}, because its disks are large: make a copy instead, which takes "
+            f"{what}, because its disks are large: make a backup instead, which takes "
             f"longer but does not disturb it: vmha backup create {guest}"
         )
     return f"{what}, now and when the snapshot is deleted: add --yes if it may"

@@ -85,9 +85,9 @@ def _gaps(evidence: Evidence) -> Iterator[Unknown]:
     "backup-age",
     "Guest without a recent verified backup",
     Severity.WARNING,
-    "What was lost or overwritten in the guest can only come back as of the last copy "
-    "that can be restored. Copies that were not verified do not count.",
-    "Run vmha backup create GUEST: it copies the guest now, or says why it cannot.",
+    "Lost or overwritten data can be recovered only from the last backup "
+    "that can be restored. Backups that were not verified do not count.",
+    "Run vmha backup create GUEST: it makes one now, or says why it cannot.",
     (CIB,),
 )
 def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
@@ -99,9 +99,9 @@ def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
             continue  # the folder has a finding of its own
         text = "it has no verified backup"
         if one.newest.is_unknown:
-            text = "no node can read its definition, and tell which copies are its own"
+            text = "no node can read its definition, and tell which backups are its own"
         elif one.newest.foreign:
-            text += "; the copies with its name are of another guest or cluster"
+            text += "; the backups with its name are of another guest or cluster"
         age_s = one.age_s(now_s)
         if age_s is not None:
             text = f"its newest verified backup is {duration(age_s)} old, and "
@@ -125,10 +125,10 @@ def _failure(one: Protection, seen: BackupFacts) -> str:
     "backup-damaged",
     "Damaged backups",
     Severity.WARNING,
-    "A damaged copy, and all that build on it, cannot be restored.",
-    "Run vmha backup verify GUEST: if only the storage failed for a while, the copies "
+    "A damaged backup, and all that build on it, cannot be restored.",
+    "Run vmha backup verify GUEST: if only the storage failed for a while, the backups "
     "are whole again. If not, check that storage. The next backup is a full one; after "
-    "it, the folders of the damaged copies may be deleted.",
+    "it, the folders of the damaged backups may be deleted.",
     (CIB,),
 )
 def backup_damaged(evidence: Evidence) -> Iterator[Finding | Unknown]:
@@ -142,7 +142,7 @@ def backup_damaged(evidence: Evidence) -> Iterator[Finding | Unknown]:
             yield Unknown(f"guest {one.guest}", sentence)
         if one.newest.damaged:
             count = one.newest.damaged
-            text = "1 copy is" if count == 1 else f"{count} copies are"
+            text = "1 backup is" if count == 1 else f"{count} backups are"
             state = "damaged or unreadable" if one.newest.unreadable else "damaged"
             yield Finding(f"guest {one.guest}", f"{text} {state}")
 
@@ -167,8 +167,8 @@ def backup_frozen(evidence: Evidence) -> Iterator[Finding]:
     "backup-settings",
     "Backup setting that cannot be read",
     Severity.WARNING,
-    "vmha cannot know which copies you want to keep, so it deletes none of this guest, "
-    "here or off site. The folder of copies fills up.",
+    "vmha cannot know which backups to keep, so it deletes none of this guest, "
+    "here or off site. The backup folder fills up.",
     "Correct or remove the meta attribute with pcs resource meta. Its value is a whole "
     "number without a unit; docs/backup.md has the names.",
     (CIB,),
@@ -184,7 +184,7 @@ def backup_settings(evidence: Evidence) -> Iterator[Finding]:
     "backup-drill",
     "Backup that failed its restore drill",
     Severity.WARNING,
-    "The guest showed no sign of life when it was booted from its copy.",
+    "The guest showed no sign of life when it was booted from its backup.",
     "vmha backup drill --list GUEST shows the reason. Correct it, then run vmha backup "
     "create GUEST and vmha backup drill GUEST.",
     (CIB,),
@@ -221,7 +221,7 @@ def backup_folder(evidence: Evidence) -> Iterator[Finding]:
                 )
                 yield Finding(f"node {node}", text)
             elif _lacks(place, one.place):
-                text = f"{folder} has other copies than on other nodes"
+                text = f"{folder} has other backups than on other nodes"
                 yield Finding(f"node {node}", text)
 
 
@@ -240,8 +240,8 @@ def _lacks(place: Place, whole: Place) -> bool:
     "backup-beside-disks",
     "Backups on the same storage as the guest",
     Severity.WARNING,
-    "If that storage fails, it takes the guest's disks and their copies.",
-    "Keep the copies on another machine, or also off site: offsite_file in the cluster "
+    "If that storage fails, it takes the guest's disks and their backups.",
+    "Keep the backups on another machine, or off site: offsite_file in the cluster "
     "file (docs/backup.md).",
     (CIB,),
 )
@@ -261,7 +261,7 @@ def backup_beside_disks(evidence: Evidence) -> Iterator[Finding]:
         disks = {_storage(path, mounts) for path in facts.texts("shared_disks")}
         if copies and copies in disks:
             is_safe = one.backup.offsite_file and not one.is_late_offsite(now_s)
-            text = f"its disks and its copies are both on {copies}"
+            text = f"its disks and its backups are both on {copies}"
             severity = Severity.INFO if is_safe else None
             yield Finding(f"guest {guest}", text, severity)
 
@@ -282,8 +282,8 @@ def _storage(path: str, mounts: Reading) -> str:
     "Off-site backups that are missing, too old or too slow",
     Severity.WARNING,
     "After a fire, a theft or an attack only what is off site comes back.",
-    "Run vmha backup send GUEST: it sends the newest copy, or says why it cannot. If "
-    "the line is too slow, make fewer copies (every_h), or send only important guests.",
+    "Run vmha backup send GUEST: it sends the newest backup, or says why it cannot. If "
+    "bandwidth is short, back up less often (every_h), or send only important guests.",
     (CIB,),
 )
 def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
@@ -297,9 +297,9 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
             and not one.newest.is_unknown
         ):
             age_s = now_s - one.newest.offsite_at_s
-            text = f"its newest off-site copy is {duration(age_s)} old"
+            text = f"its newest off-site backup is {duration(age_s)} old"
             if not one.newest.offsite_at_s:
-                text = "it has no off-site copy"
+                text = "it has no off-site backup"
             yield Finding(f"guest {one.guest}", text)
     for node, part in seen.answers.items():
         settings = part.part("settings")
@@ -312,7 +312,7 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
     nodes = max(1, len(evidence.cib.nodes))
     if share > BUSY * nodes:
         text = (
-            f"sending the copies of a day takes {duration(DAY * share / nodes)} on "
+            f"sending the backups of a day takes {duration(DAY * share / nodes)} on "
             "each node"
         )
         yield Finding("the cluster", text)

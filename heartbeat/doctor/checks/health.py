@@ -121,7 +121,7 @@ def _subtracted(cib: Cib) -> Iterator[Finding]:
 
 @check(
     "health-exempt",
-    "Clone or fence device that sick nodes lose",
+    "Resource stopped on unhealthy nodes",
     Severity.WARNING,
     "Pacemaker also stops clones (storage, libvirt) and fence devices on a sick node. "
     "Guests that need such a clone are stopped instead of migrated.",

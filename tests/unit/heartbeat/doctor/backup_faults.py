@@ -90,7 +90,7 @@ BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
         (lambda ill: copies(ill, at_s=0.0, foreign=1), "of another guest or cluster"),
         (lambda ill: copies(ill, at_s=0.0, is_unknown=True), "read its definition"),
     ],
-    "backup-damaged": [(lambda ill: copies(ill, damaged=2), "2 copies are damaged")],
+    "backup-damaged": [(lambda ill: copies(ill, damaged=2), "2 backups are damaged")],
     "backup-frozen": [(not_thawed, "on n2 run virsh domfsthaw 1234")],
     "backup-settings": [
         (lambda ill: setting(ill, "keep-monthly", "12m"), "keep-monthly=12m is not"),
@@ -104,8 +104,8 @@ BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     ],
     "backup-beside-disks": [(one_server, "are both on nas1")],
     "backup-offsite": [
-        (lambda ill: copies(ill, offsite_at_s=1.0), "its newest off-site copy is"),
-        (lambda ill: copies(ill, offsite_at_s=0.0), "it has no off-site copy"),
+        (lambda ill: copies(ill, offsite_at_s=1.0), "its newest off-site backup is"),
+        (lambda ill: copies(ill, offsite_at_s=0.0), "it has no off-site backup"),
         (no_settings, f"node n2: {FILE} cannot be read"),
         (lambda ill: copies(ill, sending_s=80 * HOUR_S), "takes 26.7 h on each node"),
     ],

@@ -32,7 +32,7 @@ def test_the_usual_answer_is_that_there_is_nothing_to_do(town: Town) -> None:
     town.places.update(a="n2", b="n2")
     code, answer, _ = said(town)
     assert (code, town.moved) == (0, 0)
-    assert answer.startswith("Nothing to do: no host is crowded. The busiest is n1")
+    assert answer.startswith("Nothing to do: no node is crowded. The busiest is n1")
     assert "No guest runs on n3" in answer
 
 

@@ -83,7 +83,7 @@ def test_a_spare_host_is_proposed_and_the_timer_switches_it_off(tmp_path, monkey
     ("words", "code", "part"),
     [
         (["nap", "n2"], BAD, "sleep or wake"),
-        (["sleep"], BAD, "name the host"),
+        (["sleep"], BAD, "name the node"),
         (["sleep", "n9", "--yes"], BAD, "n9"),
         (["sleep", "n1", "--yes"], BAD, "asleep"),
         (["sleep", "n3", "--yes"], REFUSED, "another node"),
