@@ -67,26 +67,6 @@ def passed(environ: Mapping[str, str]) -> dict[str, str]:
     return {n: environ[n] for n in ("SSH_AUTH_SOCK", "HOME") if n in environ}
 
 
-def vmha(
-    node: str,
-    subcommand: str,
-    environ: Mapping[str, str],
-    deadline: Deadline,
-    stdin: str = "",
-) -> str:
-    """Return what ``vmha SUBCOMMAND`` prints on a node; raises Refused, Unreachable."""
-    _refuse_if_saved(node, environ)
-    command = words(node, f"vmha {subcommand}")
-    result = process.run(command, deadline, passed(environ), stdin)
-    _check_login(result)
-    if result.exit_code == _NOT_FOUND:
-        raise Refused("vmha is not installed there")
-    if result.exit_code != 0:
-        name = subcommand.partition(" ")[0]
-        raise Refused(f"vmha {name} failed there: {_reason(result)}")
-    return result.stdout
-
-
 class Nodes:
     """vmha on other nodes, and shell scripts on all: on ``own`` without ssh.
 

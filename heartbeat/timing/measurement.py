@@ -226,10 +226,11 @@ def _portion(seconds: float, is_busy: bool, environ: Mapping[str, str]) -> Answe
     own = running.names(settings).get(settings.get(running.OWN, ""), "")
     others = [name for name in names if name != own]
     deadline = Deadline(seconds + SSH_S)
+    nodes = remote.Nodes(own, environ)
     questions = {
         name: partial(of_this_node, seconds, is_busy, others, environ)
         if name == own
-        else partial(_other, name, seconds, is_busy, environ, deadline)
+        else partial(_other, name, seconds, is_busy, nodes, deadline)
         for name in names
     }
     answers = together(questions, deadline)
@@ -243,12 +244,12 @@ def _other(
     node: str,
     seconds: float,
     is_busy: bool,
-    environ: Mapping[str, str],
+    nodes: remote.Nodes,
     deadline: Deadline,
 ) -> Measured:
     words = f"timing --this-node --json --seconds {seconds:g}"
     words += " --load" if is_busy else ""
-    return read(remote.vmha(node, words, environ, deadline))
+    return read(nodes.call(node, words.split(), deadline).stdout)
 
 
 def as_json(measured: Measured) -> dict[str, object]:

@@ -153,7 +153,7 @@ def test_no_other_node_is_contacted(monkeypatch):
     saved = {"CIB_file": "saved.xml"}
     for contact in (
         lambda: remote.Nodes("n1", saved).call("n2", ["backup"], deadline(), "", print),
-        lambda: remote.vmha("n2", "node-facts", saved, deadline()),
+        lambda: remote.Nodes("n1", saved).call("n2", ["node-facts"], deadline()),
         lambda: remote.Nodes("n1", saved).run("n2", "true", deadline()),
     ):
         with pytest.raises(Refused, match="does not contact n2"):
