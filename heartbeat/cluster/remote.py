@@ -37,8 +37,11 @@ RELAYED_S = 7 * 86400.0
 """For a command that takes as long as its disks need; the keepalive notices a loss."""
 # ssh has one exit code for all its failures, and every release one for all bad usage.
 _NO_LOGIN = re.compile(
-    r"Permission denied \(|Host key verification|exchange|Unable to negotiate"
-    r"|authentication failures|Bad owner|bad configuration|invalid characters"
+    r"^((\S+@\S+: )?Permission denied \(|Host key verification failed|Bad owner or "
+    r"|kex_exchange_identification: |(Connection timed out during )?banner exchange"
+    r"|Unable to negotiate with |Received disconnect .*authentication failures"
+    r"|\S+: terminating, \d+ bad configuration|hostname contains invalid)",
+    re.MULTILINE,  # among the lines of the command, which may name a guest "exchange"
 )
 _LACKING = re.compile(
     r"(?:has no subcommand|invalid choice:|unrecognized arguments:) '?([\w-]+)"
