@@ -71,7 +71,7 @@ class TextFile:
 
     @property
     def is_plain(self) -> bool:
-        """Whether it is UTF-8 with LF and no mark, as a shell and Corosync need it."""
+        """Whether it is UTF-8 with LF and no mark, as a shell needs it."""
         return self.encoding == "UTF-8" and not self.mark and self._saved == self.text
 
     def encoded(self, edited: str) -> bytes:

@@ -15,7 +15,7 @@ from vmha.agents.protocol.files import BYTE_ORDER_MARK, SAVE_PLAIN, read_input
 
 PATH = "/etc/corosync/corosync.conf"
 TWO = 2
-# Seen with "corosync -t" of 3.1.7: a byte order mark or CRLF is a parser error.
+# Seen with "corosync -t" of 3.1.7: a byte order mark is a parser error, CRLF is not.
 NOT_PLAIN = f"Corosync cannot start with this node's {PATH}: {SAVE_PLAIN}."
 
 
@@ -124,7 +124,8 @@ def read_own(
     else:
         listed = conf.first("nodelist").inner.get("node", [])
         if saved is None or {one.words.get("name") for one in listed} == saved:
-            return conf, () if file.is_plain else (NOT_PLAIN,)
+            is_accepted = file.encoding == "UTF-8" and not file.mark
+            return conf, () if is_accepted else (NOT_PLAIN,)
     if len(saved) != TWO:
         return Section(), ()
     sentence = (
