@@ -34,14 +34,11 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Make or delete it; print the controller's address and the user, as JSON."""
-    from vmha.fence.ipmi.inside import Inside
-    from vmha.heartbeat.setup.account import Account
-    from vmha.heartbeat.setup.controllers import PASSWORD_FILE
+    from vmha.heartbeat.api import node_account
 
-    account = Account(Inside().ask, PASSWORD_FILE.format(arguments.node))
     if arguments.remove:
-        streams.json({"removed": account.remove()})
+        streams.json({"removed": node_account.remove(arguments.node)})
         return 0
-    address, username = account.make()
+    address, username = node_account.make(arguments.node)
     streams.json({"address": address, "username": username})
     return 0

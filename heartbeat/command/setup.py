@@ -4,30 +4,25 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
+import sys
 from pathlib import Path
 
-from vmha.heartbeat.command import (
-    accounts,
-    checklist,
-    consent,
-    leaving,
-    undoing,
-    witness,
-)
-from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.command import consent, terminal
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from typing import Any
 
-    from vmha.heartbeat.cluster.remote import Nodes
-    from vmha.heartbeat.command.accounts import Accounts
+    from vmha.heartbeat.api.setup.checklist import Checklist
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.operation.runner import Outcome, Plan
+    from vmha.heartbeat.setup.accounts import Accounts
+    from vmha.heartbeat.setup.machine import Machine
     from vmha.heartbeat.setup.plan import Site
-    from vmha.heartbeat.setup.steps import Steps
 
 DESCRIPTION = """\
 Make bare Debian servers a cluster: packages, names, keys, Corosync over all networks
@@ -56,9 +51,15 @@ EXAMPLES = """\
 A line of the file for --controllers, which only its owner may be able to read:
   node1 192.0.2.11 fence PASSWORD"""
 
-NO = 1
-LEAST = 2
-NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
+ADDED = (
+    "{} votes. If the nodes lose each other, it decides which half goes on, whatever "
+    "guests run there. Replace the nodes' copies of the cluster file."
+)
+REMOVED = "The cluster has no witness. Replace the nodes' copies of the cluster file."
+UNDONE = (
+    "The servers are in no cluster. Their packages, the names in /etc/hosts and root's "
+    "own ssh key stay."
+)
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -123,81 +124,153 @@ def _add_forms(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do the form of the command that the options ask for."""
-    if arguments.leave is not None:
-        return leaving.run(arguments, streams)
-    if arguments.witness is not None or arguments.no_witness:
-        return witness.run(arguments, streams)
-    names = _names(arguments)
-    _check(names)
+    from vmha.heartbeat.api.setup import changes
+
+    is_witness = arguments.witness is not None or arguments.no_witness
+    if not (is_witness or arguments.undo or arguments.leave is not None):
+        return _set_up(arguments, streams)
+    if arguments.node and not arguments.undo:
+        option = "NODE" if is_witness else "--leave"
+        raise BadUsage("the nodes are those of the cluster file", option)
+    dialogue, path = Dialogue(arguments, streams), arguments.file
+    context = terminal.context(arguments, streams, dialogue.show_steps)
+    allowed = terminal.consent(arguments, streams)
     if arguments.undo:
-        return undoing.run(names, arguments, streams)
-    return _set_up(names, arguments, streams)
+        outcome = changes.undo(context, arguments.node, path, allowed)
+        return dialogue.end(outcome, UNDONE)
+    if is_witness:
+        text = REMOVED if arguments.no_witness else ADDED.format(arguments.witness)
+        outcome = changes.set_witness(context, arguments.witness, path, allowed)
+        return dialogue.end(outcome, text)
+    outcome = changes.leave(context, arguments.leave, path, dialogue, allowed)
+    return dialogue.end(outcome, f"{arguments.leave} has left the cluster.")
 
 
-def _set_up(
-    names: Sequence[str], arguments: argparse.Namespace, streams: Streams
-) -> int:
-    """Do what is missing, then prove the fencing."""
-    from vmha.heartbeat.setup import plan, tiebreak
-    from vmha.heartbeat.setup.steps import Steps
+def _set_up(arguments: argparse.Namespace, streams: Streams) -> int:
+    from vmha.heartbeat.api.setup.cluster import Options, join, set_up
 
-    nodes = checklist.shells(names, streams)
-    debs = sorted(arguments.packages.glob("vmha*.deb"))
-    steps = Steps(nodes, names, arguments.name, debs, arguments.join or "")
-    site = steps.look()
-    against = plan.obstacles(site, bool(debs))
-    if against:
-        return checklist.refuse(against, arguments, streams)
-    missing = plan.steps(site)
-    if not arguments.json:
-        _show(site, streams)
-    checklist.show(missing, arguments, streams)
-    if arguments.dry_run:
-        return NO if missing else 0
-    if missing:
-        known = accounts.find(site, missing, arguments, streams)
-        accounts.check_current(arguments.file, site, nodes)
-        if not consent.is_given("Make these changes?", arguments, streams):
-            streams.say("nothing was changed")
-            return NO
-        site = _work(steps, nodes, known, arguments, streams)
-    unproven = _prove(site, steps, nodes, arguments, streams)
-    for name in (one.name for one in site.machines if one.is_held):
-        if unproven:
-            streams.say(f"{name} stays on standby until then.")
-        else:
-            steps.release(name)
-    wait_s = None if unproven else tiebreak.settle(nodes, names, arguments.file)
+    dialogue, path = Dialogue(arguments, streams), arguments.file
+    context = terminal.context(arguments, streams, dialogue.show_servers)
+    allowed = terminal.consent(arguments, streams)
+    options = Options(path, arguments.name, arguments.packages, arguments.controllers)
+    if arguments.join is None:
+        outcome = set_up(context, arguments.node, options, dialogue, allowed)
+    elif arguments.node:
+        raise BadUsage("the other nodes are those of the cluster file", "--join")
+    else:
+        outcome = join(context, arguments.join, options, dialogue, allowed)
+    if outcome.result is None:
+        return dialogue.end(outcome)
+    site, unproven, wait_s = outcome.result
     if arguments.json:
-        done = [one._asdict() for one in missing]
-        found = {"done": done, "file": arguments.file, "unproven": unproven}
-        mounted = [one._asdict() for one in site.locking]
-        streams.json({**found, "tie_break_s": wait_s, "shares": mounted})
+        done = outcome.plan.facts["missing"]
+        answer = {"done": done, "file": path, "unproven": unproven}
+        shares = [share._asdict() for share in site.locking]
+        streams.json({**answer, "tie_break_s": wait_s, "shares": shares})
     elif not unproven:
         _outcome(site, wait_s, arguments, streams)
-    return NO if unproven else 0
+    return terminal.NO if unproven else 0
 
 
-def _names(arguments: argparse.Namespace) -> tuple[str, ...]:
-    """Return the servers: those of the cluster file come before one that joins."""
-    if arguments.join is None:
-        return tuple(arguments.node)
-    if arguments.node:
-        raise BadUsage("the other nodes are those of the cluster file", "--join")
-    if arguments.join == os.uname().nodename.partition(".")[0]:
-        text = f"run this on another machine: {arguments.join} is switched off once"
-        raise BadUsage(text, "--join")
-    return (*accounts.others(arguments.file, arguments.join), arguments.join)
+class Dialogue:
+    """What the administrator is shown and asked."""
+
+    def __init__(self, arguments: argparse.Namespace, streams: Streams) -> None:
+        self._arguments, self._streams = arguments, streams
+
+    def show_servers(self, plan: Plan[Checklist]) -> None:
+        """Describe the servers, and list the steps."""
+        if not plan.refusals:
+            _show(plan.details.site, self._streams)
+            self.show_steps(plan)
+
+    def show_steps(self, plan: Plan[Checklist]) -> None:
+        """List the steps."""
+        todo, leaver = plan.details.todo, self._arguments.leave
+        if leaver is not None:
+            gone = f"{leaver} is in no cluster with the others."
+            self._streams.line("\n".join(step.text for step in todo) or gone)
+        elif todo:
+            self._streams.line("\nTo do:")
+            for step in todo:
+                self._paragraph(step.text, "  ")
+
+    def end(self, outcome: Outcome[Checklist, Any], success: str = "") -> int:
+        """Say how a run has ended, and return the exit code."""
+        from vmha.heartbeat.operation.runner import EXECUTED
+
+        streams, plan, refusals = self._streams, outcome.plan, outcome.plan.refusals
+        is_leave = self._arguments.leave is not None
+        if outcome.state == EXECUTED:
+            if self._arguments.json:
+                streams.json({"done": plan.facts["missing"]})
+            self._paragraph(success)
+            return 0
+        if outcome.refusals and not refusals:  # the answer was no
+            streams.say("nothing was changed")
+        elif not self._arguments.json:
+            if terminal.refused(refusals, streams) and not is_leave:
+                streams.say("nothing was changed")
+        elif is_leave:
+            streams.json({**plan.facts, "refused": [r.text for r in refusals]})
+        else:
+            refused = [{"code": r.code, "text": r.text} for r in refusals]
+            streams.json({"refused": refused} if refused else plan.facts)
+        return terminal.NO if refusals or plan.details.todo else 0
+
+    def accepts_risk(self, question: str) -> bool:
+        """Ask despite --yes."""
+        return consent.is_agreed(question, self._streams)
+
+    def complete(self, known: Accounts, machines: Sequence[Machine]) -> Accounts:
+        """Ask for the accounts, if somebody is there."""
+        is_unattended = self._arguments.yes or self._arguments.json
+        if machines and not is_unattended and sys.stdin.isatty():
+            return _asked(machines, known, self._streams)
+        return known
+
+    def announce_accounts(self, names: Sequence[str]) -> None:
+        """Say which controllers will get a new account."""
+        from vmha.heartbeat.forecast.notes import listed
+
+        text = (
+            "New account for fencing on the management controller of "
+            f"{listed([*names])}: its privilege is operator, which can switch the "
+            "power. IPMI over LAN is switched on if it is off. Existing accounts stay "
+            "as they are."
+        )
+        self._paragraph(text, "  ")
+
+    def _paragraph(self, text: str, indent: str = "") -> None:
+        from vmha.heartbeat.command.tables import paragraph
+
+        if not self._arguments.json:
+            paragraph(self._streams, text, indent)
 
 
-def _check(names: Sequence[str]) -> None:
-    """Raise BadUsage for names that cannot be those of a cluster's nodes."""
-    for name in names:
-        if not NAME.fullmatch(name):
-            accepted = "give a host name without a domain, such as node1"
-            raise BadUsage(f"{name!r} is not accepted: {accepted}", "NODE")
-    if len(set(names)) < max(LEAST, len(names)):
-        raise BadUsage("name at least two servers, each once", "NODE")
+def _asked(rest: Sequence[Machine], known: Accounts, streams: Streams) -> Accounts:
+    """Ask a person for what no machine can tell, and whether there is an account."""
+    from getpass import getpass
+
+    from vmha.heartbeat.setup.controllers import Controller
+
+    streams.end_progress()
+    asked = dict(known.given)
+    for machine in rest:
+        if not machine.has_controller:
+            question = f"Address of the management controller of {machine.name}: "
+            address = input(question).strip()
+            if not address:
+                return known._replace(given=asked)
+            username = input("Its user for fencing [fence]: ").strip() or "fence"
+            asked[machine.name] = Controller(
+                address, username, getpass("Its password: ")
+            )
+    if all(machine.name in asked for machine in rest):
+        return known._replace(given=asked)
+    username = input("Existing user on the controllers (Enter creates one): ").strip()
+    password = getpass("Its password: ") if username else ""
+    return known._replace(given=asked, username=username, password=password)
 
 
 def _show(site: Site, streams: Streams) -> None:
@@ -206,156 +279,23 @@ def _show(site: Site, streams: Streams) -> None:
     from vmha.heartbeat.forecast import locks
     from vmha.heartbeat.setup import notes
 
-    for one in site.machines:
+    for machine in site.machines:
         facts = [
-            one.system.capitalize(),
-            f"{one.cpus} processors",
-            of_mib(one.memory_mib),
-            *([f"runs the guests {', '.join(one.guests)}"] if one.guests else []),
+            machine.system.capitalize(),
+            f"{machine.cpus} processors",
+            of_mib(machine.memory_mib),
+            *(
+                [f"runs the guests {', '.join(machine.guests)}"]
+                if machine.guests
+                else []
+            ),
         ]
-        paragraph(streams, f"{one.name}: {', '.join(facts)}")
+        paragraph(streams, f"{machine.name}: {', '.join(facts)}")
     for note in notes.of_site(site):
         paragraph(streams, note)
     for share in site.locking:
         for line in locks.advice(share, "guests"):
             streams.line(line)
-
-
-def _work(
-    steps: Steps,
-    nodes: Nodes,
-    known: Accounts,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> Site:
-    """Do what is missing, step by step; each time the servers are looked at again."""
-    from vmha.heartbeat.setup import detection, plan
-
-    done: set[str] = set()
-    while True:
-        site = steps.look()
-        missing = plan.steps(site)
-        if not missing:
-            return site
-        # Somebody else may have configured something meanwhile.
-        for one in plan.obstacles(site, has_packages=True):
-            raise CannotDo(one.text)
-        step = missing[0]
-        if step.kind in done:
-            raise CannotDo(f"this was done, but is still missing: {step.text}")
-        if step.kind == plan.FENCING:
-            steps.warn(site, plan.unproven(site))
-            if detection.is_open(site):
-                with checklist.timed(detection.STEP, arguments, streams):
-                    detection.fit(nodes, site)
-                site = steps.look()
-        with checklist.timed(step, arguments, streams):
-            if step.kind == plan.FENCING:
-                _fence(site, nodes, known, arguments, streams)
-            else:
-                steps.take(step, site)
-        done.add(step.kind)
-
-
-def _fence(
-    site: Site,
-    nodes: Nodes,
-    known: Accounts,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> None:
-    """Write the nodes that the cluster file lacks, and configure its fence devices."""
-    from vmha.heartbeat.setup import notes
-    from vmha.heartbeat.setup.fencing import Fencing, check_addresses
-
-    found = accounts.ready(site, nodes, known)
-    for note in notes.of_controllers(site, {n: c.address for n, c in found.items()}):
-        streams.say(note)
-    file, text = accounts.file_of(site, known, found, arguments.file)
-    check_addresses(file, site.machines)
-    passwords = {name: one.password for name, one in found.items()}
-    fencing = Fencing(nodes, site.names, file)
-    fencing.log_in(passwords)
-    fencing.give_passwords(passwords)
-    fencing.reach()
-    if text:
-        checklist.save(arguments.file, text)
-    fencing.apply()
-
-
-def _prove(
-    site: Site,
-    steps: Steps,
-    nodes: Nodes,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> list[str]:
-    """Switch each node off that never was; return those that are not proven."""
-    from vmha.heartbeat.setup import plan
-    from vmha.heartbeat.setup.proof import Proof
-
-    left = plan.unproven(site)
-    steps.warn(site, left)
-    # This machine comes last: the command ends with it.
-    for name in sorted(left, key=lambda name: name == nodes.own):
-        if not _is_agreed(name, steps, nodes.own, arguments, streams):
-            continue
-        proof = Proof(nodes, site.names, site.machines[0].cib)
-        proven = proof.of(name, streams.progress)
-        left.remove(name)
-        steps.warn(steps.look(), left)
-        if not arguments.json:
-            back = f"back after {duration(round(proven.back_s))}"
-            streams.line(f"{name}: off after {duration(proven.off_s)}, {back}")
-    if left:
-        streams.say(
-            f"The fencing of {', '.join(left)} is not proven: do not rely on it."
-        )
-        streams.say("Run vmha setup again when a server may be off for some minutes.")
-    return left
-
-
-def _is_agreed(
-    name: str,
-    steps: Steps,
-    own: str,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> bool:
-    """Ask whether a node may go off, and again if its guests have changed since."""
-    from vmha.heartbeat.setup.proof import at_risk
-
-    agreed = None
-    while True:
-        guests = at_risk(steps.look(), name)
-        if guests == agreed:
-            return True
-        if not _may_switch_off(name, guests, own, arguments, streams):
-            return False
-        agreed = guests
-
-
-def _may_switch_off(
-    name: str,
-    guests: dict[str, tuple[str, ...]],
-    own: str,
-    arguments: argparse.Namespace,
-    streams: Streams,
-) -> bool:
-    """Ask a person; --yes speaks only if no guest can stop."""
-    for node, running in guests.items():
-        swapped = f"if the controller given for {name} is really that of {node}"
-        when = "when it is switched off" if node == name else swapped
-        streams.say(f"{node} runs {', '.join(running)}. They stop {when}.")
-    if guests:
-        return consent.is_agreed(f"Switch {name} off all the same?", streams)
-    if name == own:
-        streams.say(
-            f"{name} is this machine, and this command ends with it. Afterwards run it "
-            "again: it says whether all is well."
-        )
-    question = f"Switch {name} off and on again, to prove its fencing?"
-    return consent.is_given(question, arguments, streams)
 
 
 def _outcome(

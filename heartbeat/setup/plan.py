@@ -12,6 +12,7 @@ from vmha.agents import cib as cibs
 from vmha.heartbeat.corosync import reading, timing
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.setup import hosts, links
 from vmha.heartbeat.setup.machine import (
     PACKAGES,
@@ -90,13 +91,6 @@ class Site(NamedTuple):
         return {name: tuple(link[name] for link in self.links) for name in self.names}
 
 
-class Obstacle(NamedTuple):
-    """Why nothing is done; the text says what a person can do about it."""
-
-    code: str
-    text: str
-
-
 class Step(NamedTuple):
     """Something that is missing on some machines; the text says what is done."""
 
@@ -105,7 +99,7 @@ class Step(NamedTuple):
     text: str
 
 
-def obstacles(site: Site, has_packages: bool) -> list[Obstacle]:
+def obstacles(site: Site, has_packages: bool) -> list[Refusal]:
     """Return all that a person must decide or repair first.
 
     ``has_packages``: vmha's own packages are at hand.
@@ -118,31 +112,31 @@ def obstacles(site: Site, has_packages: bool) -> list[Obstacle]:
     ]
 
 
-def _of_machines(machines: Sequence[Machine], has_packages: bool) -> Iterator[Obstacle]:
+def _of_machines(machines: Sequence[Machine], has_packages: bool) -> Iterator[Refusal]:
     seen: dict[str, str] = {}
     for one in machines:
         twin = seen.setdefault(one.ident, one.name)
         if twin != one.name:
-            yield Obstacle(
+            yield Refusal(
                 "same-machine",
                 f"{twin} and {one.name} are the same machine, or one is a copy of the "
                 "other: their /etc/machine-id is the same",
             )
         if one.system not in SYSTEMS:
-            yield Obstacle(
+            yield Refusal(
                 "system",
                 f"{one.name} runs {one.system or 'an unknown system'}, and vmha setup "
                 "supports Debian 12 and 13: docs/rhel.md describes the way by hand",
             )
         elif not (has_packages or one.offers_vmha or "vmha" in one.packages):
-            yield Obstacle(
+            yield Refusal(
                 "packages",
                 f"{one.name} cannot install vmha from its package sources: name the "
                 "folder of its .deb files with --packages",
             )
 
 
-def _of_names(machines: Sequence[Machine]) -> Iterator[Obstacle]:
+def _of_names(machines: Sequence[Machine]) -> Iterator[Refusal]:
     for one in machines:
         found = hosts.addresses(one.hosts)
         for other in machines:
@@ -152,14 +146,14 @@ def _of_names(machines: Sequence[Machine]) -> Iterator[Obstacle]:
                 if not (hosts.is_local(address) or address in other.plain_addresses)
             ]
             if foreign:
-                yield Obstacle(
+                yield Refusal(
                     "name",
                     f"/etc/hosts of {one.name} gives {other.name} the address "
                     f"{foreign[0]}, which {other.name} does not have: correct it",
                 )
 
 
-def _of_host_keys(machines: Sequence[Machine]) -> Iterator[Obstacle]:
+def _of_host_keys(machines: Sequence[Machine]) -> Iterator[Refusal]:
     for one in machines:
         for other in machines:
             known = one.keys.known.get(other.name, frozenset())
@@ -167,7 +161,7 @@ def _of_host_keys(machines: Sequence[Machine]) -> Iterator[Obstacle]:
             if other.keys.host not in known and any(
                 key.startswith(f"{kind} ") for key in known
             ):
-                yield Obstacle(
+                yield Refusal(
                     "host-key",
                     f"{one.name} knows another ssh host key of {other.name}. If "
                     f"{other.name} was installed again, forget the old key: run "
@@ -175,7 +169,7 @@ def _of_host_keys(machines: Sequence[Machine]) -> Iterator[Obstacle]:
                 )
 
 
-def _of_clusters(site: Site) -> Iterator[Obstacle]:
+def _of_clusters(site: Site) -> Iterator[Refusal]:
     wanted = frozenset(site.names)
     for one in site.machines:
         members = cluster_of(one)
@@ -200,27 +194,27 @@ def _of_clusters(site: Site) -> Iterator[Obstacle]:
                 f"{one.name} belongs to another cluster, with {others}. To take it out "
                 'and delete its configuration, run "pcs cluster destroy" there'
             )
-        yield Obstacle("other-cluster", text)
+        yield Refusal("other-cluster", text)
         return
     if is_whole(site.machines):
         return
     busy = [one.name for one in site.machines if has_resources(one)]
     if busy:
-        yield Obstacle(
+        yield Refusal(
             "resources",
             f"{listed(busy)} has a cluster with resources, which a new cluster would "
             "delete. Either make /etc/corosync/corosync.conf and authkey the same on "
             f'{listed([*site.names])}, or run "pcs cluster destroy" there',
         )
     if not site.links:
-        yield Obstacle(
+        yield Refusal(
             "network",
             f"{listed([*site.names])} have no IPv4 network in common on which each "
             "reaches the others with ping",
         )
 
 
-def _of_newcomer(site: Site) -> Iterator[Obstacle]:
+def _of_newcomer(site: Site) -> Iterator[Refusal]:
     """Yield what keeps the last machine from joining the cluster of the others."""
     *members, newcomer = site.machines
     wanted = frozenset(site.names)
@@ -229,28 +223,28 @@ def _of_newcomer(site: Site) -> Iterator[Obstacle]:
         # Those that know the newcomer already have it from a run that was killed.
         if cluster_of(one) not in (wanted, former):
             text = f"{one.name} is not in a cluster of {listed(sorted(former))} alone"
-            yield Obstacle("other-cluster", text)
+            yield Refusal("other-cluster", text)
             return
     if is_whole(site.machines):
         return
     if site.witness:
-        yield Obstacle("witness", WITNESSED)
+        yield Refusal("witness", WITNESSED)
     stopped = [one.name for one in members if not one.is_active("corosync")]
     if stopped:
-        yield Obstacle(
+        yield Refusal(
             "offline",
             f"the cluster is stopped on {listed(stopped)}, so one more node could cost "
             'the quorum: run "pcs cluster start" there first',
         )
     if cluster_of(newcomer) not in (None, wanted) or has_resources(newcomer):
-        yield Obstacle(
+        yield Refusal(
             "other-cluster",
             f"{newcomer.name} belongs to another cluster. To take it out and delete "
             'its configuration, run "pcs cluster destroy" there',
         )
     rings = site.addresses
     if len(rings[newcomer.name]) < len(rings[members[0].name]):
-        yield Obstacle(
+        yield Refusal(
             "network",
             f"{newcomer.name} does not reach the nodes on each network of the cluster: "
             "give it an IPv4 address in all of them. If corosync.conf has names or "

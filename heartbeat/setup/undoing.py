@@ -12,10 +12,11 @@ import shlex
 from vmha.agents import cib as cibs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.setup import plan
 from vmha.heartbeat.setup.controllers import PASSWORD_FILE
 from vmha.heartbeat.setup.leaving import DROP_KEYS
-from vmha.heartbeat.setup.plan import CLUSTER, FENCING, GUESTS, TRUST, Obstacle, Step
+from vmha.heartbeat.setup.plan import CLUSTER, FENCING, GUESTS, TRUST, Step
 from vmha.heartbeat.setup.steps import CLUSTER_S, NOT_HELD
 
 TYPE_CHECKING = False
@@ -53,19 +54,19 @@ rm -f {files}
 UNMASK = "systemctl unmask --quiet libvirt-guests"
 
 
-def obstacles(site: Site) -> Iterator[Obstacle]:
+def obstacles(site: Site) -> Iterator[Refusal]:
     """Yield what would be lost with the cluster, and was not made by a set-up."""
     for one in site.machines:
         members = plan.cluster_of(one)
         if members is not None and members != {*site.names}:
-            yield Obstacle(
+            yield Refusal(
                 "other-cluster",
                 f"the cluster of {one.name} has the nodes "
                 f"{listed(sorted(members)) or '(unknown)'}: name exactly these",
             )
     used = sorted({name for one in site.machines for name in _resources(one)})
     if used:
-        yield Obstacle(
+        yield Refusal(
             "resources",
             f"the cluster still has {listed(used)}: remove guests with vmha remove, "
             "and other resources with pcs resource delete",

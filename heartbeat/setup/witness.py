@@ -19,9 +19,10 @@ from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.corosync import reading
 from vmha.heartbeat.corosync.qdevice import PORT
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.setup import machine, plan, tiebreak
 from vmha.heartbeat.setup.machine import QDEVICE, QNETD
-from vmha.heartbeat.setup.plan import Obstacle, Step
+from vmha.heartbeat.setup.plan import Step
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -100,28 +101,28 @@ def without_witness(text: str) -> str:
 
 def obstacles(
     site: Site, votes: Mapping[str, Votes], host: Host | None
-) -> Iterator[Obstacle]:
+) -> Iterator[Refusal]:
     """Yield why the votes cannot be changed; without ``host`` the witness is to go."""
     names, count = listed([*site.names]), len(site.names)
     if not plan.is_whole(site.machines):
         text = f"{names} are not one cluster: run vmha setup {' '.join(site.names)}"
-        yield Obstacle("other-cluster", text)
+        yield Refusal("other-cluster", text)
         return
     if any(one.nodes != count for one in votes.values()):
         text = f"{names} must all be online, or the change could cost the quorum"
-        yield Obstacle("offline", text)
+        yield Refusal("offline", text)
     if host is None:
         return
     if count % 2:
         text = f"{count} nodes cannot split into halves, so they need no witness"
-        yield Obstacle("odd", text)
+        yield Refusal("odd", text)
     yield from _of_host(site, host)
 
 
-def _of_host(site: Site, host: Host) -> Iterator[Obstacle]:
+def _of_host(site: Site, host: Host) -> Iterator[Refusal]:
     own, present = host.machine, site.witness
     if host.is_guest or own.ident in {one.ident for one in site.machines}:
-        yield Obstacle(
+        yield Refusal(
             "inside",
             f"{own.name} is a node or a guest of this cluster, so it would fail with a "
             "node: choose a machine outside",
@@ -129,13 +130,13 @@ def _of_host(site: Site, host: Host) -> Iterator[Obstacle]:
     if own.system not in plan.SYSTEMS:
         system = own.system or "an unknown system"
         text = f"{own.name} runs {system}, and vmha setup supports Debian 12 and 13"
-        yield Obstacle("system", text)
+        yield Refusal("system", text)
     if present not in (None, own.name, *own.plain_addresses):
         text = f"the cluster has the witness {present}: run vmha setup --no-witness"
-        yield Obstacle("other-witness", text)
+        yield Refusal("other-witness", text)
     totem = reading.parse(site.machines[0].corosync).first("totem")
     if present is None and totem.words.get("cluster_name") in host.clusters:
-        yield Obstacle(
+        yield Refusal(
             "same-name",
             f"{own.name} already votes in another cluster of the same name, and could "
             "not tell the two apart: choose another machine",

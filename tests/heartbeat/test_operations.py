@@ -56,7 +56,7 @@ def test_a_dry_run_shows_the_plan_and_changes_nothing(fresh):
     case = fresh()
     events = run(case, "--dry-run")
     assert "plan" in dict(events)
-    assert events[-1] == ("result", "ok")
+    assert events[-1] == ("result", case.dry_result)
     assert (case.context.effects, case.context.claims) == ([], [])
     assert not case.is_done()
 

@@ -5,7 +5,7 @@ from lab.clusters.commanded import Vmha
 
 from vmha.agents.vm import configuration
 from vmha.heartbeat.clusterfile.reading import read
-from vmha.heartbeat.command import checklist
+from vmha.heartbeat.setup import accounts
 from vmha.heartbeat.setup.names import resource_name
 
 UUID = "<uuid>6f1b1c5e-2b0a-4d0e-9a55-0c3d1f6e7a01</uuid>"
@@ -58,7 +58,7 @@ def test_add_and_remove_keep_encoding_and_line_ends(vmha, encoding):
     assert vmha.file.read_bytes() == saved
 
 
-@pytest.mark.parametrize("write", [checklist.save, configuration.write])
+@pytest.mark.parametrize("write", [accounts.save, configuration.write])
 def test_setup_and_resize_keep_them_too(tmp_path, write):
     (tmp_path / "file").write_bytes(b"\xef\xbb\xbfa\r\n")
     write(str(tmp_path / "file"), "a\nb\n")

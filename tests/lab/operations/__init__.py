@@ -17,7 +17,7 @@ class Case(NamedTuple):
 
     ``recovery`` are the command lines that the manual gives for after a kill; the
     command itself follows if the work is still not done. ``beside`` is the reason why
-    the operation takes no claim, if so.
+    the operation takes no claim, if so. ``dry_result`` is how its dry run ends.
     """
 
     context: FakeContext
@@ -25,3 +25,4 @@ class Case(NamedTuple):
     is_done: Callable[[], bool]
     recovery: Sequence[Sequence[str]] = ()
     beside: str = ""
+    dry_result: str = "ok"

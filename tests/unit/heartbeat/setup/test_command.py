@@ -11,7 +11,7 @@ import pytest
 from unit.heartbeat.setup.test_plan import FENCED, GUEST, bare, cib, member, site
 
 from vmha.heartbeat.cluster import remote
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import consent, terminal
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.records import unproven
@@ -200,7 +200,7 @@ def test_a_guest_that_starts_during_the_question_is_asked_about(
         servers.now = [busy, member(2, proven=frozenset())]
         return len(asked) == 1
 
-    monkeypatch.setattr(consent, "is_given", agree)
+    monkeypatch.setattr(terminal, "is_given", agree)
     monkeypatch.setattr(consent, "is_agreed", agree)
     assert said()[0] == 1
     assert len(asked) == len(("without guests", "with web"))

@@ -10,10 +10,9 @@ from unit.heartbeat.setup.test_plan import GUEST, NAMES, bare, cib, conf, member
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile.reading import parse
-from vmha.heartbeat.command import accounts
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.render.model import Device, Node
-from vmha.heartbeat.setup import controllers, fencing, leaving, links, plan
+from vmha.heartbeat.setup import accounts, controllers, fencing, leaving, links, plan
 from vmha.heartbeat.setup.controllers import Controller
 from vmha.heartbeat.setup.leaving import Leaving
 from vmha.heartbeat.setup.plan import Site

@@ -8,7 +8,7 @@ import pytest
 from unit.heartbeat.setup.test_command import FILE, Servers, said, servers
 from unit.heartbeat.setup.test_plan import GUEST, bare, cib, conf, member, site
 
-from vmha.heartbeat.command import consent
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.setup import plan, undoing
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ def test_a_guest_that_is_added_during_the_question_keeps_its_cluster(
         servers.now = [member(n, cib=cib(GUEST)) for n in (1, 2)]
         return True
 
-    monkeypatch.setattr(consent, "is_given", agree)
+    monkeypatch.setattr(terminal, "is_given", agree)
     assert (said("--undo")[0], servers.scripts) == (2, [])
 
 

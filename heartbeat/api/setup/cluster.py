@@ -1,0 +1,234 @@
+"""Makes bare servers a cluster, or adds one to it, and proves their fencing."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from vmha.heartbeat.api.setup import checklist
+from vmha.heartbeat.api.setup.checklist import Checklist, Person, ServerOperation
+from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
+from vmha.heartbeat.setup import (
+    accounts,
+    controllers,
+    detection,
+    fencing,
+    notes,
+    tiebreak,
+)
+from vmha.heartbeat.setup import plan as needs
+from vmha.heartbeat.setup.plan import Site
+from vmha.heartbeat.setup.proof import Proof, at_risk
+from vmha.heartbeat.setup.steps import Steps
+from vmha.heartbeat.text.durations import duration
+
+
+class Options(NamedTuple):
+    """The cluster's file and name, vmha's packages, and the file of accounts."""
+
+    path: str
+    cluster: str
+    packages: Path
+    controllers: str | None = None
+
+
+class Built(NamedTuple):
+    """The cluster afterwards; ``tie_break_s`` is None unless this run has set it."""
+
+    site: Site
+    unproven: list[str]
+    tie_break_s: int | None
+
+
+def set_up(
+    context: Context,
+    names: Sequence[str],
+    options: Options,
+    person: Person,
+    consent: Consent,
+) -> Outcome[Checklist, Built]:
+    """Do what the servers lack, and switch each off that never was."""
+    return SetUp(names, "", options, person, consent).run(context)
+
+
+def join(
+    context: Context, name: str, options: Options, person: Person, consent: Consent
+) -> Outcome[Checklist, Built]:
+    """Add a server to the nodes of the cluster file."""
+    if name == checklist.own_name():
+        text = f"run this on another machine: {name} is switched off once"
+        raise BadUsage(text, "--join")
+    names = (*accounts.others(options.path, name), name)
+    return SetUp(names, name, options, person, consent).run(context)
+
+
+@dataclass
+class SetUp(ServerOperation[Built]):
+    """It keeps the consent, because it asks again before each node goes off."""
+
+    names: Sequence[str]
+    newcomer: str
+    options: Options
+    person: Person
+    consent: Consent
+
+    def run(self, context: Context) -> Outcome[Checklist, Built]:
+        """Run it; the accounts are asked for between the plan and its question."""
+
+        def agrees(question: str) -> bool:
+            site, todo = self._checklist
+            if any(step.kind == needs.FENCING for step in todo):
+                self._accounts = self._find_accounts(context, site)
+            accounts.check_current(self.options.path, site, self._nodes)
+            return self.consent.agrees(question)
+
+        checklist.check_names(self.names)
+        self._accounts = accounts.Accounts()
+        return runner.run(self, context, self.consent._replace(agrees=agrees))
+
+    def plan(self, context: Context) -> Plan[Checklist]:
+        """Find what the servers lack."""
+        self._nodes: Nodes = checklist.shells(context, self.names)
+        debs = sorted(self.options.packages.glob("vmha*.deb"))
+        self._steps = Steps(
+            self._nodes, self.names, self.options.cluster, debs, self.newcomer
+        )
+        site = self._steps.look()
+        if refusals := needs.obstacles(site, bool(debs)):
+            return Checklist(site).planned(refusals)
+        self._checklist: Checklist = Checklist(site, needs.steps(site))
+        return self._checklist.planned()
+
+    def execute(self, context: Context, plan: Plan[Checklist]) -> Built:
+        """Do what is missing, then prove the fencing."""
+        site = self._build(context) if plan.details.todo else plan.details.site
+        unproven = self._prove(context, site)
+        for name in (machine.name for machine in site.machines if machine.is_held):
+            if unproven:
+                context.notice(f"{name} stays on standby until then.")
+            else:
+                self._steps.release(name)
+        path = self.options.path
+        wait_s = None if unproven else tiebreak.settle(self._nodes, self.names, path)
+        return Built(site, unproven, wait_s)
+
+    def _find_accounts(self, context: Context, site: Site) -> accounts.Accounts:
+        """Find out what fencing will need; raises CannotDo."""
+        path, listing, given = self.options.path, self.options.controllers, {}
+        if listing is not None:
+            given = controllers.read(listing, site.names, context.deadline())
+        file = accounts.existing(path, site) if os.path.exists(path) else None
+        if file and site.newcomer:
+            accounts.check_guests(file, site)
+        in_file = [node.name for node in file.nodes] if file else []
+        unknown = tuple(name for name in site.names if name not in in_file)
+        rest = [m for m in site.machines if m.name in {*unknown} - {*given}]
+        known = self.person.complete(accounts.Accounts(file, unknown, given), rest)
+        rest = [machine for machine in rest if machine.name not in known.given]
+        for machine in rest:
+            if not machine.has_controller:
+                raise CannotDo(controllers.NONE.format(machine.name), "--controllers")
+        if rest and not known.username:
+            self.person.announce_accounts([machine.name for machine in rest])
+        return known
+
+    def _build(self, context: Context) -> Site:
+        """Do what is missing, and look at the servers again before each step."""
+        done: set[str] = set()
+        while True:
+            site = self._steps.look()
+            missing = needs.steps(site)
+            if not missing:
+                return site
+            # Somebody else may have configured something meanwhile.
+            for refusal in needs.obstacles(site, has_packages=True):
+                raise CannotDo(refusal.text)
+            step = missing[0]
+            if step.kind in done:
+                raise CannotDo(f"this was done, but is still missing: {step.text}")
+            if step.kind == needs.FENCING:
+                self._steps.warn(site, needs.unproven(site))
+                if detection.is_open(site):
+                    with checklist.timed(context, detection.STEP):
+                        detection.fit(self._nodes, site)
+                    site = self._steps.look()
+            with checklist.timed(context, step):
+                if step.kind == needs.FENCING:
+                    self._fence(context, site)
+                else:
+                    self._steps.take(step, site)
+            done.add(step.kind)
+
+    def _fence(self, context: Context, site: Site) -> None:
+        """Add the missing nodes to the cluster file, and configure fence devices."""
+        ready = accounts.ready(site, self._nodes, self._accounts)
+        for note in notes.of_controllers(
+            site, {n: c.address for n, c in ready.items()}
+        ):
+            context.notice(note)
+        file, text = accounts.file_of(site, self._accounts, ready, self.options.path)
+        fencing.check_addresses(file, site.machines)
+        passwords = {name: controller.password for name, controller in ready.items()}
+        devices = fencing.Fencing(self._nodes, site.names, file)
+        devices.log_in(passwords)
+        devices.give_passwords(passwords)
+        devices.reach()
+        if text:
+            accounts.save(self.options.path, text)
+        devices.apply()
+
+    def _prove(self, context: Context, site: Site) -> list[str]:
+        """Switch each node off that never was; return those that are not proven."""
+        left = needs.unproven(site)
+        self._steps.warn(site, left)
+        # This machine comes last: the command ends with it.
+        for name in sorted(left, key=lambda name: name == self._nodes.own):
+            if not self._is_agreed(context, name):
+                continue
+            proof = Proof(self._nodes, site.names, site.machines[0].cib)
+            proven = proof.of(name, context.progress)
+            left.remove(name)
+            self._steps.warn(self._steps.look(), left)
+            back = f"back after {duration(round(proven.back_s))}"
+            context.stage(f"{name}: off after {duration(proven.off_s)}, {back}", proven)
+        if left:
+            names = ", ".join(left)
+            context.notice(f"The fencing of {names} is not proven: do not rely on it.")
+            context.notice(
+                "Run vmha setup again when a server may be off for some minutes."
+            )
+        return left
+
+    def _is_agreed(self, context: Context, name: str) -> bool:
+        """Ask whether a node may go off, and again if its guests have changed since."""
+        agreed = None
+        while (guests := at_risk(self._steps.look(), name)) != agreed:
+            if not self._may_switch_off(context, name, guests):
+                return False
+            agreed = guests
+        return True
+
+    def _may_switch_off(
+        self, context: Context, name: str, guests: Mapping[str, Sequence[str]]
+    ) -> bool:
+        """Ask a person; --yes speaks only if no guest can stop."""
+        for node, running in guests.items():
+            swapped = f"if the controller given for {name} is really that of {node}"
+            when = "when it is switched off" if node == name else swapped
+            context.notice(f"{node} runs {', '.join(running)}. They stop {when}.")
+        if guests:
+            return self.person.accepts_risk(f"Switch {name} off all the same?")
+        if name == self._nodes.own:
+            context.notice(
+                f"{name} is this machine, and this command ends with it. Afterwards "
+                "run it again: it says whether all is well."
+            )
+        question = f"Switch {name} off and on again, to prove its fencing?"
+        return self.consent.agrees(question)
