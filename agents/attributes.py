@@ -77,12 +77,26 @@ def remove_noted(cluster: Cluster, patience: Deadline) -> None:
         patience.sleep(POLL_S)
         is_last = patience.expired()
         if is_last or not may_disturb(cluster, Deadline(ANSWERS_S)):
-            for name in _noted():
-                with suppress(FileNotFoundError, Unreachable):
-                    _remove(cluster, name, Deadline(ANSWERS_S))
+            _remove_all(cluster)
         os.close(lock)
         if is_last:
             return
+
+
+def catch_up(cluster: Cluster) -> None:
+    """Remove the noted attributes unless guests move; for a timer, and never fails.
+
+    systemd ends the process for removals together with the service that has begun it.
+    """
+    with suppress(AgentError, OSError):
+        if _noted() and not may_disturb(cluster, Deadline(ANSWERS_S)):
+            _remove_all(cluster)
+
+
+def _remove_all(cluster: Cluster) -> None:
+    for name in _noted():
+        with suppress(FileNotFoundError, Unreachable):
+            _remove(cluster, name, Deadline(ANSWERS_S))
 
 
 def _remove(cluster: Cluster, name: str, deadline: Deadline) -> None:

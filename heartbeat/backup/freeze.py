@@ -19,10 +19,12 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Callable
 
+from vmha.agents import attributes
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import AGENT_ANSWERS_S, Backups
 from vmha.agents.hypervisor.connection import connect
 from vmha.agents.hypervisor.errors import Unsupported
+from vmha.agents.pacemaker import Cluster
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.frozen import Frozen
@@ -166,6 +168,7 @@ def _lock(store: RecordStore, guest: str, action: str) -> int:
 
 def thaw_marked(say: Callable[[str], None]) -> None:
     """Thaw the guests of this node that a backup or a snapshot may have left frozen."""
+    attributes.catch_up(Cluster(os.environ))  # of guests that were thawed earlier
     store = RecordStore()
     for claim in store.claims():
         guest, record = claim.resource, claim.record

@@ -181,9 +181,12 @@ def _can_wait(
     """Return whether a change is left to a later round, because guests move now.
 
     It could restart them (see ``attributes``), and their arrival is a usual cause of
-    pressure. That guests should leave this node is published at once.
+    pressure. That guests should leave this node is published at once, also if they
+    cannot: else more guests would be sent here.
     """
     if known is None or health.says_the_same(known):
+        return False
+    if health.is_sick and not known.is_sick:
         return False
     is_same_verdict = (health.verdict, health.wants) == (known.verdict, known.wants)
     if health.wants == LEAVE and not is_same_verdict:

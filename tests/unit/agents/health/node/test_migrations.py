@@ -8,6 +8,7 @@ from vmha.agents import attributes
 from vmha.agents.health.node import verdict
 from vmha.agents.health.node.published import REASONS, SCORE
 from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.backup import freeze
 
 
 @pytest.fixture
@@ -67,3 +68,23 @@ def test_a_node_that_guests_must_leave_says_so_at_once(agent):
     agent.sources.findings = [BROKEN]
     agent("monitor", 60)
     assert agent.cluster.written == [REASONS, SCORE]
+
+
+def test_a_failing_node_says_so_at_once_also_if_its_guests_must_stay(agent):
+    del agent.cluster.values[REASONS]["node2"]
+    agent.sources.findings = [BROKEN]
+    agent("monitor", 60)
+    assert agent.published()[0] == "no-new-guests"
+
+
+def test_the_timer_does_the_work_of_a_remover_that_has_died(agent, monkeypatch):
+    monkeypatch.setattr(freeze.RecordStore, "claims", lambda _: [])
+    for method in ("moves_guests", "remove_attribute"):
+        monkeypatch.setattr(attributes.Cluster, method, getattr(agent.cluster, method))
+    freeze.thaw_marked(print)  # before anything is noted
+    agent("stop")
+    freeze.thaw_marked(print)
+    assert published(agent) == [REASONS, SCORE]
+    agent.cluster.is_moving = False
+    freeze.thaw_marked(print)
+    assert published(agent) == []
