@@ -26,11 +26,13 @@ _LITERAL = re.compile(r"""=('[^']*'|"[^"$`\\]*"|(?!~)[^\s'"$`\\|&;<>()]*)""")
 class Variables(NamedTuple):
     """Environment variables from a file.
 
-    ``ambiguity`` says where a shell would read other values, "" if nowhere.
+    ``ambiguity`` says where a shell would read other values, "" if nowhere. ``warning``
+    names the first comment that is part of a value.
     """
 
     values: dict[str, str]
     ambiguity: str
+    warning: str
 
 
 def lines(path: str, deadline: Deadline) -> list[str]:
@@ -41,11 +43,11 @@ def lines(path: str, deadline: Deadline) -> list[str]:
 def variables(path: str, deadline: Deadline) -> Variables:
     """Read lines of NAME=VALUE, with or without quotes; raises AgentError.
 
-    Nothing is expanded. A comment after a value is refused: a shell drops it, systemd
-    and earlier versions keep it, so it may be part of a password that is in use.
+    Nothing is expanded. A comment after a value is part of it, as for systemd and all
+    releases: it may be in a password that is in use.
     """
     file = _read(path, deadline)
-    values, ambiguity = {}, ""
+    values, ambiguity, warning = {}, "", ""
     if not file.is_plain:
         ambiguity = f"a shell misreads {path}: {files.SAVE_PLAIN}"
     for number, line in enumerate(map(str.strip, file.text.splitlines()), 1):
@@ -58,15 +60,15 @@ def variables(path: str, deadline: Deadline) -> Variables:
         name, assigned, value = match.groups()
         is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "'\""
         if not is_quoted and re.search(r"\s#", assigned):
-            raise BadOnThisNode(
-                f"{place} has a comment after its value: move it to a line of its own. "
-                "If vmha has worked with this line, the comment is part of the value: "
-                "then put single quotes around everything after the first ="
+            warning = warning or (
+                f"{place} has a comment, which vmha takes as part of the value. If "
+                "that has worked, put value and comment in one pair of single quotes; "
+                "if not, move the comment to a line of its own"
             )
         if not ambiguity and not _LITERAL.fullmatch(assigned):
             ambiguity = f"a shell reads {place} differently: write it as NAME='VALUE'"
         values[name] = value[1:-1] if is_quoted else value
-    return Variables(values, ambiguity)
+    return Variables(values, warning or ambiguity, warning)
 
 
 def _read(path: str, deadline: Deadline) -> files.TextFile:

@@ -21,6 +21,7 @@ from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.backup.offsite.repository import Repository
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.doctor.node.copies import _problem
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render.model import Backup
@@ -152,17 +153,27 @@ def test_each_fault_is_one_sentence_without_a_secret(site: Site) -> None:
     assert not known(site)[0].offsite_s
 
 
-def test_a_repository_with_a_comment_in_its_password_opens_after_the_remedy(
+def test_a_repository_with_a_comment_in_its_password_opens_with_a_warning(
     site: Site,
 ) -> None:
     site.set(RESTIC_PASSWORD='"a$b" # since May')
     as_documented(site, "restic init")
     mended = site.file.read_text()
     site.copy(1)
-    site.file.write_text(mended.replace("'", ""))
-    assert site.vmha("backup", "send") == 1
-    assert "line 3 has a comment" in site.vmha.said
-    assert "May" not in site.vmha.said
+    bare = mended.replace("'", "")
+    for text, code in (
+        (bare.replace("since", "until"), 1),
+        (bare.replace("/repository", "/other"), 1),
+        (f"{bare}\nRESTIC_REPOSITORY=unknown:kind\n", 1),
+        (bare, 0),
+    ):
+        site.file.write_text(text)
+        assert site.vmha("backup", "send") == code
+        assert site.vmha.said.count("line 3 has a comment") == 1
+        assert "May" not in site.vmha.said
+        assert "restic init" not in site.vmha.said
+    assert "line 3 has a comment" in _problem(str(site.file), deadline())
+    site.copy(0)
     site.file.write_text(mended.replace("/repository", "/other"), "utf-8-sig")
     assert site.vmha("backup", "send") == 1
     assert "byte order mark" in site.vmha.said

@@ -98,11 +98,11 @@ def settings(path: str) -> private.Variables:
 class Repository:
     """restic's repository by the settings in a file.
 
-    ``stalls_s`` is for how long no data may flow.
+    ``stalls_s`` is for how long no data may flow. ``warning`` is about the file.
     """
 
     def __init__(self, file: str, stalls_s: float = STALLS_S) -> None:
-        own, self._ambiguity = settings(file)
+        own, self._ambiguity, self.warning = settings(file)
         self._file = file
         self._stalls_s = stalls_s
         self._secrets = [v for n, v in own.items() if re.search("PASS|SECRET|KEY", n)]
@@ -267,6 +267,7 @@ class Repository:
         for secret in filter(None, self._secrets):
             said = said.replace(secret, "***")
         reason = _LOGIN.sub("://", _reason(said)) or f"restic ended with {code}"
+        reason += f"; {self.warning}" if self.warning else ""
         if _SILENT.search(said):
             return Unreachable(f"{self._place} does not answer: {reason}")
         if code == 10 or ("Is there a repository" in said and _ABSENT.search(said)):

@@ -109,6 +109,8 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
         )
     repository = Repository(store.settings.offsite_file)
     before = owners.own(repository, repository.snapshots(guest), store.owner)
+    if repository.warning:
+        warn(repository.warning)
     with held(store.folder, copy.name):
         chain = [*reversed(ancestors(copy, known) or [copy])]
         new = _stored(repository, store, chain, before, say)

@@ -61,11 +61,10 @@ def mounts(text: str) -> dict[str, str]:
 
 
 def _problem(file: str, deadline: Deadline) -> str:
-    """Return why off-site copies cannot work from here, "" if no reason is known."""
+    """Return why off-site copies may fail from here, "" if no reason is known."""
     if not os.path.exists(RESTIC):
         return "restic is not installed"
     try:
-        private.variables(file, deadline)
+        return private.variables(file, deadline).warning
     except AgentError as error:
         return str(error)
-    return ""

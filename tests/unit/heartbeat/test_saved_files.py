@@ -7,7 +7,6 @@ import subprocess
 import pytest
 
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import BadOnThisNode
 from vmha.fence.protocol import secret
 from vmha.heartbeat.cluster import private
 from vmha.heartbeat.corosync import reading
@@ -59,12 +58,14 @@ def test_a_value_is_literal_and_ambiguous_if_a_shell_reads_another(saved, value)
     of_shell = subprocess.check_output(
         ["/bin/sh", "-c", script], text=True, timeout=60, env={"HOME": "/root"}
     )
-    values, ambiguity = private.variables(path, Deadline(60))
+    values, ambiguity, warning = private.variables(path, Deadline(60))
     assert values == {"A": value.strip("'\"")}
     assert bool(ambiguity) == (values["A"] != of_shell)
+    assert not warning
 
 
 @pytest.mark.parametrize("value", ["/srv/far   # NAS", '"word"\t# May', " # none"])
-def test_a_comment_after_a_value_is_refused_with_its_line(saved, value):
-    with pytest.raises(BadOnThisNode, match="line 2 has a comment"):
-        private.variables(saved(f"# restic\nA={value}\n"), Deadline(60))
+def test_a_comment_after_a_value_stays_part_of_it_with_a_warning(saved, value):
+    variables = private.variables(saved(f"# restic\nA={value}\n"), Deadline(60))
+    assert variables.values == {"A": value.strip()}
+    assert "line 2 has a comment" in variables.warning
