@@ -32,7 +32,7 @@ def parsed(line, value):
         (f"{ADDRESS} --wait", "120", "2m", 120),
         (f"{ADDRESS} --keep", "120", "2h", 120),
         ("sla --days", "14", "2w", 14.0),
-        ("reporting -o f --days", "0.5", "12h", 0.5),
+        ("report -o f --days", "0.5", "12h", 0.5),
         ("resize web --memory", "4096", "4GiB", 4096),
         ("resize web --disk", "vda=1536g", "vda=1.5 TiB", [("vda", 3 * 2**39)]),
         ("clone web new --memory", "1536", "1.5G", 1536),
