@@ -80,6 +80,7 @@ def copy_tree(tree: Path) -> None:
         if source.is_dir():
             shutil.copytree(source, tree / name, ignore=ignore)
         else:
+            (tree / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, tree / name)
     # The umask of the clone must not affect the packages.
     for path in tree.rglob("*"):
