@@ -25,20 +25,20 @@ if TYPE_CHECKING:
     from vmha.heartbeat.setup.plan import Site
 
 DESCRIPTION = """\
-Make bare Debian servers a cluster: packages, names, keys, Corosync over all networks
+Make bare Debian nodes a cluster: packages, names, keys, Corosync over all networks
 that they share, accounts on the management controllers, fence devices. vmha first shows
-what is missing, and asks for confirmation. Then each server is switched off once by
+what is missing, and asks for confirmation. Then each node is switched off once by
 another one, which proves the fencing; vmha asks before each. The result is an ordinary
 cluster for pcs, and its cluster file.
 
-The servers must accept root's ssh key from here. If the command was interrupted, run it
+The nodes must accept root's ssh key from here. If the command was interrupted, run it
 again: it does only what is still missing.
 
 With --join or --leave a running cluster gets a node, or loses one. With --witness it
-gets a vote from a machine outside. Its guests run on.
+gets a vote from a machine outside. Its guests keep running.
 
 Exit codes: 0 the cluster runs, and the fencing of each node was proven; 1 refused, not
-proven, or with --dry-run something is missing; 2 bad input, or a server does not
+proven, or with --dry-run something is missing; 2 bad input, or a node does not
 answer."""
 EXAMPLES = """\
   vmha setup node1 node2
@@ -57,7 +57,7 @@ ADDED = (
 )
 REMOVED = "The cluster has no witness. Replace the nodes' copies of the cluster file."
 UNDONE = (
-    "The servers are in no cluster. Their packages, the names in /etc/hosts and root's "
+    "The nodes are in no cluster. Their packages, the names in /etc/hosts and root's "
     "own ssh key stay."
 )
 
@@ -65,7 +65,7 @@ UNDONE = (
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     parser.add_argument(
-        "node", metavar="NODE", nargs="*", help="the servers, by their host names"
+        "node", metavar="NODE", nargs="*", help="the nodes, by their host names"
     )
     _add_forms(parser)
     parser.add_argument(
@@ -102,7 +102,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 def _add_forms(parser: argparse.ArgumentParser) -> None:
     one = parser.add_mutually_exclusive_group()
     one.add_argument(
-        "--join", metavar="NODE", help="add a server to the cluster of the cluster file"
+        "--join", metavar="NODE", help="add a node to the cluster of the cluster file"
     )
     one.add_argument(
         "--leave",
@@ -118,7 +118,7 @@ def _add_forms(parser: argparse.ArgumentParser) -> None:
     one.add_argument(
         "--undo",
         action="store_true",
-        help="delete the cluster of the servers, which must have no guests",
+        help="delete the cluster of the nodes, which must have no guests",
     )
 
 
@@ -310,7 +310,7 @@ def _outcome(
         soon_s = tiebreak.failover_s(site.timers, wait_s)
         paragraph(
             streams,
-            "If a server dies, its guests start on the other after about "
+            "If a node dies, its guests start on the other after about "
             f"{duration(soon_s)}, or {duration(soon_s + wait_s)} if it had the more "
             "important guests. If the two lose each other, the one with these guests "
             "survives.",

@@ -245,7 +245,7 @@ class Repository:
             )
         except OSError as error:
             raise NotInstalled(
-                f"off-site copies need restic: {RESTIC}: {error.strerror}"
+                f"off-site backups need restic: {RESTIC}: {error.strerror}"
             ) from error
 
     @property

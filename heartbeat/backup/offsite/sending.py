@@ -97,13 +97,13 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
     if copy is None:
         if not known:
             raise Refused(
-                store.unknown or f"it has no copy yet: vmha backup create {guest}"
+                store.unknown or f"it has no backup yet: vmha backup create {guest}"
             )
         return []
     lasts_s, every_h = expected_s(copy, known), store.settings.every_h
     if lasts_s > 3600 * every_h:
         warn(
-            f"{guest}: sending this copy will take about {duration(lasts_s)}, as fast "
+            f"{guest}: sending this backup takes about {duration(lasts_s)}, as fast "
             "as the last ones, but one is made every "
             f"{duration(every_h * HOUR, exact=True)}"
         )
@@ -121,7 +121,7 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
         if cleans_up(guest, backups, known, time.time()):
             repository.prune(Watch("freeing room off site", say))
     except AgentError as error:  # such as a repository that only takes new data
-        warn(f"{guest}: old off-site copies were not deleted: {error}")
+        warn(f"{guest}: old off-site backups were not deleted: {error}")
     return [copy.name]
 
 
