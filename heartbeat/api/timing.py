@@ -14,7 +14,7 @@ LONGEST_S = 7 * 86400.0
 
 def timing(
     context: Context, seconds: float, has_load: bool
-) -> tuple[Advice, measurement.Answers, bool]:
+) -> tuple[Advice, measurement.Measurements, bool]:
     """Return advice, each node's figures, and whether today's token is too short."""
     _check(seconds, LONGEST_S)
     context.progress(f"measuring for {duration(seconds, exact=True)}")

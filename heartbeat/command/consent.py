@@ -1,12 +1,11 @@
-"""Asks a person before something is changed, and whether it can be done at all."""
+"""Asks a person before something is changed."""
 
 from __future__ import annotations
 
 import argparse
-import os
 import sys
 
-from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.errors import BadUsage
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -40,9 +39,3 @@ def is_agreed(question: str, streams: Streams) -> bool:
     streams.err.write(f"{question} [y/N] ")
     streams.err.flush()
     return sys.stdin.readline().strip().lower() in ("y", "yes")
-
-
-def require_root(what: str) -> None:
-    """Raise CannotDo without root, which ``what`` ("a drill") needs."""
-    if os.geteuid() != 0:
-        raise CannotDo(f"{what} needs root: it changes the cluster and its nodes")

@@ -11,7 +11,7 @@ from vmha.heartbeat.text.durations import duration
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.timing.advice import Advice
-    from vmha.heartbeat.timing.measurement import Answers, Measured
+    from vmha.heartbeat.timing.measurement import Measured, Measurements
 
 DESCRIPTION = """\
 Measures what limits the detection of a lost node, on all nodes at once (over ssh as
@@ -96,13 +96,17 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     return 1 if too_short else 0
 
 
-def _running(answers: Answers) -> Measured:
+def _running(answers: Measurements) -> Measured:
     """Return the node with the shortest token; all should have the same."""
     return min(answers.measured, key=lambda one: one.token_ms)
 
 
 def _show(
-    advice: Advice, answers: Answers, seconds: float, too_short: bool, streams: Streams
+    advice: Advice,
+    answers: Measurements,
+    seconds: float,
+    too_short: bool,
+    streams: Streams,
 ) -> None:
     from vmha.heartbeat.command import tables
 
@@ -155,7 +159,7 @@ def _rows(advice: Advice, seconds: float) -> tuple[tuple[str, str], ...]:
     )
 
 
-def _show_nodes(answers: Answers, streams: Streams) -> None:
+def _show_nodes(answers: Measurements, streams: Streams) -> None:
     from vmha.heartbeat.command import tables
 
     numbers = frozenset({"usual ms", "silent ms", "longest pause ms", "times down"})
@@ -197,7 +201,7 @@ def _time(milliseconds: float | None) -> str:
 
 
 def _as_json(
-    advice: Advice, answers: Answers, seconds: float, too_short: bool
+    advice: Advice, answers: Measurements, seconds: float, too_short: bool
 ) -> dict[str, object]:
     from vmha.heartbeat.timing.measurement import as_json
 

@@ -160,14 +160,16 @@ def _waited_ns(path: str) -> int | None:
         return None
 
 
-class Answers(NamedTuple):
+class Measurements(NamedTuple):
     """The nodes that were measured, and why others were not."""
 
     measured: tuple[Measured, ...]
     unasked: Mapping[str, str]
 
 
-def of_all_nodes(seconds: float, is_busy: bool, environ: Mapping[str, str]) -> Answers:
+def of_all_nodes(
+    seconds: float, is_busy: bool, environ: Mapping[str, str]
+) -> Measurements:
     """Measure all nodes at the same time; raises where this one has no Corosync.
 
     A long measurement consists of portions. The nodes are busy in the first one only:
@@ -181,13 +183,13 @@ def of_all_nodes(seconds: float, is_busy: bool, environ: Mapping[str, str]) -> A
     return found
 
 
-def merged(one: Answers, other: Answers) -> Answers:
+def merged(one: Measurements, other: Measurements) -> Measurements:
     """Return the worst of two measurements of the same cluster."""
     nodes = {found.node: found for found in one.measured}
     for found in other.measured:
         known = nodes.get(found.node)
         nodes[found.node] = found if known is None else _worse(known, found)
-    return Answers(tuple(nodes.values()), {**other.unasked, **one.unasked})
+    return Measurements(tuple(nodes.values()), {**other.unasked, **one.unasked})
 
 
 def _worse(one: Measured, other: Measured) -> Measured:
@@ -216,7 +218,7 @@ def _longest(one: float | None, other: float | None) -> float | None:
     return None if one is None or other is None else max(one, other)
 
 
-def _portion(seconds: float, is_busy: bool, environ: Mapping[str, str]) -> Answers:
+def _portion(seconds: float, is_busy: bool, environ: Mapping[str, str]) -> Measurements:
     """Measure all nodes once.
 
     While they are busy, this node sends to all others, as one does that is emptied.
@@ -234,7 +236,7 @@ def _portion(seconds: float, is_busy: bool, environ: Mapping[str, str]) -> Answe
         for name in names
     }
     answers = together(questions, deadline)
-    return Answers(
+    return Measurements(
         tuple(one for one in answers.values() if isinstance(one, Measured)),
         {n: str(one) for n, one in answers.items() if isinstance(one, AgentError)},
     )

@@ -1,5 +1,6 @@
 """Arrows point downwards, and each outside library has one door."""
 
+import re
 import sys
 
 from lab.checkout.source import Module, everything, production
@@ -89,6 +90,18 @@ def test_the_api_knows_no_command_line() -> None:
     api = [m for m in MODULES if m.path.startswith("heartbeat/api/")]
     above = ("vmha.heartbeat.command", "argparse", "rich")
     assert _names([m for m in api if m.imports_any(*above)]) == []
+
+
+def test_the_command_reaches_cluster_and_nodes_only_through_the_api() -> None:
+    effects = (
+        *("subprocess", "vmha.agents.protocol.process", "vmha.agents.pacemaker"),
+        *("vmha.agents.hypervisor", "vmha.heartbeat.operation.claim"),
+        *(f"vmha.heartbeat.cluster.{name}" for name in ("live", "observed", "remote")),
+    )
+    commands = [m for m in MODULES if m.path.startswith("heartbeat/command/")]
+    assert _names([m for m in commands if m.imports_any(*effects)]) == []
+    through_context = re.compile(r"context\.(cluster|nodes|tools|view|state|claim)\b")
+    assert _names([m for m in commands if through_context.search(m.text)]) == []
 
 
 def test_what_capabilities_stand_on_has_no_circle() -> None:

@@ -80,7 +80,7 @@ def run(words, **environ):
 def test_what_acts_on_the_cluster_refuses(words, variable, applied, monkeypatch):
     module = importlib.import_module(EVERY[words[0]].module)
     monkeypatch.setattr(module, "run", lambda *_: 0)
-    monkeypatch.setattr(offline, "OWN_CIB", str(applied.cib))
+    monkeypatch.setattr("vmha.heartbeat.api.saved_cib.OWN_CIB", str(applied.cib))
     code, said = run(words, **{variable: "saved"})
     assert code == 2
     assert f"unset {variable}" in said

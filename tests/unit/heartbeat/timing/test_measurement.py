@@ -17,7 +17,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.timing import load, measurement, probes
 from vmha.heartbeat.timing.load import Load
-from vmha.heartbeat.timing.measurement import Answers, Measured
+from vmha.heartbeat.timing.measurement import Measured, Measurements
 from vmha.heartbeat.timing.probes import Link
 
 if TYPE_CHECKING:
@@ -111,14 +111,14 @@ def test_a_long_measurement_keeps_the_worst_of_each_portion() -> None:
     first = measured(0.5, Link("n2", 0, 0.2, 300.0), was_busy=True)
     later = measured(90.0, Link("n2", 0, 0.3, 2.0, 1), Link("n2", 1, 0.1, None))
     whole = measurement.merged(
-        Answers((first,), {}), Answers((later,), {"n3": "ssh cannot log in"})
+        Measurements((first,), {}), Measurements((later,), {"n3": "ssh cannot log in"})
     )
     (found,) = whole.measured
     assert (found.pause_ms, found.was_busy) == (90.0, True)
     assert found.links == (Link("n2", 0, 0.3, 300.0, 1), Link("n2", 1, 0.1, None))
     assert whole.unasked == {"n3": "ssh cannot log in"}
     unknown = first._replace(pause_ms=None, has_priority=None)
-    again = measurement.merged(whole, Answers((unknown,), {})).measured[0]
+    again = measurement.merged(whole, Measurements((unknown,), {})).measured[0]
     assert (again.pause_ms, again.has_priority) == (None, None)
 
 
@@ -127,10 +127,10 @@ def test_a_long_measurement_goes_on_without_load(
 ) -> None:
     portions, clock = [], Clock()
 
-    def portion(seconds: float, is_busy: bool, _: object) -> Answers:
+    def portion(seconds: float, is_busy: bool, _: object) -> Measurements:
         portions.append(is_busy)
         clock.sleep(seconds)
-        return Answers((measured(len(portions)),), {})
+        return Measurements((measured(len(portions)),), {})
 
     monkeypatch.setattr(measurement, "Deadline", lambda s: Deadline(s, clock))
     monkeypatch.setattr(measurement, "_portion", portion)
