@@ -10,7 +10,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from vmha.agents.hypervisor import virsh
-from vmha.agents.hypervisor.virsh import Restart
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.guests import running
 from vmha.heartbeat.guests.running import Guest
@@ -22,6 +21,7 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records import event
 
 MARGIN_S = 10.0
+Restart = virsh.Restart
 
 
 def reboot(

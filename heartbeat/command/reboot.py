@@ -10,7 +10,7 @@ from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.agents.hypervisor.virsh import Restart
+    from vmha.heartbeat.api.reboot import Restart
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.guests.running import Guest
     from vmha.heartbeat.operation.runner import Plan
