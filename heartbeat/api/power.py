@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.sleepers import WAKING, check_awake
 from vmha.heartbeat.nodes.balance import rounds
-from vmha.heartbeat.nodes.maintenance import estimate, plan, record
+from vmha.heartbeat.nodes.maintenance import estimate, plan
 from vmha.heartbeat.nodes.maintenance.execute import CLAIM
 from vmha.heartbeat.nodes.moves import Halted, Unfit
 from vmha.heartbeat.nodes.power import boot, decision, proposal, shutdown
@@ -117,8 +117,8 @@ class Wake(Power[ClusterView]):
         view, facts = context.view(ASKS_S), {"node": self.node}
         plan.check_names([self.node], view.state)
         awake = Refusal("not-asleep", f"{self.node} is not asleep", facts=facts)
-        is_emptied = self.node in record.sleepers(view.document)
-        return Plan(view, "", None, [] if is_emptied else [awake], facts)
+        is_asleep = proposal.hosts(view)[self.node].needs_admission
+        return Plan(view, "", None, [] if is_asleep else [awake], facts)
 
     def _switch(self, context: Context, view: ClusterView) -> None:
         node = self.node
@@ -128,7 +128,7 @@ class Wake(Power[ClusterView]):
             boot.order(context, {node: until_s}, view.state.has_quorum)
             boot.await_member(context, node)
         turn = context.deadline(TURN_S)
-        while node in record.sleepers(context.cluster.read(context.deadline(ASKS_S))):
+        while proposal.hosts(context.view(ASKS_S))[node].needs_admission:
             try:
                 with context.claim(self.name, CLAIM):
                     boot.admit(context, node)

@@ -47,7 +47,10 @@ class Unblock(Operation[Blocked, str]):
 
     def look_again(self, context: Context, plan: Plan[Blocked]) -> Sequence[Refusal]:
         """Ask again after a question only: guests are down, and devices are slow."""
-        return self.plan(context).refusals if self._fresh.expired() else ()
+        against = self.plan(context).refusals if self._fresh.expired() else ()
+        if self.blocked.has_quorum and not plan.details.has_quorum:  # nodes return
+            return refusals(self.blocked._replace(absent=()), ())
+        return against
 
     def execute(self, context: Context, plan: Plan[Blocked]) -> str:
         """Act on the latest answers of the devices."""

@@ -42,6 +42,7 @@ class EventStreams(Streams):
         self._command = command
         self._answer: Any = None
         self._is_refused = False
+        self._is_broken = False
 
     def event(self, event: Event) -> None:
         """Write one event at once."""
@@ -55,8 +56,15 @@ class EventStreams(Streams):
             "text": event.text,
             "facts": dict(event.facts),
         }
-        self._lines.write(json.dumps(line) + "\n")
-        self._lines.flush()
+        try:
+            if not self._is_broken:
+                self._lines.write(json.dumps(line) + "\n")
+                self._lines.flush()
+        except OSError:
+            # A closed pipe or a full disk must not end a change or its repair half-way.
+            self._is_broken = True
+            if self.is_repeating or event.at_s:  # it only watches, or follows a task
+                raise
 
     def json(self, answer: object) -> None:
         """Keep the answer for the result."""

@@ -61,6 +61,7 @@ def main() -> int:
     """Run the command of this process and return its exit code."""
     streams = Streams(sys.stdout, sys.stderr, dict(os.environ))
     signal.signal(signal.SIGTERM, terminate)
+    code = 0
     try:
         code = run(sys.argv[1:], streams)
         sys.stdout.flush()
@@ -68,7 +69,6 @@ def main() -> int:
         # The reader (head, less) has enough. What is still buffered must not be
         # written at exit, or Python complains.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        return 0
     return code
 
 

@@ -57,7 +57,8 @@ class Absent(NamedTuple):
 class Blocked(NamedTuple):
     """A cluster without quorum: the nodes that are there, and the absent ones.
 
-    ``waits``: Corosync waits only because it has not yet seen all nodes.
+    ``waits``: Corosync waits only because it has not yet seen all nodes. With
+    quorum, as after a killed unblock, only nodes that are still unclean are ``absent``.
     """
 
     has_quorum: bool
@@ -71,10 +72,14 @@ def look(context: Context) -> Blocked:
     deadline = context.deadline(ASKS_S)
     settings = running.settings(deadline)
     seen = context.state(deadline)
+    if seen.has_quorum:  # perhaps from a node that has joined just now
+        settings = running.settings(deadline)
     present = members(settings)
     away = sorted(set(running.names(settings).values()) - set(present))
     found: tuple[Absent, ...] = ()
-    if not seen.has_quorum:
+    if seen.has_quorum:
+        away = [n for n in away if n in seen.nodes and seen.nodes[n].is_unclean]
+    if away:
         cib = Configuration(context.cluster.read(deadline))
         found = tuple(_power(cib, name, deadline) for name in away)
     return Blocked(seen.has_quorum, settings.get(WAITS) == "1", present, found)
@@ -142,7 +147,7 @@ def refusals(blocked: Blocked, seen_off: Collection[str]) -> list[Refusal]:
 
     ``seen_off`` are the nodes that a person has seen without power.
     """
-    if blocked.has_quorum:
+    if blocked.has_quorum and not blocked.absent:
         text = "the cluster has quorum: nothing keeps it from starting guests"
         return [Refusal("has-quorum", text)]
     absent = [node.name for node in blocked.absent]
@@ -186,10 +191,9 @@ def execute(context: Context, blocked: Blocked) -> bool:
     Raises Refused and Unreachable.
     """
     deadline = context.deadline(STEP_S)
-    if blocked.waits:
-        _run([running.CMAPCTL, *CANCEL], deadline)
-    else:
-        _run([QUORUMTOOL, "-e", str(len(blocked.present))], deadline)
+    if not blocked.has_quorum:
+        lower = [QUORUMTOOL, "-e", str(len(blocked.present))]
+        _run([running.CMAPCTL, *CANCEL] if blocked.waits else lower, deadline)
     if not deadline.until(lambda: context.state(deadline).has_quorum, PAUSE_S):
         raise Refused("Corosync does not give this node quorum")
     for node in blocked.absent:

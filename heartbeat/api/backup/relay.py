@@ -38,7 +38,11 @@ class Route(NamedTuple):
     def relay(self, context: Context, *flags: str) -> Relayed:
         """Run the command there for as long as it takes; raises AgentError."""
         words, limit = [*self.words, *flags], context.deadline(RELAYED_S)
-        ended = context.nodes.call(self.node, words, limit, progress=context.notice)
+        try:
+            ended = context.nodes.call(self.node, words, limit, progress=context.notice)
+        except KeyboardInterrupt:  # ssh passes no signal on
+            context.notice(f"warning: the command may still be running on {self.node}")
+            raise
         return Relayed(ended.exit_code, ended.stdout)
 
 

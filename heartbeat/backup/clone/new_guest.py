@@ -131,7 +131,11 @@ def _left_behind(original: Document, own: Container[str], nvram: str) -> Iterato
 def _check_free(files: Sequence[File]) -> None:
     for one in files:
         if os.path.lexists(one.path):
-            raise Refused(f"{one.path} exists already: choose another name")
+            raise Refused(
+                f"{one.path} exists already: choose another name. Only if a killed "
+                "clone has left it and no guest on any node uses it: delete that "
+                "clone's files, and its definition on every node (docs/cloning.md)"
+            )
 
 
 def _image(copy: Copy, place: Path, disk: CopiedDisk, options: CloneOptions) -> File:

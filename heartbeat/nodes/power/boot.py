@@ -15,13 +15,14 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import answers, sleepers
+from vmha.heartbeat.cluster import answers
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.sleepers import AWAKE, BOOT_S, FAILED, WAKING, Rest
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.nodes.maintenance import record
 from vmha.heartbeat.nodes.maintenance.execute import Maintenance
 from vmha.heartbeat.nodes.moves import Halted, Unfit
+from vmha.heartbeat.nodes.power import proposal
 from vmha.heartbeat.nodes.power.decision import pause_s
 from vmha.heartbeat.nodes.power.shutdown import ASKS_S, RETURN, is_off, keep, word
 from vmha.heartbeat.records import event
@@ -101,15 +102,15 @@ def admit(context: Context, node: str) -> None:
     Called with the claim. Raises Halted if the host is not fit. One that was
     interrupted on its way to sleep gets its guests back.
     """
-    document = context.cluster.read(context.deadline(ASKS_S))
-    if node not in record.sleepers(document):
+    host = proposal.hosts(context.view(ASKS_S))[node]
+    if not host.needs_admission:
         return  # the timer was faster than a person
-    rest = sleepers.read(Configuration(document))[node]
+    rest = host.rest
     work = Maintenance(context, CHECKS_S, sleeper=node)
     try:
         if rest.state == AWAKE:
             work.undo()
-        else:
+        elif host.is_emptied:
             _update(context, node)
             work.resume()
     except (Halted, Unfit) as problem:

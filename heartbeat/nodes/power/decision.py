@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, Rest
+from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, OFF_ON_PURPOSE, Rest
 from vmha.heartbeat.nodes.balance.load import Load, Pair
 from vmha.heartbeat.operation.refusal import ONLINE
 
@@ -50,6 +50,12 @@ class Host(NamedTuple):
     word: str = ONLINE
     rest: Rest = Rest()
     is_emptied: bool = False
+
+    @property
+    def needs_admission(self) -> bool:
+        """Return whether it is emptied, or its wake-up was killed at the last write."""
+        is_outdated = self.word == ONLINE and self.rest.state in OFF_ON_PURPOSE
+        return self.is_emptied or is_outdated
 
 
 class PowerFacts(NamedTuple):
@@ -90,7 +96,7 @@ def decide(known: PowerFacts, held: Collection[str] = ()) -> PowerDecision:
 def _woken(known: PowerFacts) -> PowerDecision | None:
     """Return what to do with a host that has booted, or should have."""
     for name, host in known.hosts.items():
-        is_ours = host.is_emptied and host.rest.state != FAILED
+        is_ours = host.needs_admission and host.rest.state != FAILED
         if is_ours and host.word in (STANDBY, ONLINE):
             return PowerDecision(ADMIT, (name,), BACK)
         if host.rest.is_late(known.now_s) and host.word in LOST:

@@ -69,7 +69,8 @@ class Hosts(Town):
         return sleepers.read(Configuration(self.cib))[NODE]
 
     def is_awake(self):
-        return self.is_clean() and not (self.away or record.sleepers(self.cib))
+        is_back = self.is_clean() and not (self.away or record.sleepers(self.cib))
+        return is_back and self.rest().state == sleepers.AWAKE
 
 
 def asleep(monkeypatch):

@@ -46,7 +46,7 @@ def test_a_disk_that_is_no_file_needs_a_folder(tmp_path: Path) -> None:
     made = planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
     assert made.files[0].path == f"{tmp_path}/db2-vda.qcow2"
     Path(made.files[0].path).touch()
-    with pytest.raises(Refused, match="exists already"):
+    with pytest.raises(Refused, match=r"exists already.*if a killed clone"):
         planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
 
 
