@@ -28,6 +28,8 @@ class Journal(NamedTuple):
     nodes: Mapping[str, tuple[str, ...]]
 
 
+OWN_TRUE = "yes"
+"""Tells our maintenance mode from a later one of an administrator, who writes true."""
 PROPERTY = "vmha-switch"
 FORMAT = Record(
     "switch", Journal, remedy="check the agents by hand, then end maintenance mode"
@@ -78,7 +80,7 @@ def carry_out(wanted: list[tuple[Resource, str]]) -> None:
     agents = {resource.name: resource.agent for resource, _ in wanted}
     journal = Journal(former, agents, {n: tuple(sorted(before[n])) for n in agents})
     tool("crm_attribute", f"--name={PROPERTY}", f"--update={FORMAT.text(journal)}")
-    tool("crm_attribute", "--name=maintenance-mode", "--update=true")
+    tool("crm_attribute", "--name=maintenance-mode", f"--update={OWN_TRUE}")
     changed: list[Resource] = []
     try:
         tool("crm_resource", "--wait", f"--timeout={COMMAND_S}")
@@ -105,7 +107,7 @@ def carry_out(wanted: list[tuple[Resource, str]]) -> None:
 def interrupted() -> Journal | None:
     """Return the journal of a switch that has left maintenance mode on."""
     text = option(PROPERTY)
-    is_open = text and option("maintenance-mode") == "true"
+    is_open = text and option("maintenance-mode") == OWN_TRUE
     return FORMAT.read(text, f"the property {PROPERTY}") if is_open else None
 
 
