@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from pprint import pformat
 
 import pytest
 from lab.releases import live
@@ -21,4 +22,4 @@ def test_keys_types_metrics_and_exit_codes_of_the_releases_are_kept(
         release: missing(live.comparable(promised(release, "live"), today), today)
         for release in releases
     }
-    assert broken == {release: {} for release in releases}
+    assert not any(broken.values()), pformat(broken)

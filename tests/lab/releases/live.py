@@ -104,8 +104,8 @@ def _prepare(lab: Lab) -> None:
 def comparable(recorded: Recording, today: Recording) -> Recording:
     """Leave out what depends on the moment and the host, such as a warning about load.
 
-    These are the ids of findings and rings, the content of a list that is empty today,
-    and whether a value is null. The key itself is always required.
+    These are the ids of findings and rings, generated MAC addresses, the content of a
+    list that is empty today, and whether a value is null. Other keys are required.
     """
     return {
         line: {fact for fact in facts if not _varies(fact, today.get(line, set()))}
@@ -116,7 +116,7 @@ def comparable(recorded: Recording, today: Recording) -> Recording:
 def _varies(fact: str, today: set[str]) -> bool:
     path, _, kind = fact.partition(":")
     paths = {other.partition(":")[0] for other in today}
-    if fact.startswith((".findings[].check:text=", ".rings.")):
+    if fact.startswith((".findings[].check:text=", ".rings.")) or ".card_52:" in fact:
         return True
     if path in paths:
         return kind == "null" or f"{path}:null" in today
