@@ -8,6 +8,7 @@ drive the terminal.
 
 from __future__ import annotations
 
+import io
 import json
 import shutil
 from collections.abc import Callable, Mapping
@@ -66,7 +67,10 @@ class Streams:
         """Show progress; a subcommand prints its own plan, refusals and result."""
         if event.kind == events.PROGRESS:
             shown = {events.WORKING: self.progress, events.NOTICE: self.say}
-            shown.get(event.code, self.line)(event.text)
+            try:
+                shown.get(event.code, self.line)(event.text)
+            except BrokenPipeError:  # head(1) must not end an operation half-way
+                self.out = io.StringIO()
 
     def line(self, text: str = "") -> None:
         """Write one line of the answer."""

@@ -9,6 +9,7 @@ import pytest
 
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.command.tables import Table, show
+from vmha.heartbeat.operation.events import Event
 
 NASTY = "web1\x1b]0;owned\x07\x1b[2J\x9b31m\u202eexe\r\udcff"
 
@@ -39,3 +40,15 @@ def test_a_program_reads_all_that_a_terminal_must_not() -> None:
     assert json.loads(out.getvalue()) == {"name": NASTY, "größe": 1}
     assert all(line.isprintable() for line in out.getvalue().split("\n"))
     assert "größe" in out.getvalue()
+
+
+def test_a_reader_that_has_left_ends_neither_an_operation_nor_its_exit_code():
+    class Closed(io.StringIO):
+        def write(self, _):
+            raise BrokenPipeError
+
+    streams = Streams(Closed(), io.StringIO(), {})
+    streams.event(Event("progress", "stage", "node1 is empty"))
+    streams.line("Done.")
+    streams.say("a warning")
+    assert streams.err.getvalue() == "a warning\n"
