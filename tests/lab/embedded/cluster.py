@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
     from .node import Node
 
-FORM_S = 120.0
+# Pacemaker repeats a stalled election after 2 minutes, and a stalled join after 3.
+FORM_S = 300.0
 SHORT_S = 2.0
 
 

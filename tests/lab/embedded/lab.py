@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from lab.commands import run
-from lab.errors import LabError, NotUp
+from lab.errors import LabError, NotUp, TimedOut
 from lab.images import counter, root
 from lab.images.cache import CACHE, hold
 from lab.images.guest import Guest, Image, image
@@ -19,6 +19,7 @@ from lab.progress import Progress
 from . import events, files, network, sweep
 from . import plan as plans
 from .cluster import Cluster
+from .events import LOG
 from .node import Node
 from .plan import BMC_PASSWORD, BMC_USER
 from .rack import Rack
@@ -335,11 +336,20 @@ class Lab:
                 node.bmc.set_boot_delay(asked.boot_delay_s)
         if not asked.bare:
             with self.progress.step("waiting for the cluster to form"):
-                self.cluster.wait_online(seen=self.progress.life)
+                self._await_cluster()
                 self.cluster.ignore_load()
                 if asked.token_ms:
                     self.cluster.hear_all_first()
         (self.directory / "ready").touch()
+
+    def _await_cluster(self) -> None:
+        """Wait for the first DC; a failure quotes the logs, which go with the lab."""
+        try:
+            self.cluster.wait_online(seen=self.progress.life)
+        except TimedOut as error:
+            logs = (node.disk / LOG for node in self.nodes)
+            ends = [f.read_text(errors="replace")[-4000:] for f in logs if f.exists()]
+            raise TimedOut("\n\n".join([str(error), *ends])) from error
 
     def _prepare(self, node: Node) -> None:
         directory = node.directory
