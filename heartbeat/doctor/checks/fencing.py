@@ -41,7 +41,9 @@ def _refusals(evidence: Evidence) -> Iterator[tuple[str, str, str]]:
                 yield (
                     device,
                     node,
-                    answer.text("answer") or "it failed without a reason",
+                    answer.text("answer")
+                    or answer.text("said")
+                    or "it failed without a reason",
                 )
     for one in evidence.cib.devices:
         for node, op in evidence.cib.history(one.id):

@@ -39,7 +39,8 @@ def tell(cib: Cib, node: str, deadline: Deadline) -> dict[str, object]:
         for name, answer in answers.items()
     }
     return {
-        "devices": shown,
+        # "said" is the first release's name for the answer.
+        "devices": {n: {**row, "said": row["answer"]} for n, row in shown.items()},
         "can_fence": {n: who for n in cib.nodes for who in [_fencers(n, deadline)]},
         "history": history(_admin(["--history=*", "--verbose"], deadline)),
         "fenced_s": _fenced_s(deadline),
