@@ -1,4 +1,4 @@
-"""What every request stands on, whoever makes it.
+"""What all requests share.
 
 - ``context``   the cluster, this node, the clock and the caller, as one argument
 - ``view``      the cluster at one moment

@@ -1,4 +1,4 @@
-"""A recording of what a release offered, and what of it is missing today.
+"""A recording of what a release offered, and which parts are missing today.
 
 tests/data/offered/README.md describes the notation.
 """

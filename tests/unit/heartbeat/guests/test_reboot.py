@@ -62,7 +62,7 @@ def test_force_overrides_no_refusal_and_the_exit_code_is_2():
 
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A node whose virsh notes what it is told; a file "deaf" makes the guest so."""
+    """A node whose virsh logs its commands; with a file "deaf" no guest reacts."""
     program = tmp_path / "virsh"
     program.write_text(VIRSH.format(tmp_path))
     program.chmod(0o755)
