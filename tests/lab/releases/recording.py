@@ -15,7 +15,7 @@ Recording = dict[str, set[str]]
 """The facts of each subject, such as an agent or a command line."""
 
 DATA = CHECKOUT / "tests/data/offered"
-RELEASES = ("88e13462", "2b4736ed", "unreleased")
+RELEASES = ("88e13462", "2b4736ed", "0566b87a", "unreleased")
 
 
 def write(path: Path, recording: Recording) -> None:
