@@ -1,36 +1,128 @@
-"""The online nodes, by the status section of a CIB. Pure.
+"""Which hosts are in the cluster, and how the others have left, by a CIB's status.
 
-Called by a start, which has read the CIB anyway and so saves a call of crm_mon. Source:
-Pacemaker's lib/pengine/unpack.c; since 2.1.7 both attributes are times, 0 for "no".
+Pure. Called by ``stopped``, and by a start, which has read the CIB anyway and so saves
+a call of crm_mon. Source: Pacemaker's lib/pengine/unpack.c; since 2.1.7 ``in_ccm`` and
+``crmd`` are times, 0 for "no".
 """
 
 from __future__ import annotations
 
-from vmha.agents.cib import Configuration, is_false
+from vmha.agents.cib import Configuration, is_false, number
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.agents.cib import Element
+
+POWER = "vmha-power"
+"""The attribute of a node that ``vmha power`` has put to sleep, or has woken."""
+OFF_ON_PURPOSE = ("asleep", "waking")
 _OFFLINE = ("offline", "0")
 
 
+def states(cib: Configuration) -> dict[str, Element]:
+    """Return the status of each node that has one."""
+    return {one.get("uname"): one for one in cib.root.iterfind("status/node_state")}
+
+
 def online(cib: Configuration) -> list[str]:
-    """Return the nodes on which Pacemaker runs; none if only crm_mon can tell.
+    """Return the hosts to ask for a guest; none if only crm_mon can tell.
 
     That is so with a member whose state is incomplete. Guest nodes are left out. A
     remote host counts until it has left or is fenced: its guests run on while its
-    connection moves.
+    connection moves, and while all members restart.
     """
-    states = {one.get("uname"): one for one in cib.root.iterfind("status/node_state")}
-    if {n for n, s in states.items() if not s.get("remote_node")} != set(cib.members):
-        return []
+    known = states(cib)
     found = []
     for name in cib.members:
-        is_member, controller = states[name].get("in_ccm"), states[name].get("crmd")
-        if is_member is None or controller is None:
+        state = known.get(name)
+        if state is None or state.get("in_ccm") is None or state.get("crmd") is None:
             return []
-        if not is_false(is_member) and controller not in _OFFLINE:
+        if _has_controller(state):
             found.append(name)
+    if any(_has_controller(known[name]) for name in known.keys() - cib.hosts.keys()):
+        return []  # a new member, which the configuration does not have yet
     for name in cib.remote_hosts:
-        state = states.get(name)
-        is_up = state is not None and not is_false(state.get("in_ccm"))
-        if is_up and states[name].get("node_fenced", "0") == "0":
+        state = known.get(name)
+        if state is None or is_fenced(state):
+            continue
+        if not is_false(state.get("in_ccm")) or not has_left(cib, name):
             found.append(name)
     return found
+
+
+def is_fenced(state: Element | None) -> bool:
+    """Return whether a remote host was fenced or confirmed off, and is not back."""
+    return state is not None and state.get("node_fenced", "0") != "0"
+
+
+def is_lost(state: Element) -> bool:
+    """Return whether Pacemaker waits for a member's fencing."""
+    if state.get("in_ccm") is None:
+        return True
+    return not _has_controller(state) and state.get("expected", "down") != "down"
+
+
+def is_down(state: Element) -> bool:
+    """Return whether a member that is not lost was fenced, or has stopped in order."""
+    if _has_controller(state):
+        return False
+    return is_false(state.get("in_ccm")) or state.find("lrm/*/*") is not None
+
+
+def connected(cib: Configuration) -> set[str]:
+    """Return the remote hosts to which a member has a connection, or renews it.
+
+    ``in_ccm`` alone stays true when that member is fenced, and no other one connects.
+    """
+    known = states(cib)
+    candidates = {
+        host
+        for host in cib.remote_hosts
+        if host in known and not is_false(known[host].get("in_ccm"))
+    }
+    return {
+        history.get("id")
+        for member in known.keys() & cib.members.keys()
+        for history in known[member].iterfind("lrm/*/lrm_resource")
+        if history.get("id") in candidates and _is_started(history)
+    }
+
+
+def is_disabled(cib: Configuration, host: str) -> bool:
+    """Return whether no member tries to connect to a remote host."""
+    return cib.meta(host).get("target-role", "").lower() == "stopped"
+
+
+def has_left(cib: Configuration, host: str) -> bool:
+    """Return whether Pacemaker has emptied a remote host, and then disconnected it.
+
+    Probes alone are no sign of that: its member may have died before the last one.
+    After all members have restarted, only the record of ``vmha power`` is left.
+    """
+    if is_disabled(cib, host):
+        power = cib.pairs(cib.node(host), "instance_attributes").get(POWER, "")
+        if power.partition(":")[0] in OFF_ON_PURPOSE:
+            return True
+    state = states(cib).get(host)
+    if state is None or not is_false(state.get("in_ccm")):
+        return False
+    history = state.findall("lrm/*/*/lrm_rsc_op")
+    if not history or any(op.get("op-status") == "-1" for op in history):
+        return False
+    has_stopped = any(op.get("operation") == "stop" for op in history)
+    return has_stopped or is_disabled(cib, host)
+
+
+def _has_controller(state: Element) -> bool:
+    return not is_false(state.get("in_ccm")) and state.get("crmd", "0") not in _OFFLINE
+
+
+def _is_started(history: Element) -> bool:
+    for operation in history.iterfind("lrm_rsc_op[@op-status='-1']"):  # pending
+        if operation.get("operation") != "monitor":
+            return True
+    calls = {number(operation.get("call-id", "")): operation for operation in history}
+    if not calls:
+        return False
+    last = calls[max(calls)]
+    return bool(last.get("operation") != "stop" and last.get("rc-code") == "0")

@@ -5,6 +5,7 @@ Pure. ``apply`` changes and removes only this; ``importing`` reads it back exact
 
 from __future__ import annotations
 
+from vmha.agents.cib import membership
 from vmha.agents.protocol.formats import Format
 
 TYPE_CHECKING = False
@@ -19,8 +20,7 @@ FORMAT = Format("configuration", 2, "vmha-format", "delete it")
 """Versions 1 and 2 differ in their scores. A later one sets this cluster property."""
 MAINTENANCE = "vmha-maintenance"
 """The attribute of a node on which ``vmha maintain`` has not ended."""
-POWER = "vmha-power"
-"""The attribute of a node that ``vmha power`` has put to sleep, or has woken."""
+POWER = membership.POWER
 PROVEN = "vmha-fencing-proof"
 """The attribute of a node that went down when its fence devices were used."""
 WATCHDOG_PROVEN = "vmha-watchdog-proof"

@@ -44,7 +44,7 @@ def test_a_missing_state_is_left_to_crm_mon():
         ("in_ccm='1766000000'", ["a", "r"]),
         ("", ["a", "r"]),
         ("in_ccm='true' node_fenced='1766000000'", ["a"]),
-        ("in_ccm='false' node_fenced='0'", ["a"]),
+        ("in_ccm='false' node_fenced='0'", ["a", "r"]),  # as after a restart
     ],
 )
 def test_a_remote_host_counts_until_it_is_off_and_a_guest_node_never(state, expected):
