@@ -11,7 +11,7 @@ import time
 
 import pytest
 import yaml
-from lab.releases.stored import FOLDER, UpgradedNode
+from lab.releases.stored import FOLDER, UpgradedNode, assert_has_all
 from lxml import etree
 
 from vmha.agents.cib import Configuration
@@ -27,12 +27,9 @@ from vmha.heartbeat.timing import measurement
 
 NODES = ("node1", "node2", "node3")
 CONFIG, URI = "/shared/data1.xml", "qemu:///system"
-# They depend on the moment of the command, or come from the running fencer.
-NOT_STORED = {"age_s", "offsite_age_s", "ledger_age_s", "period_s", "fencings"}
-WORDING = {"why", "answer"}
 
 
-@pytest.fixture(params=sorted(file.stem for file in FOLDER.iterdir()))
+@pytest.fixture(params=sorted(file.stem for file in FOLDER.glob("*.json")))
 def any_release(request, tmp_path):
     return UpgradedNode(request.param, tmp_path)
 
@@ -40,25 +37,6 @@ def any_release(request, tmp_path):
 @pytest.fixture
 def node(tmp_path):
     return UpgradedNode("2b4736ed", tmp_path)
-
-
-def leaves(value, path=()):
-    """Return each value of a JSON document, and each length of a list, by its path."""
-    if isinstance(value, dict):
-        keys, values = value.keys() - NOT_STORED - WORDING, {}
-    elif isinstance(value, (list, tuple)):
-        keys, values = range(len(value)), {path: len(value)}
-    else:
-        return {path: value}
-    for key in keys:
-        values |= leaves(value[key], (*path, key))
-    return values
-
-
-def assert_has_all(today, released):
-    """Today's document may have more keys, but no other values."""
-    expected, actual = leaves(released), leaves(today)
-    assert {path: actual.get(path, "missing") for path in expected} == expected
 
 
 def cib_with(node, attribute):

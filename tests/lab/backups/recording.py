@@ -1,17 +1,20 @@
-"""Sites as the release 2b4736ed has left them, in tests/data/backup-version-1.json.
+"""Sites as the releases have left them, with each version of the restore journal.
 
-It has each file as its text, or as a pair: "link" and its target, "xz" and base64.
+A recording has each file as its text, or as a pair: "link" and its target, "xz" and
+base64.
 
-To record them again, as root, with that release checked out in OLD:
+To record one, as root, with the release checked out in OLD:
 
-    PYTHONPATH=OLD/tests/path:tests python3 -m lab.backups.recording
+    PYTHONPATH=OLD/tests/path:tests python3 -m lab.backups.recording COMMIT
 """
 
 import base64
 import json
 import lzma
 import os
+import re
 import shutil
+import sys
 import tempfile
 from pathlib import Path
 
@@ -26,7 +29,11 @@ from lab.backups.commands import (
 )
 from lab.backups.site import BLOCK, Site, loop_device
 
-FILE = Path(__file__).parents[2] / "data/backup-version-1.json"
+DATA = Path(__file__).parents[2] / "data"
+FILES = {
+    "2b4736ed": DATA / "backup-version-1.json",
+    "0566b87a": DATA / "backup-version-2.json",
+}
 THEN, NOW = ((1, 2, 0, 0),) * 2, ((1, 2, 3, 0),) * 2
 """The disks in the newest copy, which is an incremental one, and before the restore."""
 CASES = {
@@ -43,10 +50,10 @@ CASES = {
 }
 
 
-def load(site, case, device=""):
+def load(site, release, case, device=""):
     """Give a site what the release has left; a device takes the place of its own."""
     shutil.rmtree(site.config.parent)
-    for name, content in json.loads(FILE.read_text())[case].items():
+    for name, content in json.loads(FILES[release].read_text())[case].items():
         file = site.root / name
         file.parent.mkdir(parents=True, exist_ok=True)
         if isinstance(content, str):
@@ -56,12 +63,19 @@ def load(site, case, device=""):
         else:
             file.write_bytes(lzma.decompress(base64.b64decode(content[1])))
     if device:
-        link = site.folder / "vdb.vmha-device"
-        site.edit(os.readlink(link), device)
+        _replace_device(site, device)
+    site.change()
+
+
+def _replace_device(site, device):
+    """Version 1 has a link to the device, version 2 its path in the journal."""
+    (recorded,) = re.findall(r"/dev/loop\d+", site.config.read_text())
+    for file in (site.config, *site.folder.glob("restore-*/restore.json")):
+        file.write_text(file.read_text().replace(recorded, device))
+    for link in site.folder.glob("*.vmha-device"):
         link.unlink()
         link.symlink_to(device)
-        site.images["vdb"] = Path(device)
-    site.change()
+    site.images["vdb"] = Path(device)
 
 
 def _content(file):
@@ -97,4 +111,4 @@ def _record(case, folder):
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
         sites = {name: _record(name, Path(work)) for name in CASES}
-    FILE.write_text(f"{json.dumps(sites, indent=1)}\n")
+    FILES[sys.argv[1]].write_text(f"{json.dumps(sites, indent=1)}\n")

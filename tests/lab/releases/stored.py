@@ -7,6 +7,12 @@ as its lines, or as base64 of xz. Beside the node's own paths there are:
     attributes/NAME       a node attribute that the CIB has only at other times
     answers/NODE/COMMAND  what the release answers over ssh; requests/ is what it asks
     printed/COMMAND       what the release itself printed with --json at that moment
+
+The folders beside these files have further samples:
+
+    records/COMMIT.json       one record of each JSON format, by ``stored_records``
+    sites/COMMIT.NODE.json    a node of each of two sites, by ``stored_sites``
+    unfinished/COMMIT.json    node1 with work under way, by ``stored_unfinished``
 """
 
 import base64
@@ -40,7 +46,8 @@ mkdir -p dev proc mnt tmp
 mount --rbind /dev dev
 mount --rbind /proc proc
 mount --bind -o ro "$0" mnt
-hostname node1
+hostname "$1"
+shift
 exec chroot . "$@"
 """
 # The clock stands at the recording. Pacemaker's tools read the recorded CIB, and
@@ -63,14 +70,27 @@ def replayed(self, words, *more, env=None, **options):
 subprocess.Popen.__init__ = replayed
 """
 COMMAND = "from vmha.heartbeat.command.main import main; sys.exit(main())"
+# They depend on the moment of the command, or come from the running fencer.
+NOT_STORED = {"age_s", "offsite_age_s", "ledger_age_s", "period_s", "fencings"}
+WORDING = {"why", "answer"}
 
 
-def save(commit, files, at_s):
-    """Write the samples of a release; ``files`` has the bytes of each path."""
+def collected(root, patterns, texts):
+    """Return the bytes of a node's files and of further texts, by their paths."""
+    paths = [path for glob in patterns for path in root.glob(glob) if path.is_file()]
+    files = {str(path.relative_to(root)): path.read_bytes() for path in paths}
+    files |= {name: text.encode() for name, text in texts.items()}
+    boot = Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()  # the machine's
+    return {name: data.replace(boot, b"recorded") for name, data in files.items()}
+
+
+def save(name, files, at_s):
+    """Write the samples of a node; ``files`` has the bytes of each path."""
     packed = {path: _packed(data) for path, data in sorted(files.items())}
     text = json.dumps({"at_s": at_s, "files": packed}, indent=0)
-    FOLDER.mkdir(exist_ok=True)
-    (FOLDER / f"{commit}.json").write_text(f"{text}\n")
+    file = FOLDER / f"{name}.json"
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(f"{text}\n")
 
 
 def _packed(data):
@@ -87,11 +107,36 @@ def _unpacked(content):
     return lzma.decompress(base64.b64decode(content))
 
 
-class UpgradedNode:
-    """node1 with the files of a release, below ``root``, and today's code."""
+def leaves(value, left_out=(), path=()):
+    """Return each value of a JSON document, and each length of a list, by its path."""
+    if isinstance(value, dict):
+        keys, values = value.keys() - {*left_out}, {}
+    elif isinstance(value, (list, tuple)):
+        keys, values = range(len(value)), {path: len(value)}
+    else:
+        return {path: value}
+    for key in keys:
+        values |= leaves(value[key], left_out, (*path, key))
+    return values
 
-    def __init__(self, commit, root):
-        samples = json.loads((FOLDER / f"{commit}.json").read_text())
+
+def assert_has_all(today, released, left_out=NOT_STORED | WORDING):
+    """Today's document may have more keys, but no other values."""
+    expected, actual = leaves(released, left_out), leaves(today)
+    differing = {
+        path: (value, actual.get(path, "missing"))
+        for path, value in expected.items()
+        if actual.get(path, "missing") != value
+    }
+    assert not differing, f"the release's values and today's: {differing}"
+
+
+class UpgradedNode:
+    """A node with the files of a release, below ``root``, and today's code."""
+
+    def __init__(self, name, root):
+        samples = json.loads((FOLDER / f"{name}.json").read_text())
+        self.host = name.partition(".")[2] or "node1"
         self.root, self.at_s = root, samples["at_s"]
         for path, content in samples["files"].items():
             file = root / path
@@ -99,8 +144,8 @@ class UpgradedNode:
             file.write_bytes(_unpacked(content))
             file.chmod(0o600)
             os.utime(file, (self.at_s, self.at_s))
-        for name in ("passwd", "group"):
-            shutil.copy(Path("/etc", name), root / "etc")
+        for accounts in ("passwd", "group"):
+            shutil.copy(Path("/etc", accounts), root / "etc")
 
     def text(self, path):
         """Return the content of one of its files."""
@@ -115,7 +160,7 @@ class UpgradedNode:
         python = ["python3", "-c", PRELUDE.format(at_s=self.at_s) + COMMAND]
         alone = ["unshare", "--mount", "--net", "--uts", "sh", "-ec", ENTER, ROOT]
         return subprocess.run(
-            [*alone, *python, *shlex.split(command)],
+            [*alone, self.host, *python, *shlex.split(command)],
             cwd=self.root,
             env={"PATH": "/usr/sbin:/usr/bin", "PYTHONPATH": "/mnt/tests/path"},
             input=stdin,
