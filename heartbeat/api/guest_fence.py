@@ -79,16 +79,22 @@ def _answer(
     if request.action == "monitor":
         if why := _why_stranger(context, view, group, request):
             return FenceAnswer(REFUSED, why)
-        reasons = (decision.why_unfenceable(view.cib, view.state, g) for g in group)
+        reasons = (
+            decision.why_unfenceable(view.cib, view.state, member)
+            or decision.why_elsewhere(view.cib, member)
+            for member in group
+        )
         return FenceAnswer(DONE, next(filter(None, reasons), ""))
     if guest not in group:
         return FenceAnswer(REFUSED, f"this key may fence only {', '.join(group)}")
     if why := decision.why_unfenceable(view.cib, view.state, guest):
         return FenceAnswer(REFUSED, why)
-    if request.action == "status":
-        return _status(context, view, guest)
     if request.action == ON:
         return _on(context, view, guest, later)
+    if why := decision.why_elsewhere(view.cib, guest):
+        return FenceAnswer(REFUSED, why)
+    if request.action == "status":
+        return _status(context, view, guest)
     return _off(context, view, group, request)
 
 

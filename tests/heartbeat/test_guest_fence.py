@@ -18,7 +18,8 @@ from vmha.heartbeat.api.guest_fence import guest_fence, node_fence
 from vmha.heartbeat.apply.target import target
 from vmha.heartbeat.backup.clone import resource
 from vmha.heartbeat.backup.definition import disks_of_others
-from vmha.heartbeat.cluster import fence_keys
+from vmha.heartbeat.cluster import fence_keys, ownership
+from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.corosync import reading as corosync
@@ -86,6 +87,36 @@ class Hosts(Context):
         return guest_fence(
             self, fence_keys.digest(key), words, self.later.append
         ).result
+
+
+@pytest.mark.parametrize(
+    ("holding", "expected"),
+    [
+        (Holding(Ownership("north", 1, "south"), True), ["off", "done", "done"]),
+        (Holding(Ownership("south", 2, "south")), 3 * ["refused"]),
+        (Holding(Ownership("south", 2, "south", is_claimed=True)), 3 * ["refused"]),
+        (
+            Holding(Ownership("north", 2, "south", is_contested=True), True),
+            3 * ["refused"],
+        ),
+        (
+            Holding(Ownership("north", 1, "south")),
+            3 * ["refused"],
+        ),  # without its ticket
+        (None, 3 * ["refused"]),  # the record is damaged
+    ],
+)
+def test_a_guest_that_may_run_at_the_other_site_is_never_off(
+    tmp_path, holding, expected
+):
+    hosts = Hosts(tmp_path, {"db1": "n1"})
+    own = Holding(Ownership("north", 1, "south"), True)
+    root = ownership.changed(hosts.cib.root, {"db2": holding or own})
+    if holding is None:
+        root.xpath("//nvpair[contains(@value, 'south')]")[0].set("value", "{")
+    hosts.save(root)
+    answers = [hosts.ask(action, "db2") for action in ("status", "reboot", "off")]
+    assert answers == expected
 
 
 def test_a_fenced_guest_ends_everywhere_and_only_a_start_revives_it(tmp_path):

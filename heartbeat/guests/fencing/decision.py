@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration, guest_clusters, is_false, number
-from vmha.agents.cib.constraints import ABSENT, guestless, locations
-from vmha.heartbeat.cluster import connections, fence_keys
+from vmha.agents.cib import Configuration, guest_clusters, is_false, stopped
+from vmha.agents.cib.constraints import guestless, locations
+from vmha.heartbeat.cluster import fence_keys, ownership
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.forecast.fencing import ENABLED
 from vmha.heartbeat.text.record import SAME_VERSION, Record
@@ -64,6 +64,12 @@ def why_unfenceable(cib: Configuration, state: Observed, guest: str) -> str:
     return ""
 
 
+def why_elsewhere(cib: Configuration, guest: str) -> str:
+    """Return why a guest may run at the other site, else "": not here is not off."""
+    why = ownership.why_held(cib, guest) or ownership.problem(cib, guest, False)
+    return f"{guest} cannot be fenced from this site: {why}" if why else ""
+
+
 def running(state: Observed, guest: str) -> str:
     """Return the healthy host on which Pacemaker has a guest, else ""."""
     resource = state.resources.get(guest)
@@ -95,8 +101,8 @@ def suspects(cib: Configuration, state: Observed, guest: str) -> list[str]:
         for name, node in state.nodes.items()
         if node.is_online or node.is_unclean or node.is_pending
     }
-    alive.update(connections.unprobed(cib, guest))
-    return sorted((alive - closed - guestless(cib)) | {*state.resources[guest].nodes})
+    unproven = {*stopped.unproven_hosts(cib, guest), *state.resources[guest].nodes}
+    return sorted((alive - closed - guestless(cib)) | unproven)
 
 
 def is_stopped(state: Observed, guest: str) -> bool:
@@ -118,18 +124,9 @@ def verdict(
     for host, answer in answers.items():
         if answer.result == ON:
             return FenceAnswer(ON, f"{guest} runs on {host}")
+    unproven = stopped.unproven_hosts(cib, guest)
     for host, answer in answers.items():
         is_excused = answer.result == UNABLE and is_stopped(state, guest)
-        if answer.result != OFF and not (is_excused and _was_absent(cib, guest, host)):
+        if answer.result != OFF and not (is_excused and host not in unproven):
             return FenceAnswer(UNKNOWN, f"{guest} may run on {host}: {answer.text}")
     return FenceAnswer(OFF, f"{guest} runs on no host")
-
-
-def _was_absent(cib: Configuration, guest: str, host: str) -> bool:
-    """Return whether the last operation on a host has found the guest stopped."""
-    path = f"status/node_state[@uname='{host}']/lrm/*/*[@id='{guest}']/lrm_rsc_op"
-    calls = {number(op.get("call-id", "")): op for op in cib.root.iterfind(path)}
-    if not calls or min(calls) < 0:  # -1 is a pending one
-        return False
-    last = calls[max(calls)]
-    return (last.get("operation"), last.get("rc-code")) in ABSENT
