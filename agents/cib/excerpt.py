@@ -3,8 +3,9 @@
 With 500 guests a CIB has megabytes. For a remote host a member compresses, unpacks and
 forwards them, and its controller does nothing else meanwhile. So the CIB manager
 selects by XPath. Left out are the guests that cannot have the same definition, their
-constraints, the fence devices, and all status except tickets, which nodes are up and
-which have a history of this guest.
+constraints, the fence devices, and all status except tickets, which nodes are up, and
+the history of this guest and of the connections. So ``stopped`` misses no host in it,
+but may doubt one that has left in order.
 """
 
 from __future__ import annotations
@@ -43,21 +44,45 @@ def read(
     cib = Configuration(root)
     if root.find(".//*[@id-ref]") is not None:
         return parse(query([]))
-    states = "/cib/status/node_state"
-    histories = f"{states}/lrm[lrm_resources/lrm_resource/@id='{guest}']"
-    # The first path always matches: no match is an error.
-    paths = f"/cib/configuration|{states}|{histories}|/cib/{tickets.STATES}"
-    words = ["--no-children", "--xpath", paths]
-    matches = parse(query(words)).root
-    known = {history.get("id") for history in matches.iter("lrm")}
-    status = SubElement(root, "status")
-    SubElement(status, "tickets").extend(matches.findall("ticket_state"))
-    for state in matches.iter("node_state"):
-        own = SubElement(status, state.tag, state.attrib)
-        if state.get("id") in known:
-            held = SubElement(SubElement(own, "lrm"), "lrm_resources")
-            SubElement(held, "lrm_resource", id=guest)
+    words = ["--no-children", "--xpath", _observed(guest)]
+    _add_status(SubElement(root, "status"), parse(query(words)).root)
     return cib
+
+
+def _observed(guest: str) -> str:
+    """Return the XPath for the status."""
+    states = "/cib/status/node_state"
+    histories = f"{states}/lrm/lrm_resources/lrm_resource"
+    own = f"{histories}[@id='{guest}']"
+    of_use = "lrm_rsc_op[not(@operation='monitor' and @rc-code='7')]"
+    connections = f"{histories}[@type='remote'][{of_use}]"
+    paths = (
+        "/cib/configuration",  # it always matches: no match is an error
+        states,
+        *(own, f"{own}/lrm_rsc_op"),
+        *(connections, f"{connections}/{of_use}"),
+        f"/cib/{tickets.STATES}",
+    )
+    return "|".join(paths)
+
+
+def _add_status(status: Element, matches: Element) -> None:
+    """Nest the matches again: each one follows its parent."""
+    granted = SubElement(status, "tickets")
+    resources = history = status
+    for match in matches:
+        if match.tag == "ticket_state":
+            granted.append(match)
+        elif match.tag == "node_state":
+            status.append(match)
+            resources = match
+        elif match.tag == "lrm_resource":
+            if resources.tag == "node_state":
+                resources = SubElement(SubElement(resources, "lrm"), "lrm_resources")
+            resources.append(match)
+            history = match
+        elif match.tag == "lrm_rsc_op":
+            history.append(match)
 
 
 def _configured(guest: str, name: str) -> str:

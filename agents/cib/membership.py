@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 POWER = "vmha-power"
 """The attribute of a node that ``vmha power`` has put to sleep, or has woken."""
 OFF_ON_PURPOSE = ("asleep", "waking")
+_FENCING = ("stonith-enabled", "fencing-enabled", "startup-fencing")
 _OFFLINE = ("offline", "0")
 
 
@@ -48,6 +49,11 @@ def online(cib: Configuration) -> list[str]:
         if not is_false(state.get("in_ccm")) or not has_left(cib, name):
             found.append(name)
     return found
+
+
+def must_fence(cib: Configuration) -> bool:
+    """Return False if the administrator lets guests start beside unseen nodes."""
+    return not any(is_false(cib.options.get(name)) for name in _FENCING)
 
 
 def is_fenced(state: Element | None) -> bool:

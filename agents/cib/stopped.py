@@ -3,7 +3,7 @@
 Asked before a start, a hand-over, a restore, a removal and a guest's fencing. A host
 may run anything until it was probed, fenced, confirmed off, or has left in order.
 "Offline" alone proves nothing: when all members restart, Pacemaker forgets a remote
-host that runs on, and gives up fencing it after one failure (docs/decisions/0057).
+host that runs on, and gives up fencing it after one failure (docs/decisions/0059).
 
 Source: lib/pengine/unpack.c and daemons/controld/controld_remote_ra.c of Pacemaker
 2.1.5 and 3.0.0. A host's history is erased when it is fenced, and when it connects.

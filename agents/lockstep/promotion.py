@@ -17,7 +17,7 @@ from vmha.agents.lockstep.parameters import NAME
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import AgentError, BadConfiguration, Refused
-from vmha.agents.vm import ownership, storage
+from vmha.agents.vm import forgotten, ownership, storage
 from vmha.agents.vm.peers import Peers
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence import partner
@@ -128,6 +128,7 @@ def _refuse_rivals(instance: Instance, ours: Claims) -> None:
 
 def _await_only_copy(instance: Instance, ours: Claims) -> None:
     peers = _peers(instance, instance.operation)
+    forgotten.require_proof(instance.operation, ours, peers)
     instance.operation.log.info(
         "asking the other nodes' libvirt for the guest; if this takes long, check "
         "migration_transport"

@@ -23,7 +23,7 @@ from vmha.agents.vm.presence.states import Presence
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Container, Sequence
+    from collections.abc import Container, Iterable, Sequence
     from typing import Callable
 
     from vmha.agents.hypervisor.connection import Connection
@@ -83,13 +83,13 @@ class Peers:
 
         ``is_shared``: another resource has the same definition and may have started the
         guest on a node that does not answer; then it is not started here. ``online``
-        are the online nodes, if this start has just read them. Offline nodes were
-        fenced and are not asked. Not covered: two simultaneous starts on two nodes do
-        not see each other. Pacemaker never does that, but an administrator can; then
-        only leases on the disks help.
+        are the hosts to ask, if this start has just read them. ``forgotten`` judges the
+        offline ones. Not covered: two simultaneous starts on two nodes do not see each
+        other. Pacemaker never does that, but an administrator can; then only leases on
+        the disks help.
         """
         guest, operation = self._guest, self._operation
-        if not uris.is_local(guest.uri) or uris.driver(guest.uri) == TEST:
+        if not self._has_peers():
             return []
         strict = "another resource has its definition" if is_shared else ""
         if operation.values.text("peer_unknown") == "fail":
@@ -109,6 +109,16 @@ class Peers:
         if refusal:
             raise Refused(refusal)
         return unknown
+
+    def ask(self, nodes: Iterable[str], limit: Deadline) -> list[Answer]:
+        """Ask these nodes once, also offline ones."""
+        if not self._has_peers():
+            return []
+        return at_once(dict.fromkeys(nodes, limit), self._question)
+
+    def _has_peers(self) -> bool:
+        uri = self._guest.uri
+        return uris.is_local(uri) and uris.driver(uri) != TEST
 
     def _insisted(self, online: Sequence[str], limit: Deadline) -> list[Answer]:
         """Ask until all answer, because a failed start bans this node.

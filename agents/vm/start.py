@@ -24,6 +24,7 @@ from vmha.agents.protocol.errors import (
 )
 from vmha.agents.vm import (
     confirmation,
+    forgotten,
     leftovers,
     ownership,
     scripts,
@@ -85,6 +86,7 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     leftovers.before_start(operation, _connection_of(seen), guest, host_name())
     outside = () if is_shared else ours.unconcerned()  # a sharer may have any group
     peers = Peers(operation, store, guest, seen.sight.uuid, outside)
+    forgotten.require_proof(operation, ours, peers)
     unknown = peers.refuse_second_copy(is_shared, ours.online())
     validate.refuse_clone(operation)
     scripts.refuse_missing(operation)

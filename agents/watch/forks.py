@@ -27,7 +27,7 @@ LOADED = (
         "subprocess",
         "vmha.agents.protocol.events",
     ),
-    *(f"vmha.agents.cib.{name}" for name in ("excerpt", "host_groups", "membership")),
+    *(f"vmha.agents.cib.{name}" for name in ("excerpt", "host_groups", "stopped")),
     *(f"vmha.agents.domainxml.{name}" for name in ("devices", "document", "identity")),
     *(
         f"vmha.agents.vm.{name}"

@@ -14,6 +14,8 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.cib import Configuration
+from vmha.agents.cib.stopped import forgotten_hosts, why_unproven
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import arming, ownership, pauses
 from vmha.heartbeat.forecast import effects
@@ -286,7 +288,9 @@ class StopGuest(GuestOperation):
 
     def forecast(self, context: Context, plan: GuestPlan) -> None:
         """Find what depends on the guest."""
-        if plan.source is None and lifecycle.is_disabled(plan.view.cib, self.guest):
+        cib = plan.view.cib
+        is_down = plan.source is None and not forgotten_hosts(cib, [self.guest])
+        if is_down and lifecycle.is_disabled(cib, self.guest):
             return
         step = partial(lifecycle.with_role, guest=self.guest, role=STOPPED)
         (then,) = effects.after_each(plan.view.forecast, [step])
@@ -297,8 +301,13 @@ class StopGuest(GuestOperation):
             add_others(context, plan, [then])
 
     def change(self, context: Context, plan: GuestPlan) -> str:
-        """Set the guest's role."""
-        return _set_role(context, plan, STOPPED)
+        """Set the guest's role; Pacemaker cannot stop it on a host that it forgot."""
+        if problem := _set_role(context, plan, STOPPED):
+            return problem
+        cib = Configuration(context.cluster.read(context.deadline(lifecycle.MARGIN_S)))
+        if forgotten_hosts(cib, [self.guest]):
+            return why_unproven(cib, self.guest)
+        return ""
 
 
 def _set_role(context: Context, plan: GuestPlan, role: str) -> str:

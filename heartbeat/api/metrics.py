@@ -21,6 +21,7 @@ from vmha.heartbeat.history import recorder
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.history.metrics import DOWN, RUNNING, SILENT, Facts, text
 from vmha.heartbeat.history.recorder import Observation
+from vmha.heartbeat.nodes import held_starts
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, protection, replicas
 from vmha.heartbeat.records.protection import Protection
@@ -74,6 +75,8 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
     try:
         if is_kept and seen.is_dc and cib.remote_hosts:
             migrations.forget(context.cluster, deadline)
+            if held_starts.refused(cib) and context.cluster.is_idle(deadline):
+                held_starts.release(context, cib)
     except AgentError as error:
         problems.append(str(error))
     try:

@@ -10,13 +10,20 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from vmha.agents.cib import GUEST_AGENTS, Configuration, host_groups, is_true, number
+from vmha.agents.cib import (
+    GUEST_AGENTS,
+    Configuration,
+    host_groups,
+    is_true,
+    membership,
+    number,
+    stopped,
+)
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply.target import Conflict
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import memory_name, size
-from vmha.heartbeat.forecast.scheduler import ONLINE, STANDBY
 
 
 def conflicts(live: Forecast, then: Configuration) -> Iterator[Conflict]:
@@ -24,12 +31,6 @@ def conflicts(live: Forecast, then: Configuration) -> Iterator[Conflict]:
     if not (closed := host_groups.outside(then)):
         return
     before, now = host_groups.outside(live.cib), live.now
-    probed = {
-        (history.get("id"), state.get("uname"))
-        for state in live.cib.root.iterfind("status/node_state")
-        for history in state.iterfind("lrm/lrm_resources/lrm_resource")
-        if history.find("lrm_rsc_op[@op-status='-1']") is None  # pending
-    }
     maintained = {
         host
         for host in live.cib.hosts
@@ -41,14 +42,9 @@ def conflicts(live: Forecast, then: Configuration) -> Iterator[Conflict]:
             closed[guest].intersection(live.cib.hosts).difference(before.get(guest, ()))
         )
         used = hosts & {*now.before.get(guest, ()), *now.after.get(guest, ())}
-        unknown = (hosts & maintained) | {
-            host
-            for host in hosts
-            if now.nodes.get(host) != "offline"
-            and not (
-                now.nodes.get(host) in (ONLINE, STANDBY) and (guest, host) in probed
-            )
-        }
+        unknown = hosts & maintained
+        if hosts and membership.states(live.cib):  # not a bare configuration
+            unknown |= hosts.intersection(stopped.unproven_hosts(live.cib, guest))
         if used:
             text = (
                 f"guest {guest} runs on {min(used)}, which would be outside its host "

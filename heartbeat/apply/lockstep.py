@@ -11,8 +11,7 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from vmha.agents.cib import GUEST_AGENTS, LOCKSTEP, Configuration, number
-from vmha.agents.cib.constraints import ABSENT, NO_AGENT, last_result, locations
+from vmha.agents.cib import GUEST_AGENTS, LOCKSTEP, Configuration, membership, stopped
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply.existing import referrer
 from vmha.heartbeat.apply.pairs import Pairs
@@ -20,7 +19,6 @@ from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render.configuration import Primitive
 
 _META, _ROLE = "meta_attributes", "target-role"
-_INACTIVE = (*ABSENT, NO_AGENT)
 
 
 def check_schema(cib: etree._Element) -> None:
@@ -68,34 +66,16 @@ def unstopped(live: Configuration, then: Configuration) -> Iterator[tuple[str, s
         heirs = {name, by_config.get(_config(live, name), name)} & {*then.primitives}
         if all(then.is_lockstep(heir) == live.is_lockstep(name) for heir in heirs):
             continue
-        if not _is_stopped(live, name):
+        unproven = stopped.unproven_hosts(live, name)
+        is_to_run = live.meta(name).get(_ROLE, "").lower() != "stopped"
+        if is_to_run or {stopped.ACTIVE, stopped.BUSY}.intersection(unproven.values()):
             turned = "off" if live.is_lockstep(name) else "on"
             why = f"lockstep can only be turned {turned} while {name} is stopped"
             yield name, f"{why}: run vmha stop {name} first"
-        elif node := next(_unprobed(live, name), None):
-            why = f"it is unknown whether {name} runs on {node}"
-            yield name, f"{why}: wait until Pacemaker has probed it there"
-
-
-def _unprobed(cib: Configuration, guest: str) -> Iterator[str]:
-    """Yield the members that may have it, and have no history: a refresh erases it."""
-    banned = {place.node for place in locations(cib).get(guest, ()) if place.is_ban}
-    for state in cib.root.iterfind("status/node_state[@join='member']"):
-        node = str(state.get("uname"))
-        if node not in banned and not last_result(cib, guest, node):
-            yield node
+        elif unproven and membership.states(live):  # not a bare configuration
+            host = min(unproven)
+            yield name, f"it is unknown whether {name} runs on {host}: {unproven[host]}"
 
 
 def _config(cib: Configuration, guest: str) -> str:
     return (cib.parameters(guest) or {}).get("config") or guest
-
-
-def _is_stopped(cib: Configuration, guest: str) -> bool:
-    """Return whether it is to be stopped, and no node's last word says otherwise."""
-    for history in cib.root.iterfind(f"status//lrm_resource[@id='{guest}']"):
-        calls = sorted(history, key=lambda call: number(call.get("call-id", "0")))
-        is_pending = any(call.get("op-status") == "-1" for call in calls)
-        last = {(call.get("operation"), call.get("rc-code")) for call in calls[-1:]}
-        if is_pending or last.difference(_INACTIVE):
-            return False
-    return cib.meta(guest).get(_ROLE, "").lower() == "stopped"

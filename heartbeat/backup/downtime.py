@@ -14,8 +14,9 @@ from typing import Callable
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
+from vmha.agents.cib.stopped import unproven_hosts, why_unproven
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import connections, observed, ownership
+from vmha.heartbeat.cluster import observed, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import ENVIRONMENT
 from vmha.heartbeat.operation.claim import Terms
@@ -194,9 +195,10 @@ class Downtime:
     def _await_stop(self) -> None:
         deadline = self._context.deadline(STOPS_S)
         if not deadline.until(self._is_proven_stopped, POLL_S):
-            raise Refused(
-                f"{self._guest}: it has not stopped within {duration(STOPS_S)}"
-            )
+            text = f"{self._guest}: it has not stopped within {duration(STOPS_S)}"
+            cib = Configuration(self._context.cluster.read(self._context.deadline()))
+            why = why_unproven(cib, self._guest)
+            raise Refused(f"{text}; {why}" if why else text)
 
     def _await_start(self) -> None:
         """Wait until the guest runs, or Pacemaker does not try any more."""
@@ -217,10 +219,7 @@ class Downtime:
         if not self._is(STOPPED):
             return False
         cib = Configuration(self._context.cluster.read(self._context.deadline()))
-        if not cib.remote_hosts:
-            return True
-        # A probe may have found the guest between the two readings.
-        return not connections.unprobed(cib, self._guest) and self._is(STOPPED)
+        return not unproven_hosts(cib, self._guest)
 
     def _is(self, role: str) -> bool:
         state = self._state()

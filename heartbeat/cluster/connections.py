@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration, is_false, number, times
-from vmha.agents.cib.constraints import guestless, last_result, locations
+from vmha.agents.cib import Configuration, is_false, membership, number, times
+from vmha.agents.cib.constraints import guestless
 
 PORT = 3121
 TIMEOUT_S = 20.0  # of an operation that names none
@@ -32,39 +32,19 @@ def online(cib: Configuration) -> list[str]:
     """Return the hosts that are in the cluster, by the status section."""
     # "offline" and "false" until Pacemaker 2.1.6, then "0"; otherwise since when.
     inside = {
-        str(state.get("uname"))
-        for state in cib.root.iterfind("status/node_state")
+        name
+        for name, state in membership.states(cib).items()
         if state.get("crmd", "0") not in ("offline", "0")
-        or (state.get("remote_node") and not is_false(state.get("in_ccm", "0")))
+        or (name in cib.remote_hosts and not is_false(state.get("in_ccm", "0")))
     }
     return sorted(inside.intersection(hosts(cib)))
 
 
 def unprobed(cib: Configuration, guest: str) -> list[str]:
-    """Return the remote hosts that may run a guest which Pacemaker shows as stopped.
+    """Return the hosts that may run a guest."""
+    from vmha.agents.cib.stopped import unproven_hosts
 
-    A host's history is erased when a member connects anew. After a restart of all
-    members, a host that has run on is merely offline until then.
-    """
-    if not cib.remote_hosts or is_false(cib.options.get("enable-startup-probes")):
-        return []
-    never = "configuration/constraints/*[@resource-discovery='never']"
-    closing = {"", *(location.get("id") for location in cib.root.iterfind(never))}
-    closed = {p.node for p in locations(cib).get(guest, ()) if p.constraint in closing}
-    states = {s.get("uname"): s for s in cib.root.iterfind("status/node_state")}
-    connected = online(cib)
-
-    def is_unknown(host: str) -> bool:
-        if host in connected:
-            return last_result(cib, guest, host) is None
-        if cib.meta(host).get("target-role", "").lower() == "stopped":
-            return False
-        state = states.get(host)
-        return state is None or (
-            state.get("node_fenced", "0") == "0" and state.find("lrm/*/*") is None
-        )
-
-    return sorted(filter(is_unknown, {*cib.remote_hosts} - closed - guestless(cib)))
+    return sorted(unproven_hosts(cib, guest))
 
 
 def address(cib: Configuration, host: str) -> tuple[str, int]:

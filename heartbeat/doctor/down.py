@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 
 from lxml import etree
 
-from vmha.agents.cib import guest_clusters, is_true, number
+from vmha.agents.cib import guest_clusters, is_true, membership, number, stopped
 from vmha.heartbeat.cluster import ownership, shutdown
 from vmha.heartbeat.doctor import devices, unproven
 from vmha.heartbeat.doctor.cib import Resource
@@ -125,6 +125,18 @@ def _of_lost_nodes(guest: Resource, now: ObservedPlacement) -> str:
     return f"{text}; the cluster is fencing it"
 
 
+def _of_forgotten_hosts(guest: Resource, now: ObservedPlacement) -> str:
+    """Say that the agent refuses its start; Pacemaker itself sees no obstacle."""
+    cib = now.cib.configuration
+    hosts = list(stopped.forgotten_hosts(cib, [guest.id]))
+    if not hosts or not membership.must_fence(cib):
+        return ""
+    return (
+        f"it may still run on the remote host {hosts[0]}, which is offline and not "
+        "proven off: bring that host back, or run vmha unblock"
+    )
+
+
 def _of_operations(guest: Resource, now: ObservedPlacement) -> str:
     state = now.observed.resources.get(guest.id)
     if state is not None and state.is_blocked:
@@ -228,6 +240,7 @@ _REASONS: tuple[Callable[[Resource, ObservedPlacement], str], ...] = (
     _of_all,
     _of_operations,
     _of_lost_nodes,
+    _of_forgotten_hosts,
     _of_fencing,
     _of_tickets,
     _of_orders,

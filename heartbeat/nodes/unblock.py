@@ -6,22 +6,25 @@ than half of the nodes are lost. Corosync then needs a person's word, and this i
 that person must know: whether the others are off. Their fence devices are asked first;
 a person has to look only if they do not answer, or their address is not proven.
 
-Nothing here makes Pacemaker take a node for off that may run. It still fences each one
-that is absent before it starts a guest, except those that a person has seen off.
+Nothing here makes Pacemaker take a node for off that may run. It still fences each
+absent member before it starts a guest, except those that a person has seen off. A
+remote host is confirmed as off also if its proven device has just said so.
 """
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import GUEST_AGENTS, Configuration, stopped
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import fence_agent, mirrors
+from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.forecast import fencing, proof
+from vmha.heartbeat.nodes import held_starts
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 
@@ -58,7 +61,7 @@ class Blocked(NamedTuple):
     """A cluster without quorum: the nodes that are there, and the absent ones.
 
     ``waits``: Corosync waits only because it has not yet seen all nodes. With
-    quorum, as after a killed unblock, only nodes that are still unclean are ``absent``.
+    quorum, as after a killed unblock, only the nodes not proven off are ``absent``.
     """
 
     has_quorum: bool
@@ -80,13 +83,11 @@ def look(context: Context) -> Blocked:
     if seen.has_quorum:
         away = [n for n in away if n in seen.nodes and seen.nodes[n].is_unclean]
         # Members first: a healthy remote host is unclean for as long as its member is.
-        away = away or [
-            n for n, s in seen.nodes.items() if s.is_remote and s.is_unclean
-        ]
+        away = away or unproven_remote_hosts(context, seen)
     if away:
         cib = Configuration(context.cluster.read(deadline))
         if cib.remote_hosts and away[0] in cib.members:
-            context.notice("if a remote host stays unclean, run vmha unblock again")
+            context.notice("if a remote host stays away, run vmha unblock again")
         if mirrors.configured(cib):
             context.notice(mirrors.WITHOUT_PEER)
         found = tuple(_power(cib, name, deadline) for name in away)
@@ -97,6 +98,20 @@ def look(context: Context) -> Blocked:
                 "count this one as reset by its watchdog, and start its guests again."
             )
     return Blocked(seen.has_quorum, settings.get(WAITS) == "1", present, found)
+
+
+def unproven_remote_hosts(context: Context, seen: Observed) -> list[str]:
+    """Return those that are unclean, and those that Pacemaker has forgotten."""
+    remote = {name: node for name, node in seen.nodes.items() if node.is_remote}
+    if not remote:
+        return []
+    cib = Configuration(context.cluster.read(context.deadline(ASKS_S)))
+    forgotten = stopped.forgotten_hosts(cib, cib.of_agents(GUEST_AGENTS))
+    return [
+        name
+        for name, node in remote.items()
+        if node.is_unclean or (name in forgotten and not node.is_online)
+    ]
 
 
 def members(settings: Mapping[str, str]) -> tuple[str, ...]:
@@ -210,16 +225,31 @@ def execute(context: Context, blocked: Blocked) -> bool:
         _run([running.CMAPCTL, *CANCEL] if blocked.waits else lower, deadline)
     if not deadline.until(lambda: context.state(deadline).has_quorum, PAUSE_S):
         raise Refused("Corosync does not give this node quorum")
+    remote = {n for n, node in context.state(deadline).nodes.items() if node.is_remote}
     for node in blocked.absent:
-        if node.power == UNKNOWN:
+        # Pacemaker fences a member again by itself, but not a host that it forgot.
+        if node.power == UNKNOWN or node.name in remote:
             _run([ADMIN, "--confirm", node.name], deadline)
 
     def is_fenced_or_back() -> bool:
         state = context.state(context.deadline(ASKS_S))
-        unclean = {name for name, node in state.nodes.items() if node.is_unclean}
-        return bool(state.dc) and unclean.isdisjoint(n.name for n in blocked.absent)
+        unproven = {name for name, node in state.nodes.items() if node.is_unclean}
+        unproven.update(unproven_remote_hosts(context, state))
+        return bool(state.dc) and unproven.isdisjoint(n.name for n in blocked.absent)
 
-    return context.deadline(FENCES_S).until(is_fenced_or_back, PAUSE_S)
+    if not context.deadline(FENCES_S).until(is_fenced_or_back, PAUSE_S):
+        return False
+    if remote.intersection(node.name for node in blocked.absent):
+        _repeat_starts(context)
+    return True
+
+
+def _repeat_starts(context: Context) -> None:
+    """If Pacemaker stays busy, the timer on the DC does this later."""
+    context.progress("waiting until Pacemaker has ended the starts that it has begun")
+    if context.cluster.settle(context.deadline(FENCES_S)):
+        cib = Configuration(context.cluster.read(context.deadline(ASKS_S)))
+        held_starts.release(context, cib)
 
 
 def _run(words: Sequence[str], deadline: Deadline) -> None:

@@ -243,7 +243,7 @@ class Claims:
 
     def _read_patiently(self) -> Configuration:
         if self._excerpt:  # it lacks the resources of other guests
-            self._excerpt = self._configuration = None
+            self.read_anew()
         patience = self._deadline.part(
             min(PATIENCE_S, self._deadline.remaining_s() / 2)
         )
@@ -267,16 +267,30 @@ class Claims:
             self._recent = self._deadline.part(RECENT_S)
         return self._configuration
 
+    def has_read(self) -> bool:
+        """Return whether ``configuration`` answers without asking the cluster."""
+        return self._configuration is not None
+
+    def read_anew(self) -> None:
+        """Make ``configuration`` read the whole CIB at its next call."""
+        self._excerpt = self._configuration = None
+
     def recent(self) -> Configuration | None:
         """Return the configuration if it has just been read; this never reads it."""
         return None if self._recent.expired() else self._configuration
 
     def online(self) -> list[str]:
-        """Return the online nodes if a recent configuration shows them for certain."""
+        """Return the hosts to ask, if a recent configuration shows them for certain."""
         from vmha.agents.cib.membership import online
 
         configuration = self.recent()
-        return online(configuration) if configuration else []
+        if configuration is None:
+            return []
+        if not configuration.remote_hosts:
+            return online(configuration)
+        from vmha.agents.cib.stopped import hosts_to_ask
+
+        return hosts_to_ask(configuration, self.resource)
 
     def unconcerned(self) -> frozenset[str]:
         """Return the hosts outside our host group; none if the CIB was not read."""

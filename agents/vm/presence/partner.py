@@ -29,7 +29,6 @@ RECENT_S = 900.0
 HISTORY_S = 5.0
 START_S = 15.0  # are left for the start itself
 OPEN, SETTLED = "unfenced", "fenced"  # marks among the records
-NEEDED = ("stonith-enabled", "fencing-enabled", "startup-fencing")
 ACTIONS = ("fencing-action", "stonith-action")
 _COMPLETED = re.compile(r"(\S+ [\d:]{8})(?:\.\d+)? ?(\S+)")
 
@@ -80,12 +79,8 @@ def _fence(operation: Operation, cib: Configuration, node: str) -> None:
         f"{node} is gone and may still run guests, because no fencing of it is on "
         "record: asking Pacemaker to fence it"
     )
-    is_off = any(cib.options.get(name) in ("off", "poweroff") for name in ACTIONS)
-    words = ["stonith_admin", "--fence" if is_off else "--reboot", node]
-    left_s = operation.deadline.remaining_s()
-    limit = operation.deadline.part(max(left_s / 2, left_s - START_S))
     try:
-        pacemaker.answer(words, limit, {})
+        fence(operation, cib, node)
     except AgentError as error:
         raise Refused(
             f"{node} may still run the guest, and is not fenced yet: fence it with "
@@ -93,14 +88,26 @@ def _fence(operation: Operation, cib: Configuration, node: str) -> None:
         ) from error
 
 
+def fence(operation: Operation, cib: Configuration, node: str) -> None:
+    """Ask the fencer, and leave time for the start; raises AgentError.
+
+    The fencer merges the requests of starts that run at the same time.
+    """
+    is_off = any(cib.options.get(name) in ("off", "poweroff") for name in ACTIONS)
+    words = ["stonith_admin", "--fence" if is_off else "--reboot", node]
+    left_s = operation.deadline.remaining_s()
+    limit = operation.deadline.part(max(left_s / 2, left_s - START_S))
+    pacemaker.answer(words, limit, {})
+
+
 def without_status(cib: Configuration) -> str:
     """Return the one of two nodes that is gone and has no history here, else "".
 
     A node that has stopped in order keeps its history. Fencing erases it.
     """
-    from vmha.agents.cib import is_false
+    from vmha.agents.cib.membership import must_fence
 
-    if len(cib.members) != 2 or any(is_false(cib.options.get(n)) for n in NEEDED):
+    if len(cib.members) != 2 or not must_fence(cib):
         return ""
     for state in cib.root.iterfind("status/node_state"):
         name = str(state.get("uname"))

@@ -20,8 +20,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from lxml import etree
+
 from lab.backups import killing, standins
-from lab.clusters.examples import empty
+from lab.clusters.examples import live, probed
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat import backup
 from vmha.heartbeat.command import main
@@ -139,7 +141,8 @@ class Site:
         pair = '<nvpair id="db1-{0}" name="{0}" value="{1}"/>'
         meta = "".join(pair.format(*one) for one in now["meta"].items())
         others = "".join(RESOURCE.format(name, "") for name in now["others"])
-        return empty(2, self.RESOURCE.format(self.GUEST, meta) + others)
+        document = live(2, self.RESOURCE.format(self.GUEST, meta) + others)
+        return etree.tostring(probed(document), encoding="unicode")
 
     def set_meta(self, name, value):
         """Set a meta attribute of the guest; "" deletes it."""

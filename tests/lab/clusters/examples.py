@@ -131,6 +131,11 @@ STATE = (
     '<node_state id="{0}" uname="n{0}" in_ccm="true" crmd="online" join="member" '
     'expected="member"><lrm id="{0}"><lrm_resources/></lrm></node_state>'
 )
+PROBE = (
+    '<lrm_rsc_op id="{0}_last_0" operation="monitor" interval="0" call-id="1" '
+    'rc-code="7" op-status="0" '
+    'transition-key="1:1:7:00000000-0000-0000-0000-000000000000"/>'
+)
 
 
 def deadline() -> Deadline:
@@ -161,3 +166,15 @@ def empty(count: int = 3, resources: str = "", constraints: str = "") -> str:
 def live(count: int = 3, resources: str = "", constraints: str = "") -> etree._Element:
     """Return the same, parsed."""
     return parsed(empty(count, resources, constraints))
+
+
+def probed(document):
+    """Add the probes that Pacemaker makes of each new resource; they found nothing."""
+    for held in document.iterfind("status/node_state/lrm/lrm_resources"):
+        for primitive in document.iterfind("configuration/resources//primitive"):
+            name = primitive.get("id")
+            if held.find(f"*[@id='{name}']") is None:
+                agent = {k: primitive.get(k, "") for k in ("class", "provider", "type")}
+                history = etree.SubElement(held, "lrm_resource", agent, id=name)
+                history.append(etree.fromstring(PROBE.format(name)))
+    return document

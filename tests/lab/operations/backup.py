@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 from lab.backups.site import BLOCK, RESOURCE, blocks, run
 from lab.clusters.context import FakeContext
-from lab.clusters.examples import live
+from lab.clusters.examples import live, probed
 from lab.operations import Case
 from vmha.agents import pacemaker
 from vmha.agents.protocol.process import Result
@@ -68,7 +68,7 @@ class Protected(FakeContext):
         pair = '<nvpair id="db1-{0}" name="{0}" value="{1}"/>'
         guest = RESOURCE.replace("/srv/guests", str(self.folder))
         meta = "".join(pair.format(*item) for item in self.meta.items())
-        document = live(2, guest.format("db1", meta))
+        document = probed(live(2, guest.format("db1", meta)))
         for name in document.findall(".//nvpair[@name='cluster-name']"):
             name.set("value", "vmha")
         return document if self.added is None else self.added
