@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration, is_true, number, times
+from vmha.agents.cib import Configuration, is_true, membership, number, times
 from vmha.agents.cib.constraints import Location, guestless
 from vmha.heartbeat.cluster import sleepers
 from vmha.heartbeat.cluster.live import parsed
@@ -107,17 +107,16 @@ class Cib:
 
         A member is in when Corosync and Pacemaker's controller both have it: "true" and
         "online", since Pacemaker 2.1.7 the times since when, 0 for not. A remote host
-        has no controller.
+        is in while a member is connected to it.
         """
         states = list(self.root.iterfind("status/node_state"))
         inside = {
             str(state.get("uname"))
             for state in states
             if _is_in(state.get("in_ccm"), "true")
-            and (
-                is_true(state.get("remote_node")) or _is_in(state.get("crmd"), "online")
-            )
+            and _is_in(state.get("crmd"), "online")
         }
+        inside |= membership.connected(self.configuration)
         return [node for node in self.nodes if states and node not in inside]
 
     @cached_property

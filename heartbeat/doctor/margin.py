@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.cib import stopped
 from vmha.agents.protocol.errors import Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.forecast import fencing
@@ -124,7 +125,9 @@ def of(
 def basis(cib: Cib, observed: Observed, votes: Quorum, wanted: int) -> tuple[str, str]:
     """Return digests of the configuration and the state that a forecast depends on."""
     failing = fencing.known_to_fail(cib.configuration)
-    configured = _digest(etree.tostring(cib.root[0]), votes, wanted, failing)
+    forgotten = stopped.forgotten_hosts(cib.configuration, [g.id for g in cib.guests])
+    configuration = etree.tostring(cib.root[0])
+    configured = _digest(configuration, votes, wanted, failing, forgotten)
     return configured, _state(cib, observed)
 
 

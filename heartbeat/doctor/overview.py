@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from vmha.agents.cib import number
+from vmha.agents.cib import number, stopped
 from vmha.agents.health.node.findings import LEAVE, NO_NEW_GUESTS
 from vmha.heartbeat.cluster import lockstep, ownership, pauses, shutdown
 from vmha.heartbeat.cluster.lockstep import GuestPair
@@ -127,6 +127,7 @@ class Overview(NamedTuple):
     replicas: tuple[Lag, ...] = ()
     guest_nodes: tuple[GuestNodeRow, ...] = ()
     lockstep: tuple[GuestPair, ...] = ()
+    forgotten: Mapping[str, Sequence[str]] = {}  # offline hosts, and what they may run
 
     @property
     def lacks_backups(self) -> bool:
@@ -141,6 +142,7 @@ class Overview(NamedTuple):
             and not self.shutdown
             and not self.supplies
             and not self.unvoted
+            and not self.forgotten
             and all(node.is_as_wanted for node in self.nodes)
             and not any(node.is_sick for node in self.nodes)
             and not any(guest.state in (DOWN, PAUSED) for guest in self.guests)
@@ -240,6 +242,7 @@ def of(
         watchdogs=watchdogs,
         guest_nodes=tuple(guest_nodes.rows(observed, {g.name for g in guests})),
         lockstep=lockstep.of(cib.configuration, observed),
+        forgotten=_forgotten(cib, observed),
         frozen=frozen.of(cib),
         unchecked=unchecked.of(cib),
         restarted=tuple(
@@ -252,6 +255,15 @@ def of(
             and (why := why_held(g) or ownership.problem(cib.configuration, g.id, True))
         ),
     )
+
+
+def _forgotten(cib: Cib, observed: Observed) -> dict[str, list[str]]:
+    """Return the remote hosts that may run guests, although Pacemaker ignores them."""
+    hosts = stopped.forgotten_hosts(cib.configuration, [g.id for g in cib.guests])
+    seen = {
+        n for n, node in observed.nodes.items() if node.is_online or node.is_unclean
+    }
+    return {host: guests for host, guests in hosts.items() if host not in seen}
 
 
 def _node(name: str, now: ObservedPlacement) -> NodeRow:

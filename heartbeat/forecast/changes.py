@@ -11,6 +11,7 @@ import copy
 from lxml import etree
 
 from vmha.agents.cib import INFINITY, Configuration, number
+from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name, size
 from vmha.heartbeat.forecast.scheduler import written
 from vmha.heartbeat.forecast.state import DOWN, disconnect
@@ -22,22 +23,42 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
 MADE_UP = "vmha-whatif"
-FAILED_INTERVAL_MS = "10000"
+INTERVAL_MS = 10_000  # of a monitor that fails
+EXPECTS_RUNNING = "1:1:0:00000000-0000-0000-0000-000000000000"
+"""A transition key. With that of a probe, "not running" would be no failure."""
 GONE = ("stop", "migrate_to")  # after these a resource no longer runs there
 
 
 def lose(cib: etree._Element, nodes: Collection[str], has_quorum: bool) -> bytes:
     """Return a CIB in which these nodes have left without a word, as text.
 
-    Pacemaker then fences them. A remote host is lost when its connection fails.
+    Pacemaker then fences them. A remote host is lost when its connection fails. As in
+    unpack.c, the configuration says which hosts are remote, and the status does not.
     """
-    for state in cib.findall("status/node_state[@remote_node]"):
-        if (host := str(state.get("uname"))) in nodes:
-            # If its member is lost too, only the start elsewhere would fail.
-            cib = disabled(failed(cib, host), host)
+    for host in Configuration(cib).remote_hosts:
+        if host in nodes:
+            cib = _without_connection(cib, host, nodes)
     states = cib.iterfind("status/node_state")
     lost = [(one, "in_ccm", "false") for one in states if one.get("uname") in nodes]
     return written(cib, [*lost, (cib, "have-quorum", "1" if has_quorum else "0")])
+
+
+def _without_connection(
+    cib: etree._Element, host: str, lost: Collection[str]
+) -> etree._Element:
+    """Return a CIB in which no member reaches a remote host any more."""
+    for history in cib.iterfind(f"status/node_state/lrm/*/lrm_resource[@id='{host}']"):
+        member = next(history.iterancestors("node_state")).get("uname")
+        if member in lost and _running(history) is not None:
+            # The scheduler ignores failures on a lost member, and would move the
+            # guests live. Really the start of the connection elsewhere fails.
+            made = copy.deepcopy(cib)
+            disconnect(made, [host])
+            return made
+    # Pacemaker finds the monitor's on-fail by its interval.
+    monitor = connections.monitor(Configuration(cib), host)
+    interval_ms = round(1000 * monitor.interval_s) if monitor else INTERVAL_MS
+    return disabled(failed(cib, host, interval_ms), host)
 
 
 def without_probes(cib: etree._Element) -> etree._Element:
@@ -102,7 +123,9 @@ def disabled(cib: etree._Element, name: str) -> etree._Element:
     return made
 
 
-def failed(cib: etree._Element, name: str) -> etree._Element:
+def failed(
+    cib: etree._Element, name: str, interval_ms: int = INTERVAL_MS
+) -> etree._Element:
     """Return a CIB in which the monitor of a running resource has found it dead.
 
     Pacemaker writes such a result and counts it; both decide where the guest starts
@@ -114,22 +137,24 @@ def failed(cib: etree._Element, name: str) -> etree._Element:
         ran = _running(held) if held is not None else None
         if held is None or ran is None:
             continue
-        key = f"{name}_monitor_{FAILED_INTERVAL_MS}"
+        key = f"{name}_monitor_{interval_ms}"
         words = {
             # Without a digest no parameter counts as changed since the failure.
             **{str(k): str(v) for k, v in ran.items() if "digest" not in str(k)},
             "id": f"{name}_last_failure_0",
             "operation_key": key,
             "operation": "monitor",
-            "interval": FAILED_INTERVAL_MS,
+            "interval": str(interval_ms),
             "call-id": str(1 + max(number(str(op.get("call-id"))) for op in held)),
             "rc-code": "7",
-            "transition-magic": f"0:7;{ran.get('transition-key')}",
+            "transition-key": EXPECTS_RUNNING,
+            "transition-magic": f"0:7;{EXPECTS_RUNNING}",
         }
+        words.pop("last-rc-change", None)  # with the start's time, it may have expired
         for old in held.findall(f"lrm_rsc_op[@id='{words['id']}']"):
             held.remove(old)
         etree.SubElement(held, "lrm_rsc_op", words)
-        _count_failure(state, name)
+        _count_failure(state, name, interval_ms)
     return made
 
 
@@ -141,13 +166,13 @@ def _running(held: etree._Element) -> etree._Element | None:
     return next((op for op in is_there if op.get("operation") not in GONE), None)
 
 
-def _count_failure(state: etree._Element, name: str) -> None:
+def _count_failure(state: etree._Element, name: str, interval_ms: int) -> None:
     pairs = state.find("transient_attributes/instance_attributes")
     if pairs is None:
         outer = etree.SubElement(state, "transient_attributes", id=str(state.get("id")))
         ident = f"{MADE_UP}-status-{state.get('id')}"
         pairs = etree.SubElement(outer, "instance_attributes", id=ident)
-    key = f"fail-count-{name}#monitor_{FAILED_INTERVAL_MS}"
+    key = f"fail-count-{name}#monitor_{interval_ms}"
     found = pairs.find(f"nvpair[@name='{key}']")
     if found is None:
         ident = f"{MADE_UP}-failures-{state.get('id')}"

@@ -17,10 +17,11 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, number
 from vmha.agents.cib.constraints import guestless
-from vmha.heartbeat.cluster import answers, connections, lockstep
+from vmha.agents.cib.stopped import forgotten_hosts
+from vmha.heartbeat.cluster import answers, lockstep
 from vmha.heartbeat.corosync import qdevice
-from vmha.heartbeat.forecast import changes, fencing, notes, reasons
-from vmha.heartbeat.forecast.guests import CPU, meant_to_run, memory_name
+from vmha.heartbeat.forecast import accounting, changes, fencing, notes, reasons
+from vmha.heartbeat.forecast.guests import CPU, Guest, meant_to_run, memory_name
 from vmha.heartbeat.forecast.notes import Note
 from vmha.heartbeat.forecast.obstacles import DEFAULT, ClusterPlacement, Rules
 from vmha.heartbeat.forecast.outcome import (
@@ -124,7 +125,13 @@ class Forecast:
             changes.lose(self._reachable, lost, self._is_quorate(lost))
         )
         then = self.of(cib)
-        return then, then.outcome(then.now, lost)
+        outcome = then.outcome(then.now, lost)
+        return then, accounting.complete(outcome, self._homes, then.now)
+
+    @cached_property
+    def _homes(self) -> dict[Guest, tuple[str, ...]]:
+        """The nodes on which each guest runs before a failure."""
+        return {g: self.now.before.get(name, ()) for name, g in self.guests.items()}
 
     @cached_property
     def _rules(self) -> Rules:
@@ -142,14 +149,24 @@ class Forecast:
         A change is judged by ``plan``, since it may be the repair of that fencing.
         """
         plan = self.plan(failures, progress)
-        failing = fencing.known_to_fail(self.cib)
-        if not failing or not plan.tolerates:
-            return plan
-        why = (
-            f"the fence devices of {notes.listed([*failing])} have failed on the other "
-            "nodes, and no guest restarts without fencing (vmha check says why)"
-        )
-        return plan._replace(tolerates=0, unknown=why)
+        why = self._why_no_restart() if plan.tolerates else ""
+        return plan._replace(tolerates=0, unknown=why) if why else plan
+
+    def _why_no_restart(self) -> str:
+        """Return what prevents restarts that the scheduler would order, or ""."""
+        if failing := fencing.known_to_fail(self.cib):
+            return (
+                f"the fence devices of {notes.listed([*failing])} have failed on the "
+                "other nodes, and no guest restarts without fencing (vmha check says "
+                "why)"
+            )
+        forgotten = forgotten_hosts(self.cib, self.guests)
+        if hosts := [h for h in forgotten if self.now.nodes.get(h) == "offline"]:
+            return (
+                "no guest starts while an offline remote host that is not proven off "
+                f"may still run it ({notes.listed(hosts)})"
+            )
+        return ""
 
     def plan(self, failures: Failures, progress: Progress | None = None) -> Plan:
         """Return what happens on each failure: of one node, of up to N, of a "rack"."""
@@ -160,7 +177,8 @@ class Forecast:
         ]
         most = max((count for count, _ in losses), default=0)
         tolerates = min(failed) - 1 if failed else most
-        unknown = (*self.votes.costs, *self._unmodelled(outcomes))
+        gaps = accounting.gaps(self.cib, self.now, self._homes, outcomes)
+        unknown = (*self.votes.costs, *gaps)
         if any(not self._is_quorate(one.lost) for one in outcomes):
             unknown += self.votes.gains
         return Plan(
@@ -170,24 +188,6 @@ class Forecast:
             self.headroom(),
             self.reservation(outcomes),
             "; ".join(unknown),
-        )
-
-    def _unmodelled(self, outcomes: Iterable[Outcome]) -> tuple[str, ...]:
-        """Name the hosts of guests whose loss is not examined, or never noticed."""
-        places = (self.now.before, self.now.after)
-        hosts = {at for one in places for g in self.guests for at in one.get(g, ())}
-        hosts.update(at for one in outcomes for at in one.arrivals().values())
-        remote = hosts.intersection(self.cib.remote_hosts)
-        unwatched = {host for host in remote if not connections.monitor(self.cib, host)}
-        inside = hosts - self.now.nodes.keys()
-        texts = {
-            "vmha does not model the loss of guest nodes": inside,
-            "no monitor notices the loss of remote nodes": unwatched,
-        }
-        return tuple(
-            f"{text} that host guests ({notes.listed(sorted(names))})"
-            for text, names in texts.items()
-            if names
         )
 
     def _examined(self, failures: Failures) -> list[tuple[int, tuple[str, ...]]]:
@@ -225,7 +225,10 @@ class Forecast:
         cib = changes.without_probes(cib) if self.cib.remote_hosts else cib
         cibs = (changes.lose(cib, lost, self._is_quorate(lost)) for lost in losses)
         decisions = decide_all(cibs, self._deadline, tell)
-        return [self.outcome(one, lost) for one, lost in zip(decisions, losses)]
+        return [
+            accounting.complete(self.outcome(decision, lost), self._homes, decision)
+            for decision, lost in zip(decisions, losses)
+        ]
 
     @cached_property
     def _reachable(self) -> etree._Element:

@@ -29,6 +29,7 @@ NO_FENCING = "no-fencing"
 UNMANAGED = "unmanaged"
 STOPPED = "stopped"
 WAITING = "waiting"
+UNKNOWN = "unknown"
 
 REASONS = (
     CAPACITY,
@@ -40,6 +41,7 @@ REASONS = (
     UNMANAGED,
     STOPPED,
     WAITING,
+    UNKNOWN,
 )
 
 
@@ -77,6 +79,15 @@ def no_fencing(node: str) -> Reason:
         NO_FENCING,
         f"{node} has no fence device, and Pacemaker restarts guests of a lost node "
         "only after it is fenced.",
+    )
+
+
+def unnoticed(node: str) -> Reason:
+    """The scheduler's answer does not say what becomes of a lost node's guest."""
+    return Reason(
+        UNKNOWN,
+        f"Pacemaker's scheduler does not treat {node} as lost, so a restart is not "
+        "certain.",
     )
 
 

@@ -63,6 +63,7 @@ BYTES_PER_BYTE = 45
 """Memory of a crm_simulate for each byte of its CIB: 1.5 GB for 45 MB with 2.1.5, and
 its input, its answer and a margin."""
 ONLINE, STANDBY, MAINTENANCE = "online", "standby", "maintenance"
+LOST = ("unclean", "offline")
 
 
 class Action(NamedTuple):
@@ -338,7 +339,7 @@ def _after(
     What was on a node that is lost runs there no more. An action that is blocked is not
     done: what was to start stays down, what was to stop stays where it is.
     """
-    lost = {name for name, word in nodes.items() if word in ("unclean", "offline")}
+    lost = {name for name, word in nodes.items() if word in LOST}
     after = {name: [n for n in at if n not in lost] for name, at in before.items()}
     for action in actions:
         if action.is_blocked:
