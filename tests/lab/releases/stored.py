@@ -51,14 +51,16 @@ shift
 exec chroot . "$@"
 """
 # The clock stands at the recording. Pacemaker's tools read the recorded CIB, and
-# ssh prints the recorded answer, with the same clock.
+# ssh prints the recorded answer, with the same clock, or reaches the other site.
 PRELUDE = """\
 import re, subprocess, sys, time
 begin = subprocess.Popen.__init__
 time.time = lambda: {at_s}
 def replayed(self, words, *more, env=None, **options):
     program = words[0].rpartition("/")[2]
-    if program == "ssh":
+    if program == "ssh" and {peer!r}:
+        words, env, options["cwd"] = {peer!r}, {environ!r}, "/peer"
+    elif program == "ssh":
         asked = re.search(r"vmha ([a-z-]+)|$", words[-1])[1]
         now = r's/^(  "(began|ended)_s": )[0-9.]+/\\1{at_s}/'
         words = ["sed", "-E", now, f"/answers/{{words[-2]}}/{{asked}}"]
@@ -69,6 +71,7 @@ def replayed(self, words, *more, env=None, **options):
     begin(self, words, *more, env=env, **options)
 subprocess.Popen.__init__ = replayed
 """
+ENVIRON = {"PATH": "/usr/sbin:/usr/bin", "PYTHONPATH": "/mnt/tests/path"}
 COMMAND = "from vmha.heartbeat.command.main import main; sys.exit(main())"
 # They depend on the moment of the command, or come from the running fencer.
 NOT_STORED = {"age_s", "offsite_age_s", "ledger_age_s", "period_s", "fencings"}
@@ -137,7 +140,7 @@ class UpgradedNode:
     def __init__(self, name, root):
         samples = json.loads((FOLDER / f"{name}.json").read_text())
         self.host = name.partition(".")[2] or "node1"
-        self.root, self.at_s = root, samples["at_s"]
+        self.root, self.at_s, self._peer = root, samples["at_s"], []
         for path, content in samples["files"].items():
             file = root / path
             file.parent.mkdir(parents=True, exist_ok=True)
@@ -155,14 +158,24 @@ class UpgradedNode:
         """Return the value in one of its files."""
         return json.loads(self.text(path))
 
-    def run(self, command, stdin=""):
-        """Run ``vmha COMMAND``, and return the completed process."""
-        python = ["python3", "-c", PRELUDE.format(at_s=self.at_s) + COMMAND]
-        alone = ["unshare", "--mount", "--net", "--uts", "sh", "-ec", ENTER, ROOT]
+    def connect(self, name, site):
+        """Return a node of the other site; its receiver now answers ``site``'s ssh."""
+        peer = UpgradedNode(name, self.root / "peer")
+        peer.at_s = self.at_s = max(peer.at_s, self.at_s)
+        self._peer = peer._entering("/mnt", COMMAND, ["site-receive", site])
+        return peer
+
+    def _entering(self, checkout, program, words):
+        prelude = PRELUDE.format(at_s=self.at_s, peer=self._peer, environ=ENVIRON)
+        alone = ["unshare", "--mount", "--net", "--uts", "sh", "-ec", ENTER, checkout]
+        return [*alone, self.host, "python3", "-c", prelude + program, *words]
+
+    def run(self, command, stdin="", program=COMMAND):
+        """Run ``vmha COMMAND``, or other Python, and return the completed process."""
         return subprocess.run(
-            [*alone, self.host, *python, *shlex.split(command)],
+            self._entering(str(ROOT), program, shlex.split(command)),
             cwd=self.root,
-            env={"PATH": "/usr/sbin:/usr/bin", "PYTHONPATH": "/mnt/tests/path"},
+            env=ENVIRON,
             input=stdin,
             capture_output=True,
             text=True,
