@@ -70,6 +70,7 @@ part mounts; grep -E '^(no )?device |^.(opts|nfsv4):' /proc/self/mountstats
 part unproven; ls /var/lib/vmha/unproven
 part failed-proofs; find /var/lib/vmha/unproven -type f -size +0 -printf '%f\n'
 part packages; dpkg-query -W -f '${db:Status-Status} ${Package}\n' {packages}
+part features; pacemakerd --features | sed -n 's/^ *Supporting v\([0-9.]*\):.*/\1/p'
 part offers; apt-cache show vmha | head -n 1
 part hosts; cat /etc/hosts
 part guests
@@ -133,7 +134,8 @@ class Machine(NamedTuple):
     ``failed_proofs`` are those that it has tried to switch off without success.
     ``locking`` are its shares whose treatment of a dead node's locks vmha knows.
     ``is_remote`` is its intended role. ``remote_key`` is a digest. ``is_controlled``:
-    a cluster is connected to its pacemaker-remoted.
+    a cluster is connected to its pacemaker-remoted. ``features`` is the feature set of
+    its Pacemaker, such as 3.16.1.
     """
 
     name: str
@@ -169,6 +171,7 @@ class Machine(NamedTuple):
     network: interfaces.Network = interfaces.Network()
     remote_key: str = ""
     is_controlled: bool = False
+    features: str = ""
     is_remote: bool = False
 
     @property
@@ -249,6 +252,7 @@ def parse(name: str, text: str, asked_s: float = 0.0, error_s: float = 0.0) -> M
         interfaces.read(parts),
         parts.get("remote-key", ""),
         bool(parts.get("controlled")),
+        parts.get("features", ""),
     )
 
 

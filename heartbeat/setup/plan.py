@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Site", "cluster_of", "is_whole"]  # the terms of a plan
 
-SYSTEMS = ("debian 12", "debian 13")
+SYSTEMS = {"debian 12": "3.16.1", "debian 13": "3.20.0"}
+"""Each with the feature set of the Pacemaker that it would install."""
 WATCHERS = ("GuestWatch", "Mirror", "NodeCapacity", "NodeHealth", "StorageGuard")
 WITNESSED = "a witness needs an even number of nodes: first run vmha setup --no-witness"
 FOREIGN = (
@@ -67,7 +68,35 @@ def obstacles(site: Site, has_packages: bool) -> list[Refusal]:
         *_of_names(site.machines),
         *_of_host_keys(site.machines),
         *_of_members(site._replace(machines=site.members)),
+        *_of_versions(site),
     ]
+
+
+def _of_versions(site: Site) -> Iterator[Refusal]:
+    """Yield a new member whose Pacemaker is older than that of all the others.
+
+    The oldest member is the DC, and it rejects an older one (controld_join_dc.c). In a
+    new cluster that happens when the proof of its fencing has restarted that member.
+    """
+    members = [one for one in site.members if one.system in SYSTEMS]
+    if is_whole(site.machines):
+        return
+    for one in members:
+        others = [other for other in members if other.name != one.name]
+        is_new = one.name in site.newcomers
+        if is_new and others and _features(one) < min(map(_features, others)):
+            yield Refusal(
+                "older-pacemaker",
+                f"{one.name} ({one.system}) has an older Pacemaker than "
+                f"{listed([other.name for other in others])}, which would reject it "
+                f"as a member: upgrade {one.name} first",
+            )
+
+
+def _features(machine: Machine) -> list[int]:
+    """Return the two numbers of the feature set that a DC compares."""
+    text = machine.features or SYSTEMS[machine.system]
+    return [cibs.number(part) for part in text.split(".")[:2]]
 
 
 def _of_members(site: Site) -> Iterator[Refusal]:

@@ -214,3 +214,24 @@ def test_an_old_cluster_file_lets_no_node_leave_or_join(tmp_path: Path) -> None:
         accounts.check_current(
             str(file), joining(member(1), member(2), bare(3)), servers
         )
+
+
+OLD, NEW = {"system": "debian 12"}, {"system": "debian 13"}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "newcomer", "is_refused"),
+    [
+        (NEW, NEW, OLD, True),
+        (OLD, NEW, OLD, False),  # the older member is the DC
+        (OLD, OLD, NEW, False),
+        (NEW, NEW, {**OLD, "is_remote": True}, False),
+        ({"features": "3.19.0"}, {"features": "3.19.0"}, OLD, True),
+        ({"features": "3.19.5"}, {"features": "3.19.5"}, {"features": "3.19.0"}, False),
+    ],
+)
+def test_a_member_that_the_dc_would_reject_does_not_join(
+    first: dict, second: dict, newcomer: dict, is_refused: bool
+) -> None:
+    found = codes(member(1, **first), member(2, **second), bare(3, **newcomer))
+    assert ("older-pacemaker" in found) == is_refused

@@ -172,3 +172,15 @@ def test_what_a_node_lacks_for_a_guest_is_said_once() -> None:
     answer = json.dumps({"missing": missing, "unanswered": unanswered})
     found = ["/srv/web.img is not there", "libvirt is dead"]
     assert list(guest.lacks(answer)) == found
+
+
+def test_the_feature_set_is_taken_from_pacemakerd(tmp_path):
+    tool = tmp_path / "pacemakerd"
+    said = "Pacemaker 2.1.5 (Build: a3f44794f94)\n Supporting v3.16.1: lha remote"
+    tool.write_text(f"#!/bin/sh\necho '{said}'\n")
+    tool.chmod(0o755)
+    (line,) = [one for one in script([]).splitlines() if "part features" in one]
+    words = ["sh", "-c", line.partition(";")[2]]
+    path = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
+    shown = subprocess.run(words, env=path, capture_output=True, text=True, check=True)
+    assert parse("n", f"\n@@features\n{shown.stdout}{SAID}").features == "3.16.1"

@@ -229,3 +229,8 @@ def test_a_controller_on_a_network_of_the_guests_is_told() -> None:
     given = {"node1": "192.0.2.11", "node2": "198.51.100.12", "node3": "ilo3"}
     (note,) = notes.of_controllers(bridged, given)
     assert "node1 (192.0.2.11)" in note
+
+
+def test_a_new_cluster_has_no_member_that_could_not_return() -> None:
+    assert codes(bare(1), bare(2, system="debian 13")) == ["older-pacemaker"]
+    assert codes(member(1), member(2, system="debian 13")) == [], "during an upgrade"
