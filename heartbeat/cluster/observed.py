@@ -7,6 +7,7 @@ one in CIB_file.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
 from html import unescape
 from typing import NamedTuple
@@ -20,8 +21,8 @@ from vmha.agents.health.node.findings import GOOD, PRESSURE, worst
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
-from vmha.heartbeat.cluster import answers
-from vmha.heartbeat.cluster.live import ENVIRONMENT
+from vmha.heartbeat.cluster import answers, dialect
+from vmha.heartbeat.cluster.live import ENVIRONMENT, Cluster
 from vmha.heartbeat.text.times import recorded
 
 CRM_MON = "/usr/sbin/crm_mon"
@@ -146,9 +147,27 @@ class Observed(NamedTuple):
 
 
 def look(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
-    """Ask the cluster; raises Refused, NotInstalled or Unreachable."""
+    """Ask the cluster; raises Refused, NotInstalled or Unreachable.
+
+    A crm_mon that is older than the DC shows all members as offline. It is then asked
+    again with a copy of the CIB that it understands, which has no fencing history.
+    """
     passed = {name: environ[name] for name in ENVIRONMENT if name in environ}
-    result = process.run([CRM_MON, *WORDS], deadline, passed)
+    seen = _ask(deadline, passed)
+    members = seen.members
+    surely_online = [members[seen.dc]] if seen.dc in members else members.values()
+    if any(node.is_online for node in surely_online):
+        return seen
+    cib = Cluster(environ).read(deadline)
+    if not dialect.has_times(cib):
+        return seen
+    with dialect.in_memory(dialect.written(cib)) as copy:
+        path = f"/proc/{os.getpid()}/fd/{copy.fileno()}"
+        return _ask(deadline, {"CIB_file": path})._replace(fencings=seen.fencings)
+
+
+def _ask(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
+    result = process.run([CRM_MON, *WORDS], deadline, environ)
     if "<pacemaker-result" not in result.stdout or result.exit_code != 0:
         raise pacemaker.refusal("crm_mon", result.exit_code, answers.reason(result))
     return parse(result.stdout)

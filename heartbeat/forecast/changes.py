@@ -12,8 +12,8 @@ from lxml import etree
 
 from vmha.agents.cib import INFINITY, Configuration, number
 from vmha.heartbeat.cluster import connections
+from vmha.heartbeat.cluster.dialect import written
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name, size
-from vmha.heartbeat.forecast.scheduler import written
 from vmha.heartbeat.forecast.state import DOWN, disconnect
 from vmha.heartbeat.render.placement import SIZE, STICKINESS
 from vmha.heartbeat.render.scores import STICKINESS as OWN_STICKINESS

@@ -9,9 +9,7 @@ and 3.0.0):
 - It writes the CIB to a file of its own before it reads it again: ``shadow.PID`` in
   CIB_shadow_dir, which stays when it is killed. A CIB holds passwords, so input, that
   file and the answer are memory that ends with the processes (``memfd_create(2)``).
-- It does not look at a CIB of a newer feature set than its own (3.0.0: every node is
-  offline; 2.1.5: an assertion, where it has to write it). What the scheduler makes of a
-  CIB has not changed since 3.0.14, so the copy says that. A newer schema is too new.
+- It may be older than the CIB: see ``cluster.dialect``.
 - glibc walks all small free blocks each time it copies the CIB; without a list of them
   it is faster (ALLOCATION).
 """
@@ -31,6 +29,7 @@ from lxml import etree
 from vmha.agents.protocol.errors import NotInstalled, Refused, Unreachable
 from vmha.agents.protocol.process import PATH, Result
 from vmha.heartbeat.cluster import answers
+from vmha.heartbeat.cluster.dialect import in_memory, require_known_schema, written
 from vmha.heartbeat.cluster.observed import HALVES, PRIMARY, UNDER_WAY
 from vmha.heartbeat.text.durations import duration
 
@@ -43,7 +42,6 @@ if TYPE_CHECKING:
 
     Progress = Callable[[int], None]
     Places = Mapping[str, tuple[str, ...]]
-    Change = tuple[etree._Element, str, str]
 
 COMMAND = (
     *("crm_simulate", "--run", "--output-as=xml"),
@@ -56,8 +54,6 @@ ENVIRONMENT = {
     "GLIBC_TUNABLES": "glibc.malloc.mxfast=0",
 }
 STARTED = ("Started", "Promoted", "Unpromoted", "Master", "Slave")
-SCHEMAS = "/usr/share/pacemaker"
-FEATURES = "3.0.14"
 MEMINFO = "/proc/meminfo"
 BYTES_PER_BYTE = 45
 """Memory of a crm_simulate for each byte of its CIB: 1.5 GB for 45 MB with 2.1.5, and
@@ -109,24 +105,6 @@ class Decision(NamedTuple):
 def decide(cib: etree._Element, deadline: Deadline) -> Decision:
     """Return what Pacemaker does with this CIB; raises as decide_all does."""
     return decide_all([written(cib)], deadline)[0]
-
-
-def written(cib: etree._Element, changes: Iterable[Change] = ()) -> bytes:
-    """Return a CIB as text for decide_all, with some attributes changed in it alone.
-
-    Large clusters are so written once for each failure, and not copied as well.
-    """
-    changed = [*changes, (cib, "crm_feature_set", FEATURES)]
-    before = [(element, key, element.get(key)) for element, key, _ in changed]
-    for element, key, value in changed:
-        element.set(key, value)
-    text = etree.tostring(cib)
-    for element, key, old in before:
-        if old is None:
-            del element.attrib[key]
-        else:
-            element.set(key, old)
-    return text
 
 
 def decide_all(
@@ -182,7 +160,8 @@ class _Run:
 
     def __init__(self, cib: bytes) -> None:
         self._text = cib
-        self._cib, self._answer, self._errors = _memory(cib), _memory(), _memory()
+        self._cib = in_memory(cib)
+        self._answer, self._errors = in_memory(), in_memory()
         # A core dump would hold the CIB.
         _, most = resource.getrlimit(resource.RLIMIT_CORE)
         resource.setrlimit(resource.RLIMIT_CORE, (0, most))
@@ -218,7 +197,9 @@ class _Run:
         code = self._child.wait()
         answer = _text(self._answer)
         if code != 0:
-            raise _refusal(self._text, Result(code, answer, _text(self._errors)))
+            require_known_schema(answers.document(self._text))
+            why = answers.reason(Result(code, answer, _text(self._errors)))
+            raise Refused(f"crm_simulate does not accept the configuration: {why}")
         return read(answer)
 
     def end(self) -> None:
@@ -231,26 +212,6 @@ class _Run:
     def _close(self) -> None:
         for file in (self._cib, self._answer, self._errors):
             file.close()
-
-
-def _refusal(cib: bytes, result: Result) -> Refused:
-    schema = answers.document(cib).get("validate-with")
-    if os.path.isdir(SCHEMAS) and not os.path.exists(f"{SCHEMAS}/{schema}.rng"):
-        return Refused(
-            f"the configuration is from a newer Pacemaker (schema {schema}) than the "
-            "crm_simulate of this machine: run vmha on a node of that cluster"
-        )
-    why = answers.reason(result)
-    return Refused(f"crm_simulate does not accept the configuration: {why}")
-
-
-def _memory(content: bytes = b"") -> BinaryIO:
-    """Return a file that has no name and no place on a disk."""
-    file = os.fdopen(os.memfd_create("vmha"), "w+b")
-    file.write(content)
-    file.flush()
-    file.seek(0)
-    return file
 
 
 def _text(file: BinaryIO) -> str:

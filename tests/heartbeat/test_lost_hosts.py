@@ -12,9 +12,10 @@ from lab.clusters.commanded import Vmha
 from lab.clusters.examples import deadline
 from lxml import etree
 
+from vmha.heartbeat.cluster import dialect
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.doctor.cib import Cib
-from vmha.heartbeat.forecast import changes, reasons, scheduler
+from vmha.heartbeat.forecast import changes, reasons
 from vmha.heartbeat.forecast.failures import Forecast
 
 SAVED = Path(__file__).resolve().parents[1] / "data/forecast/remote-hosts.xml"
@@ -81,7 +82,7 @@ def test_a_loss_that_the_scheduler_misses_is_no_all_clear(monkeypatch, name):
     cluster = Forecast(cib, Quorum(two_node=True), deadline())
     guest = min(cluster.guests)
     host = cluster.now.where(guest)
-    monkeypatch.setattr(changes, "lose", lambda cib, *_: scheduler.written(cib))
+    monkeypatch.setattr(changes, "lose", lambda cib, *_: dialect.written(cib))
     plan = cluster.plan(1)
     assert plan.tolerates == 0
     assert host in plan.unknown
