@@ -14,41 +14,71 @@ from vmha.agents.protocol.errors import AgentError, Refused
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.cib import Configuration
+    from vmha.agents.vm.presence.claims import Claims
+    from vmha.agents.vm.presence.identity import Identity
 
 STORED_CIB = "/var/lib/pacemaker/cib/cib.xml"
 SITES = "/etc/vmha/sites"
 
 
-def require(cib: Configuration, guest: str) -> None:
-    """Raise Refused for a guest of the other site, or one without its ticket."""
-    text = cib.options.get(tickets.PROPERTY + guest)
-    if text is None:
+def require(cib: Configuration, guest: str, uuid: str = "") -> None:
+    """Raise Refused for a guest of the other site, or one without its ticket.
+
+    A guest is its UUID, so the record of another name counts if it has this ``uuid``.
+    """
+    for name, text in cib.options.items():
+        owned = name.removeprefix(tickets.PROPERTY)
+        if owned == name:
+            continue
+        if owned == guest:
+            _require_record(cib, owned, text, f"{guest} is not started")
+        elif uuid and uuid in text:  # also in a record that is damaged otherwise
+            refusal = f"{guest} has the UUID of {owned}, and is not started"
+            _require_record(cib, owned, text, refusal)
+
+
+def require_defined(ours: Claims, guest: Identity, uuid: str) -> None:
+    """Do as ``require`` for a guest whose UUID only libvirt has named."""
+    if guest.uuid or not uuid:
         return
+    try:
+        cib = ours.configuration()
+    except AgentError as error:
+        refuse_unknown(ours.resource, error, uuid)
+    else:
+        require(cib, ours.resource, uuid)
+
+
+def _require_record(cib: Configuration, owned: str, text: str, refusal: str) -> None:
     from vmha.agents.protocol.formats import KEY, Format
 
-    form, where = Format("ownership"), f"the property {tickets.PROPERTY}{guest}"
+    form, where = Format("ownership"), f"the property {tickets.PROPERTY}{owned}"
     record = form.parse(text, where)
     if not isinstance(record, dict) or not (record.get("site") and record.get("peer")):
         raise form.damaged(where, "it names no site")
     form.check(record.get(KEY), where)
     if record["site"] == record["peer"]:
-        raise Refused(f"{guest} is not started: site {record['site']} owns it")
-    needed = {tickets.TICKET + guest, str(record.get("lease") or "")} - {""}
+        raise Refused(f"{refusal}: site {record['site']} owns it")
+    needed = {tickets.TICKET + owned, str(record.get("lease") or "")} - {""}
     if not needed <= tickets.granted(cib):
         raise Refused(
-            f"{guest} is not started: site {record['peer']} may have taken it over; "
-            f"run vmha site resume {guest}"
+            f"{refusal}: site {record['peer']} may have taken it over; "
+            f"run vmha site resume {owned}"
         )
 
 
-def refuse_unknown(guest: str, error: AgentError) -> None:
+def refuse_unknown(guest: str, error: AgentError, uuid: str = "") -> None:
     """Raise Refused if a guest may have an owner, although the CIB cannot be read.
 
     A remote host has no CIB on disk: if it is paired, any guest may have one.
     """
     try:
         with open(STORED_CIB, "rb") as file:
-            may_have_owner = f'"{tickets.PROPERTY}{guest}"'.encode() in file.read()
+            stored = file.read().decode(errors="replace")
+        marks = [f'"{tickets.PROPERTY}{guest}"']
+        if uuid:
+            marks.append(f"&quot;uuid&quot;:&quot;{uuid}")
+        may_have_owner = any(mark in stored for mark in marks)
     except OSError:
         may_have_owner = os.path.isdir(SITES) and bool(os.listdir(SITES))
     if may_have_owner:

@@ -83,6 +83,7 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
         if seen.connection:
             leftovers.notice(operation, seen.connection, guest, host_name())
         return Outcome(exitcodes.OK, f"{guest} runs on {host_name()} already: {seen}")
+    ownership.require_defined(ours, guest, seen.sight.uuid)
     leftovers.before_start(operation, _connection_of(seen), guest, host_name())
     outside = () if is_shared else ours.unconcerned()  # a sharer may have any group
     peers = Peers(operation, store, guest, seen.sight.uuid, outside)
@@ -183,10 +184,10 @@ def _refuse_anothers(operation: Operation, ours: Claims, guest: Identity) -> boo
                 f"{guest} is not started: its guest cluster has fenced it, and whether "
                 f"that still holds is unknown: {error}"
             ) from error
-        ownership.refuse_unknown(ours.resource, error)
+        ownership.refuse_unknown(ours.resource, error, guest.uuid)
         operation.log.warning(f"other resources may have the same definition: {error}")
         return False
-    ownership.require(ours.configuration(), ours.resource)
+    ownership.require(ours.configuration(), ours.resource, guest.uuid)
     _refuse_exchange(ours, guest)
     if guest_clusters.hold(ours.configuration(), ours.resource):
         # Pacemaker has ordered this start before the fencing.

@@ -1,11 +1,16 @@
 """What speaks against a change of the cluster: guests down, fencing, too few losses.
 
 Called by ``proposal``, with forecasts of the cluster as it would be and as it is. Each
-objection is a sentence, and --force overrules them all.
+objection is a sentence, and --force overrules all but those of ``replicated_twins``.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from vmha.agents.cib import GUEST_AGENTS
+from vmha.agents.protocol.errors import AgentError
+from vmha.agents.vm.presence import identity
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.render import mirror
@@ -16,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from vmha.agents.cib import Configuration
+    from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.forecast.failures import Forecast, Progress
 
 
@@ -39,6 +45,41 @@ def stopped(live: Configuration, then: Forecast) -> Iterator[str]:
             yield f"guest {name} runs now and would be stopped{cause}"
         elif name not in live.primitives:
             yield f"guest {name} would not be started{why.get(name, '')}".rstrip(".")
+
+
+def replicated_twins(
+    live: Configuration, then: Configuration, deadline: Deadline
+) -> Iterator[tuple[str, str]]:
+    """Yield each resource that would get a replicated guest of another name, and why.
+
+    No ticket would hold that resource. If its definition cannot be read here, the agent
+    still refuses the start.
+    """
+    records = {
+        g: r for g in ownership.guests(live) if (r := ownership.readable(live, g))
+    }
+    if not records:
+        return
+    for name in then.of_agents(GUEST_AGENTS):
+        source, uuid = _source(then, name), ""
+        if not source or source == _source(live, name):
+            continue
+        with suppress(AgentError):
+            uuid = identity.of_source(source, "", deadline).uuid
+        for guest, record in records.items():
+            is_same = source == _source(live, guest) or (uuid and uuid == record.uuid)
+            if is_same and guest != name:
+                why = (
+                    f"{name} is the same guest as {guest}, which site {record.site} "
+                    f"owns, and could run at both sites: keep the name {guest}, or end "
+                    f"its replication first (vmha site forget {guest})"
+                )
+                yield name, why
+
+
+def _source(cib: Configuration, guest: str) -> str:
+    parameters = cib.parameters(guest) or {}
+    return parameters.get("config") or parameters.get("domain", "")
 
 
 def unmirrored(live: Configuration, then: Configuration) -> Iterator[str]:

@@ -155,7 +155,7 @@ def propose(
         live,
         raised(to_be.cib),
         found,
-        (*to_be.conflicts, *_unsafe(now, then)),
+        (*to_be.conflicts, *_unsafe(now, then, deadline)),
         kept,
         _of_guests(now, then),
         tuple(reasons),
@@ -176,16 +176,19 @@ def proposed(
     progress("asking Pacemaker's scheduler")
     expected = state.in_sync(after, new_mirrors)
     now, then = (Forecast(cib, Quorum(), deadline) for cib in (live, expected))
-    unseen = tuple(_unsafe(now, then))
+    unseen = tuple(_unsafe(now, then, deadline))
     return Proposal(live, raised(after), found, unseen, (), _of_guests(now, then), ())
 
 
-def _unsafe(now: Forecast, then: Forecast) -> list[Conflict]:
+def _unsafe(now: Forecast, then: Forecast, deadline: Deadline) -> list[Conflict]:
     """Return the changes after which a guest could run twice."""
-    switched = lockstep.unstopped(now.cib, then.cib)
+    unsafe = [
+        *lockstep.unstopped(now.cib, then.cib),
+        *objections.replicated_twins(now.cib, then.cib, deadline),
+    ]
     return [
         *host_groups.conflicts(now, then.cib),
-        *(Conflict(f"resource {name}", sentence) for name, sentence in switched),
+        *(Conflict(f"resource {name}", sentence) for name, sentence in unsafe),
     ]
 
 

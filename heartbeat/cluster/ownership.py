@@ -21,6 +21,8 @@ from vmha.heartbeat.text.record import Record
 
 CONFIRM = "--confirm-off"
 HOSTS = "vmha-hosts-of-"
+LEASE, HEARD = "vmha-lease-", "vmha-heard-"
+"""With a site's name: booth's ticket, and the ticket of its answer (``leases``)."""
 
 
 class Ownership(NamedTuple):
@@ -30,7 +32,8 @@ class Ownership(NamedTuple):
     ``is_contested``: the peer owns it too. ``is_claimed``: a failover to this site has
     begun. ``has_unsent``: the images here have changes that the peer never got.
     ``lease`` is the booth ticket without which the owner stops the guest, within
-    ``stop_s``; 0 if that is not certain.
+    ``stop_s``; 0 if that is not certain. A site that gives a guest up keeps its own
+    lease in the record while the peer may rely on it. ``uuid`` is "" until it is known.
     """
 
     site: str
@@ -42,11 +45,17 @@ class Ownership(NamedTuple):
     has_unsent: bool = False
     lease: str = ""
     stop_s: int = 0
+    uuid: str = ""
 
     @property
     def is_ours(self) -> bool:
         """Whether the site that stores this record is the owner."""
         return self.site != self.peer
+
+    @property
+    def own_lease(self) -> str:
+        """The lease, if it is that of the site that stores this record."""
+        return "" if self.lease == LEASE + self.peer else self.lease
 
 
 class Holding(NamedTuple):
@@ -57,11 +66,15 @@ class Holding(NamedTuple):
 
 
 class Standing(NamedTuple):
-    """What a site answers to its peer: its records, and the guests that may run."""
+    """What a site answers to its peer: its records, and the guests that may run.
+
+    ``unproven`` says of those that are not seen running why they may run all the same.
+    """
 
     guests: Mapping[str, Ownership]
     active: tuple[str, ...]
     hosts: tuple[str, ...] = ()
+    unproven: Mapping[str, str] = {}
 
 
 FORMAT = Record("ownership", Ownership, remedy="see docs/site-ownership.md")
@@ -85,7 +98,8 @@ def read(cib: Configuration) -> dict[str, Ownership]:
     return {guest: record for guest in guests(cib) if (record := of(cib, guest))}
 
 
-def _readable(cib: Configuration, guest: str) -> Ownership | None:
+def readable(cib: Configuration, guest: str) -> Ownership | None:
+    """Return a guest's record, None also for a damaged one."""
     try:
         return of(cib, guest)
     except BadRecord:
@@ -94,7 +108,7 @@ def _readable(cib: Configuration, guest: str) -> Ownership | None:
 
 def is_away(cib: Configuration, guest: str) -> bool:
     """Return whether the other site owns a guest, so that it is meant to be stopped."""
-    record = _readable(cib, guest)
+    record = readable(cib, guest)
     return bool(record and not record.is_ours and not record.is_claimed)
 
 
@@ -156,6 +170,13 @@ def with_hosts(live: etree._Element, site: str, hosts: Sequence[str]) -> etree._
     return cib
 
 
+def with_ticket(live: etree._Element, ticket: str) -> etree._Element:
+    """Return the CIB in which a ticket is granted."""
+    cib = copy.deepcopy(live)
+    _grant(cib, ticket)
+    return cib
+
+
 def contest(guest: str, record: Ownership) -> str:
     """Say that both sites own a guest, and the way out."""
     return (
@@ -167,11 +188,13 @@ def contest(guest: str, record: Ownership) -> str:
 
 def problem(cib: Configuration, guest: str, is_running: bool) -> str:
     """Say what is wrong with a guest's ownership; else ""."""
-    record = _readable(cib, guest)
+    record = readable(cib, guest)
     if record and record.is_contested:
         return contest(guest, record)
     if record and is_away(cib, guest):
-        return f"it still runs here although site {record.peer} owns it" * is_running
+        if is_running:
+            return f"it still runs here although site {record.peer} owns it"
+        return ""
     return why_held(cib, guest)
 
 
@@ -195,7 +218,7 @@ def assume_granted(cib: etree._Element) -> None:
     """Give a made-up status the tickets of this site's guests."""
     known = Configuration(cib)
     for guest in guests(known):
-        if (record := _readable(known, guest)) and record.is_ours:
+        if (record := readable(known, guest)) and record.is_ours:
             for ticket in filter(None, (TICKET + guest, record.lease)):
                 _grant(cib, ticket)
 
@@ -224,7 +247,7 @@ def enforce(cib: etree._Element) -> None:
     for guest in guests(known):
         if guest in known.primitives:
             wanted[f"{ID}ticket-{guest}"] = (guest, TICKET + guest)
-            record = _readable(known, guest)
+            record = readable(known, guest)
             if record and record.is_ours and record.lease:
                 wanted[f"{ID}lease-{guest}"] = (guest, record.lease)
     for constraint in cib.findall("configuration/constraints/rsc_ticket"):

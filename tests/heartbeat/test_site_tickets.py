@@ -12,7 +12,9 @@ from vmha.agents.cib import excerpt
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import ownership as agent
 from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.backup.replica import takeover
 from vmha.heartbeat.backup.replica.owners import Owners
+from vmha.heartbeat.cluster.ownership import Ownership
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.forecast import scheduler, state
 from vmha.heartbeat.guests.resize.plan import place
@@ -29,6 +31,9 @@ NODES = "".join(
 """
     for n in (1, 2, 3)
 )
+UUID = "11111111-2222-3333-4444-555555555555"
+DOMAIN = f"""<domain type='kvm'><name>{{}}</name><uuid>{UUID}</uuid>
+<memory unit='MiB'>512</memory><vcpu>1</vcpu><os><type>hvm</type></os></domain>"""
 REPLICA = ", replica: {site: south}"
 GUEST = f"  db1: {{domain: db1, cpu: 1, memory_mib: 512{REPLICA}}}\n"
 FILE = f"""\
@@ -137,3 +142,63 @@ def test_controllers_are_imported_and_checked(vmha):
         vmha.file.write_text(FILE.replace(line, wrong))
         assert vmha.on_file("render") == 2
         assert why in vmha.said
+
+
+@pytest.fixture
+def configured(vmha, tmp_path):
+    """db1 has a file as its definition, and its record has the UUID."""
+    for name in ("db1", "copy"):
+        (tmp_path / f"{name}.xml").write_text(DOMAIN.format(name))
+    vmha.edit("domain: db1", f"config: {tmp_path}/db1.xml")
+    assert vmha.on_file("apply", "--yes", "--force") == 0, vmha.said
+    vmha.owners.sending("db1")
+    runs(vmha)
+    return vmha
+
+
+@pytest.mark.parametrize("is_away", [False, True])
+def test_a_replicated_guest_keeps_its_name(vmha, is_away):
+    if is_away:
+        vmha.owners.give_up("db1")
+    vmha.edit("  db1:", "  database:")
+    assert vmha.on_file("apply", "--yes", "--remove", "--force") == 1
+    assert "database is the same guest as db1" in vmha.said
+    assert "database" not in vmha.owners.cib().primitives
+
+
+def test_no_other_name_and_no_other_file_gets_a_guest_of_the_other_site(configured):
+    vmha = configured
+    vmha.owners.give_up("db1")
+    vmha.edit("  db1:", "  database:")
+    vmha.edit("db1.xml", "copy.xml")
+    assert vmha.on_file("apply", "--yes", "--remove", "--force") == 1
+    assert "database is the same guest as db1" in vmha.said
+
+
+def test_the_agent_on_a_remote_host_knows_a_guest_by_its_uuid(configured):
+    def query(words):
+        environ = configured.context.environ
+        return run(["cibadmin", "-Q", *words], 60, environ=environ).stdout
+
+    agent.require(excerpt.read(query, "web1", "web1"), "web1", UUID)
+    configured.owners.give_up("db1")
+    cib = excerpt.read(query, "web1", "web1")
+    agent.require(cib, "web1", UUID.replace("1", "9"))
+    with pytest.raises(Refused, match="web1 has the UUID of db1"):
+        agent.require(cib, "web1", UUID)
+
+
+def test_a_record_without_a_uuid_gets_that_of_its_resource(configured):
+    old = '{"site":"south","epoch":3,"peer":"south"}'
+    words = ["crm_attribute", "-n", "vmha-owner-db1", "-v", old]
+    run(words, 60, environ=configured.context.environ)
+    configured.owners.with_uuids()
+    assert configured.owners.get("db1") == Ownership("south", 3, "south", uuid=UUID)
+
+
+def test_a_guest_that_was_given_up_may_still_run_on_an_unclean_node(vmha):
+    runs(vmha)
+    vmha.owners.give_up("db1")
+    assert takeover.of_answer(vmha.owners.standing(), "north", "db1").is_proven
+    vmha.context.cluster.delete(["//node_state[@uname='n2']"], deadline())
+    assert not takeover.of_answer(vmha.owners.standing(), "north", "db1").is_proven

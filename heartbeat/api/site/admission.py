@@ -6,13 +6,13 @@ needs no cluster file. It stays after a failback, stopped by its ticket.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.add import SSH
 from vmha.heartbeat.api.lifecycle import FORCE, FORECAST_S, why_down
@@ -83,6 +83,47 @@ def ask_hosts(context: Context, hosts: Hosts, incoming: Incoming, xml: str) -> N
         incoming.refuse("cannot-run", "; ".join(texts), FORCE)
     else:
         incoming.warnings += texts
+
+
+def guest_cluster(cib: Configuration, guest: str) -> tuple[str, list[str]]:
+    """Return the guest cluster that a guest has at this site, and its other guests."""
+    for name, members in guest_clusters.groups(cib).items():
+        if guest in members:
+            return name, [member for member in members if member != guest]
+    return "", []
+
+
+def split(name: str, elsewhere: Collection[str]) -> list[str]:
+    """Return the warning for a guest whose partners will be at the other site."""
+    if not elsewhere:
+        return []
+    return [
+        f"this splits the guest cluster {name}: it and {', '.join(sorted(elsewhere))} "
+        "will be at different sites, and cannot fence each other"
+    ]
+
+
+def keyless(name: str, site: str) -> str:
+    """Return the warning for a guest that leaves the site of its guest cluster."""
+    return (
+        f"it arrives at {site} without the guest cluster {name} and its key, so no "
+        "guest can fence it there"
+    )
+
+
+def warn_of_guest_clusters(
+    cib: Configuration, paired: Pairing, arriving: Sequence[Incoming]
+) -> None:
+    """Add what guest clusters lose. At home, a guest's own resource names its group."""
+    here = {g for g, record in ownership.read(cib).items() if record.is_ours}
+    here |= {*cib.primitives} - {*ownership.guests(cib)}
+    here |= {incoming.guest for incoming in arriving}
+    for incoming in arriving:
+        name, partners = guest_cluster(cib, incoming.guest)
+        if not name and incoming.entry.guest_cluster:
+            name, partners = incoming.entry.guest_cluster, [*incoming.entry.partners]
+            incoming.warnings.append(keyless(name, paired.own))
+        incoming.warnings += split(name, {*partners} - here)
 
 
 def forecast(

@@ -155,6 +155,10 @@ class SiteFailover(Operation[FailoverPlan, Report]):
             incoming.warnings += [p.text for p in incoming.problems if p.can_force]
             incoming.problems = [p for p in incoming.problems if not p.can_force]
         refusals += dict.fromkeys(self._prove(context, paired, guests))
+        arriving = _arriving(guests)
+        admission.warn_of_guest_clusters(
+            Owners(context, paired).cib(), paired, arriving
+        )
         plan = FailoverPlan(paired, guests)
         facts = REPORT.as_json(_report(plan, refusals))
         if not (ready := [i for i in guests if not i.problems]):
@@ -270,6 +274,13 @@ class SiteFailover(Operation[FailoverPlan, Report]):
                     incoming.refuse("replica", error)
                     del epochs[incoming.guest]  # so it is not taken
                     owners.give_up(incoming.guest)
+
+
+def _arriving(guests: Sequence[Incoming]) -> list[Incoming]:
+    """A move asks for the plan while its site still owns all the guests."""
+    away = [i for i in guests if not i.is_ours]
+    fit = [i for i in away if all(problem.code == ALIVE for problem in i.problems)]
+    return [i for i in fit if not i.problems] or fit
 
 
 def _bootable(

@@ -13,17 +13,17 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, stopped
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.lifecycle import FORCE, StopGuest
-from vmha.heartbeat.api.site import failover, send
+from vmha.heartbeat.api.site import admission, failover, send
 from vmha.heartbeat.api.site.failover import GuestReport, Problem, Report
 from vmha.heartbeat.backup.downtime import STOPS_S, Downtime
 from vmha.heartbeat.backup.replica import arrival, departure, entry
 from vmha.heartbeat.backup.replica.line import destination
-from vmha.heartbeat.backup.replica.owners import Owners
+from vmha.heartbeat.backup.replica.owners import RUNNING, Owners
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.remote import Nodes
@@ -80,6 +80,28 @@ def _is_moving(cib: Configuration, guest: str) -> bool:
     return marks.is_moving(meta)
 
 
+def _unknown_host(cib: Configuration, guest: str) -> str:
+    """Say why a stop would not prove the guest stopped; else ""."""
+    for host, reason in stopped.unproven_hosts(cib, guest).items():
+        if reason not in RUNNING:
+            return f"{guest} may also run on {host}: {reason}; see vmha status"
+    return ""
+
+
+def _of_guest_clusters(cib: Configuration, plan: MovePlan) -> Iterator[str]:
+    """The other site warns too, unless it cannot be asked or has an older vmha."""
+    for guest in plan.leaving:
+        name, partners = admission.guest_cluster(cib, guest)
+        if name:
+            yield f"{guest}: {admission.keyless(name, plan.paired.site)}"
+        staying = [
+            g
+            for g in partners
+            if g not in plan.leaving and not ownership.is_away(cib, g)
+        ]
+        yield from (f"{guest}: {text}" for text in admission.split(name, staying))
+
+
 @dataclass
 class SiteMove(Operation[MovePlan, MoveResult]):
     """The guest's mark and its ownership are the journal: repeat it after a kill."""
@@ -97,6 +119,9 @@ class SiteMove(Operation[MovePlan, MoveResult]):
         site, refusals = plan.paired.site, list(self._against_stop(context, plan))
         if plan.leaving and all(refusal.can_force for refusal in refusals):
             refusals += self._against_start(context, plan)
+        cib = Owners(context, plan.paired).cib()
+        warnings = [*plan.warnings, *_of_guest_clusters(cib, plan)]
+        plan = plan._replace(warnings=list(dict.fromkeys(warnings)))
         names = ", ".join([*plan.gone, *plan.leaving])
         return Plan(
             plan,
@@ -155,6 +180,8 @@ class SiteMove(Operation[MovePlan, MoveResult]):
         for guest in plan.leaving:
             if why := ownership.problem(cib, guest, False):
                 yield Refusal("ownership", f"{guest}: {why}")
+            elif why := _unknown_host(cib, guest):
+                yield Refusal("unproven-host", why)
             elif not (plan.paired.is_single or _is_moving(cib, guest)):
                 yield from StopGuest(guest).plan(context).refusals
 
@@ -247,6 +274,10 @@ def _hand_over(context: Context, paired: Pairing, guests: Sequence[str]) -> int:
                 limit_s = round(STOPS_S / 4)
                 owners.run(virsh.stop(SYSTEM, running[guest], limit_s), STOPS_S)
         sent_bytes = sum(_send(context, guest, True) for guest in guests)
+        cib = owners.cib()
+        for guest in guests:
+            if why := stopped.why_unproven(cib, guest):
+                raise Refused(f"nothing was handed over: {why}")
         with uninterrupted(with_children=True):
             for guest in guests:
                 departure.hand_over(context, paired, guest)

@@ -155,6 +155,8 @@ class ResumeSite(Operation[Steps, Result]):
             elif proof.is_proven and ownership.lacks_lease(cib, record):
                 why = f"booth has not granted {record.lease}"
                 steps[guest] = GuestStep(guest, peer, TAKE, why)
+            elif guest in standing.unproven:
+                context.notice(f"warning: {proof.text}")
         return list(steps.values())
 
     def _unproven(self, peer: str, proof: takeover.Proof) -> Refusal:

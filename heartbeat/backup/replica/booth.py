@@ -15,11 +15,11 @@ from pathlib import Path
 from vmha.agents.cib import Configuration, is_false, is_true, number, tickets, times
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import answers
+from vmha.heartbeat.cluster import answers, ownership
 from vmha.heartbeat.operation.context import Context
 
 CONFIG = "/etc/booth/vmha.conf"
-PREFIX = "vmha-lease-"
+PREFIX = ownership.LEASE
 STOPS_S, FENCES_S = 20, 60  # Pacemaker's defaults
 NOTICES_S = 60
 _SETTING = re.compile(r'^\s*([\w-]+)\s*=\s*"?([^"#\s]*)', re.MULTILINE)

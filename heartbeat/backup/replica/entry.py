@@ -18,7 +18,10 @@ _HARMLESS = re.compile(
 
 
 class Entry(NamedTuple):
-    """``networks`` has the receiver's name for each of the sender's."""
+    """``networks`` has the receiver's name for each of the sender's.
+
+    ``partners`` are the other guests of its ``guest_cluster``.
+    """
 
     parameters: Mapping[str, str] = {}
     cpu: int = 0
@@ -31,6 +34,8 @@ class Entry(NamedTuple):
     rpo_s: int = 0
     networks: Mapping[str, str] = {}
     has_backups: bool = False
+    guest_cluster: str = ""
+    partners: tuple[str, ...] = ()
 
     def guest(self, name: str) -> Guest:
         """Return the guest, as yet without a definition."""

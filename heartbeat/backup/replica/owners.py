@@ -10,15 +10,18 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration, is_false, tickets
+from vmha.agents.cib import Configuration, is_false, stopped, tickets
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import process
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.replica import agreement
 from vmha.heartbeat.cluster import answers, locks, ownership
 from vmha.heartbeat.cluster.observed import Observed
@@ -30,6 +33,8 @@ from vmha.heartbeat.text.record import Record
 
 FILE = "owners.json"
 NAME = re.compile(r"[^\W\d][\w.-]{0,200}")
+RUNNING = frozenset({stopped.ACTIVE, stopped.BUSY})
+"""The reasons for which a guest is seen on a host; with others, the host is unknown."""
 
 
 class ServerOwners(NamedTuple):
@@ -69,10 +74,16 @@ class Owners:
         records = self.all(cib)
         if self._paired.is_single:
             return Standing(records, tuple(self.domains()), (self._site,))
-        states, granted = self._quorate(cib).resources, tickets.granted(cib)
-        busy = {name for name, state in states.items() if state.nodes or state.pending}
-        active = (g for g in records if g in busy or tickets.TICKET + g in granted)
-        return Standing(records, tuple(active), tuple(sorted(cib.hosts)))
+        self._quorate(cib)
+        granted, active, unproven = tickets.granted(cib), [], {}
+        for guest in records:
+            if tickets.TICKET + guest in granted:
+                active.append(guest)
+            elif reasons := {*stopped.unproven_hosts(cib, guest).values()}:
+                active.append(guest)
+                if not reasons & RUNNING:
+                    unproven[guest] = stopped.why_unproven(cib, guest)
+        return Standing(records, tuple(active), tuple(sorted(cib.hosts)), unproven)
 
     def domains(self) -> dict[str, str]:
         """Return the UUID of each guest that runs on this single server."""
@@ -92,20 +103,49 @@ class Owners:
 
     def sending(self, guest: str) -> int:
         """Return the epoch for a cycle. The first one makes this site the owner."""
-        first = Holding(Ownership(self._site, 1, self._peer), True)
-        cib = self.change([guest], lambda _, held: held if held.record else first)
+        first = Ownership(self._site, 1, self._peer)
+        uuid = self._uuid(self.cib(), guest)
+
+        def owned(_: str, held: Holding) -> Holding:
+            record = held.record or first
+            if uuid and record.is_ours:  # the guest may have been created anew
+                record = record._replace(uuid=uuid)
+            return Holding(record, held.is_granted or not held.record)
+
+        cib = self.change([guest], owned)
         record = self.all(cib)[guest]
         if why := ownership.why_held(cib, guest):
             raise Refused(f"{guest} is not sent: {why}")
         return record.epoch
 
-    def admit(self, guest: str, epoch: int) -> None:
+    def with_uuids(self) -> Configuration:
+        """Return the CIB, after the records of an older vmha have got their UUIDs."""
+        cib = self.cib()
+        lacking = [guest for guest, record in self.all(cib).items() if not record.uuid]
+        uuids = {guest: uuid for guest in lacking if (uuid := self._uuid(cib, guest))}
+
+        def completed(guest: str, held: Holding) -> Holding:
+            if held.record is None or held.record.uuid:
+                return held
+            return held._replace(record=held.record._replace(uuid=uuids[guest]))
+
+        return self.change(uuids, completed) if uuids else cib
+
+    def _uuid(self, cib: Configuration, guest: str) -> str:
+        """Return the UUID of a guest's resource, "" if this node cannot read it."""
+        with suppress(AgentError):
+            if parameters := cib.parameters(guest):
+                return declared_uuid(definition_of(guest, parameters))
+        return ""
+
+    def admit(self, guest: str, epoch: int, uuid: str = "") -> None:
         """Raise Refused unless the peer may write a guest's replica; note its epoch."""
         cib = self.cib()
         if self._paired.is_single:  # a replica on which a guest runs refuses by itself
-            is_active = False
+            unproven = ""
         else:
-            is_active = bool(self._quorate(cib).where(guest))
+            self._quorate(cib)
+            unproven = stopped.why_unproven(cib, guest)
 
         def noted(_: str, held: Holding) -> Holding:
             record = held.record or Ownership(self._peer, 1, self._peer)
@@ -115,16 +155,14 @@ class Owners:
                 "owns that guest": record.is_ours,
                 "is taking that guest over": record.is_claimed,
                 f"knows epoch {record.epoch}, not {epoch}": record.epoch > epoch,
-                "has not stopped that guest yet": is_active,
+                f"has not stopped that guest yet ({unproven})": bool(unproven),
                 "has yet to keep the changes that it never sent": record.has_unsent,
             }
-            for why in filter(objections.get, objections):
+            if why := next(filter(objections.get, objections), ""):
                 raise Refused(
                     f"site {self._site} takes no replica of {guest}: it {why}"
                 )
-            if epoch > record.epoch:  # a person may have resumed it without its lease
-                record = record._replace(epoch=epoch, lease="", stop_s=0)
-            return held._replace(record=record)
+            return held._replace(record=agreement.admitted(record, epoch, uuid))
 
         self.change([guest], noted)
 

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from vmha.agents.cib import Configuration, tickets
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.heartbeat.backup.replica import agreement, booth, takeover
+from vmha.heartbeat.backup.replica import agreement, booth, leases, takeover
 from vmha.heartbeat.backup.replica.owners import NAME, Owners, lacks_quorum
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, Standing
@@ -39,7 +39,10 @@ def drop_stale_tickets(context: Context, paired: Pairing, cib: Configuration) ->
             n.name for n in state.nodes.values() if n.is_online and not n.is_unclean
         }
         stale |= {guest for guest in records if state.where(guest) not in here}
-    names = {tickets.TICKET + guest for guest in stale} & tickets.granted(cib)
+    names = {tickets.TICKET + guest for guest in stale}
+    if lacks_quorum(cib):
+        names.add(ownership.HEARD + paired.site)
+    names &= tickets.granted(cib)
     if names:
         paths = [f"/cib/{tickets.STATES}[@id='{name}']" for name in sorted(names)]
         context.cluster.delete(paths, context.deadline())
@@ -48,34 +51,38 @@ def drop_stale_tickets(context: Context, paired: Pairing, cib: Configuration) ->
 def agree(context: Context, paired: Pairing) -> None:
     """Bring records and tickets in line with the peer's answer; raises AgentError."""
     owners = Owners(context, paired)
-    cib = owners.cib()
+    cib = owners.with_uuids()
     before = owners.all(cib)
     # The lease is read first: an answer from before its return proves nothing.
     has_booth = not paired.is_single and bool(booth.settings(paired.own))
     has_lease = has_booth and booth.holds(context, cib, paired.own)
     standing = takeover.ask(paired, cib)
-    new = _newcomers(cib, paired, standing)
+    sent = {g for g, how in replica.replicated(cib).items() if how.site == paired.site}
+    new = _newcomers(cib, paired, standing, sent)
 
     def decided(guest: str, held: Holding) -> Holding:
         if held.record != before.get(guest):  # the answer is older than that change
             return held
         theirs, is_active = standing.guests.get(guest), guest in standing.active
-        record, is_granted = agreement.agreed(new.get(guest, held), theirs, is_active)
+        record, is_granted = agreement.agreed(
+            new.get(guest, held), theirs, is_active, guest in standing.unproven
+        )
         if record and record.is_ours and guest in cib.primitives:
-            if has_lease:
-                stop_s = booth.stops_within_s(cib, guest)
-                record = record._replace(lease=booth.PREFIX + paired.own, stop_s=stop_s)
-            elif not has_booth:
-                record = record._replace(lease="", stop_s=0)
-            elif record.lease:
+            if has_lease and guest in sent:
+                record = agreement.leased(record, booth.stops_within_s(cib, guest))
+            elif not (has_booth and guest in sent):
+                record = agreement.withdrawn(record, theirs)
+            if record.lease and not has_lease:
                 is_granted = held.is_granted
         return Holding(record, is_granted)
 
     after = owners.change([*before, *new], decided)
     if paired.is_single:
         stop_lost(owners)
-    elif ownership.hosts_of(after, paired.site) != standing.hosts:
-        owners.note_hosts(standing.hosts)
+    else:
+        leases.note_answer(context, after, paired.site, standing)
+        if ownership.hosts_of(after, paired.site) != standing.hosts:
+            owners.note_hosts(standing.hosts)
     needed_s = max(
         (r.stop_s for r in owners.all(after).values() if r.is_ours), default=0
     )
@@ -88,14 +95,13 @@ def agree(context: Context, paired: Pairing) -> None:
 
 
 def _newcomers(
-    cib: Configuration, paired: Pairing, standing: Standing
+    cib: Configuration, paired: Pairing, standing: Standing, sent: Collection[str]
 ) -> dict[str, Holding]:
     """Return the peer's guests that have no record here, with what to assume.
 
     A rebuilt site may already have the resource. A guest that is not replicated to the
     peer only has the same name, and is left alone.
     """
-    sent = {g for g, how in replica.replicated(cib).items() if how.site == paired.site}
     first = Holding(Ownership(paired.own, 1, paired.site), True)
     return {
         guest: first if guest in sent else Holding()
@@ -111,7 +117,7 @@ def _return_lease(
     records: Collection[Ownership],
 ) -> None:
     """Give the peer its lease back once it knows of every failover."""
-    is_open = any(record.is_claimed or record.is_unilateral for record in records)
+    is_open = any(r.is_claimed or (r.is_ours and r.is_unilateral) for r in records)
     if not is_open and booth.holds(context, cib, paired.site):
         booth.call(context, "revoke", paired.site)
 

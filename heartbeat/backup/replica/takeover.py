@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.heartbeat.backup.replica import agreement, booth
+from vmha.heartbeat.backup.replica import agreement, booth, leases
 from vmha.heartbeat.backup.replica.line import Line
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import fence_agent, ownership
@@ -27,14 +27,21 @@ from vmha.heartbeat.render.model import OtherSite
 HANDED_OVER, POWERED_OFF, LEASE = "handed-over", "powered-off", "lease"
 UNPROVEN, ALIVE = "unproven", "alive"
 PATIENCE_S, CONTROLLERS_S = 15.0, 30.0
+NOTES_S, ASKS_EVERY_S = 45.0, 5.0  # the peer's timer asks every 15 seconds
 
 
 class Proof(NamedTuple):
-    """What is known of the other site and one guest; ``epoch`` is of a hand-over."""
+    """What is known of the other site and one guest; ``epoch`` is of a hand-over.
+
+    ``sheds_lease``: the guest needs this site's lease, which booth has not granted.
+    ``awaits_peer``: the other site answers, and has yet to stop relying on that lease.
+    """
 
     kind: str
     text: str
     epoch: int = 0
+    sheds_lease: bool = False
+    awaits_peer: bool = False
 
     @property
     def is_proven(self) -> bool:
@@ -71,6 +78,8 @@ def of_answer(standing: Standing, peer: str, guest: str) -> Proof:
             f"or vmha site resume {guest} --give-up if it cannot send the disks"
         )
         return Proof(ALIVE, text)
+    if guest in standing.unproven and not theirs.is_claimed:
+        return Proof(ALIVE, f"at site {peer}, {standing.unproven[guest]}")
     doing = f"is taking {guest} over" if theirs.is_claimed else f"still runs {guest}"
     return Proof(ALIVE, f"site {peer} {doing}: see vmha status there")
 
@@ -79,28 +88,57 @@ def proofs(
     context: Context, paired: Pairing, guests: Collection[str]
 ) -> dict[str, Proof]:
     """Return for each guest whether the other site can run it; changes nothing."""
-    cib = Owners(context, paired).cib()
+    owners = Owners(context, paired)
+    cib = owners.cib()
     try:
         standing = ask(paired, cib)
     except AgentError as error:
         return of_silence(context, paired, guests, error)
-    return {guest: of_answer(standing, paired.site, guest) for guest in guests}
+    answered = {guest: of_answer(standing, paired.site, guest) for guest in guests}
+    unleased = _unleased(context, paired, cib, guests)
+    for guest, ours in owners.all(cib).items():
+        # A failover takes long enough for a lease to go to the peer and to come back.
+        if guest in unleased or (guest in guests and not ours.is_ours):
+            answered[guest] = answered[guest]._replace(
+                sheds_lease=guest in unleased,
+                awaits_peer=agreement.may_rely(standing.guests.get(guest), ours),
+            )
+    return answered
 
 
 def of_silence(
     context: Context, paired: Pairing, guests: Collection[str], error: AgentError
 ) -> dict[str, Proof]:
-    """Return what booth and controllers prove of a site that gives no answer."""
-    owners, peer = Owners(context, paired), paired.site
-    cib = owners.cib()
-    records, leases = owners.all(cib), {}
+    """Return what is proven of a site that gives no answer.
+
+    It cannot learn that a guest sheds its lease, so only a person may decide that.
+    """
+    cib = Owners(context, paired).cib()
+    silent = _of_booth_and_controllers(context, paired, cib, guests, error)
+    for guest, ours in _unleased(context, paired, cib, guests).items():
+        text = (
+            f"{silent[guest].text}; booth has not granted {ours.lease}, and site "
+            f"{paired.site} may take that as proof that {guest} is stopped here"
+        )
+        silent[guest] = Proof(UNPROVEN, text, sheds_lease=True)
+    return silent
+
+
+def _of_booth_and_controllers(
+    context: Context,
+    paired: Pairing,
+    cib: Configuration,
+    guests: Collection[str],
+    error: AgentError,
+) -> dict[str, Proof]:
+    records, peer, ended = Owners(context, paired).all(cib), paired.site, {}
     for guest in guests:
-        if (record := records.get(guest)) and record.lease and not record.is_ours:
-            leases[guest] = _of_lease(context, cib, record)
-    proven = {guest: proof for guest, proof in leases.items() if proof.is_proven}
+        if (record := records.get(guest)) and record.lease and not record.own_lease:
+            ended[guest] = _of_lease(context, cib, record)
+    proven = {guest: proof for guest, proof in ended.items() if proof.is_proven}
     if len(proven) == len(guests):
         return proven
-    doubts = [str(error), *sorted({p.text for p in leases.values() if not p.is_proven})]
+    doubts = [str(error), *sorted({p.text for p in ended.values() if not p.is_proven})]
     if isinstance(error, Unreachable):  # else a host lives, whatever controllers say
         doubts.append(_against_power_off(context, cib, peer))
     proof = Proof(UNPROVEN, "; ".join(doubts))
@@ -110,18 +148,22 @@ def of_silence(
 
 
 def _of_lease(context: Context, cib: Configuration, record: Ownership) -> Proof:
-    if not booth.holds(context, cib, record.peer):
-        return Proof(UNPROVEN, "booth has not ended its lease")
-    if not record.stop_s:
-        return Proof(UNPROVEN, "it was in maintenance or had no fencing")
-    if booth.acquire_after_s(record.peer) < record.stop_s:
-        needed = f"acquire-after = {record.stop_s} at that ticket in {booth.CONFIG}"
-        return Proof(UNPROVEN, f"its expired lease is proof only with {needed}")
+    if why := leases.against_proof(context, cib, record):
+        return Proof(UNPROVEN, why)
     text = (
         f"booth has ended the lease of site {record.peer}, so its guests are stopped "
         f"unless somebody has used {ownership.CONFIRM} there"
     )
     return Proof(LEASE, text)
+
+
+def _unleased(
+    context: Context, paired: Pairing, cib: Configuration, guests: Collection[str]
+) -> dict[str, Ownership]:
+    """Return the records of the guests that can start only without their lease."""
+    records = Owners(context, paired).all(cib)
+    tied = {g: records[g] for g in guests if g in records and records[g].own_lease}
+    return {} if tied and booth.holds(context, cib, paired.own) else tied
 
 
 def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
@@ -175,10 +217,10 @@ def taking(
             raise Refused(f"{guest} has been left to site {paired.site} meanwhile")
         if not held.record.is_ours and held.record.epoch > claims[guest].epoch:
             raise Refused(f"site {paired.site} has resumed {guest} meanwhile")
-        return agreement.taken(held.record, paired.own, proven[guest].epoch)
+        return _taken(held.record, paired.own, proven[guest])
 
-    for guest in sorted({*epochs} & {*owners.cib().primitives} - {*before}):
-        raise Refused(f"site {paired.own} has another guest named {guest}")
+    if clashes := {*epochs} & {*owners.cib().primitives} - {*before}:
+        raise Refused(f"site {paired.own} has another guest named {min(clashes)}")
     claims = owners.all(owners.change(epochs, claimed))
     try:
         proven = _proven(context, paired, epochs, is_confirmed)
@@ -200,16 +242,39 @@ def resume(
     def resumed(guest: str, held: Holding) -> Holding:
         if not held.record or not held.record.is_ours:
             raise Refused(f"site {paired.site} has taken {guest} meanwhile")
-        return agreement.taken(held.record, paired.own, proven[guest].epoch)
+        return _taken(held.record, paired.own, proven[guest])
 
     Owners(context, paired).change(guests, resumed)
+
+
+def _taken(record: Ownership, site: str, proof: Proof) -> Holding:
+    if proof.sheds_lease:
+        record = agreement.without_lease(record)
+    return agreement.taken(record, site, proof.epoch)
 
 
 def _proven(
     context: Context, paired: Pairing, guests: Collection[str], is_confirmed: bool
 ) -> dict[str, Proof]:
-    proven = proofs(context, paired, guests)
-    for proof in proven.values():
-        if not (proof.is_proven or (is_confirmed and proof.needs_confirmation)):
-            raise Refused(f"nothing was started: {proof.text}")
-    return proven
+    """Raise Refused unless all can be taken. The peer's timer notes a lease's end."""
+    deadline = context.deadline(NOTES_S)
+    while True:
+        proven = proofs(context, paired, guests)
+        for proof in proven.values():
+            if not (proof.is_proven or (is_confirmed and proof.needs_confirmation)):
+                raise Refused(f"nothing was started: {proof.text}")
+        waiting = [guest for guest, proof in proven.items() if proof.awaits_peer]
+        if not waiting:
+            return proven
+        if deadline.expired():
+            raise Refused(
+                f"nothing was started: site {paired.site} still relies on this site's "
+                "lease; run vmha site resume there, and try again"
+            )
+        Owners(context, paired).change(waiting, _announced)
+        context.progress(f"waiting until site {paired.site} does without the lease")
+        deadline.sleep(ASKS_EVERY_S)
+
+
+def _announced(_: str, held: Holding) -> Holding:
+    return held._replace(record=held.record and held.record._replace(stop_s=0))

@@ -17,6 +17,7 @@ from types import SimpleNamespace
 from lxml import etree
 
 from lab.operations import Case, guests, ownership
+from lab.operations.ownership import set_meta
 from vmha.agents.cib import Configuration, tickets
 from vmha.heartbeat.api.site import admission, move, send
 from vmha.heartbeat.backup import disks
@@ -58,15 +59,6 @@ def read(site, guest="db1"):
 def vmha(site, *words):
     site.enter()
     return site.context.vmha("site", *words)
-
-
-def set_meta(site, guest, name, value):
-    primitive = Configuration(site.cib).primitives[guest]
-    for pair in primitive.findall(f"meta_attributes/nvpair[@name='{name}']"):
-        pair.getparent().remove(pair)
-    if value:
-        pairs = etree.SubElement(primitive, "meta_attributes", id=f"s{uuid.uuid4()}")
-        etree.SubElement(pairs, "nvpair", id=f"{guest}-{name}", name=name, value=value)
 
 
 def _state(site):

@@ -2,23 +2,32 @@
 
 from __future__ import annotations
 
+import uuid
+
+from lxml import etree
+
 from lab.operations import Case, guests
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.agents.vm import ownership as agent
 from vmha.heartbeat.backup.replica import booth, takeover
 from vmha.heartbeat.backup.replica.owners import Owners
+from vmha.heartbeat.cluster.ownership import with_ticket
+from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.records import replicas
 
 
 class Site(guests.Cluster):
-    """Its guest db1 runs whenever the agent would start it."""
+    """Its guest db1 runs whenever the agent would start it.
+
+    ``unclean`` are the nodes that have not answered since the others restarted.
+    """
 
     def __init__(self, own, peer, folder, monkeypatch, resources):
         super().__init__(resources)
         self.paired = replicas.Pairing(peer, own, str(folder))
         self.owners, self.is_silent = Owners(self.context, self.paired), False
-        self.context.state = self._state
+        self.context.state, self.unclean = self._state, set()
         self.enter = lambda: monkeypatch.setenv("VMHA_SITES", str(folder / own))
         self.enter()
         self.paired.keys.mkdir(parents=True)
@@ -29,6 +38,16 @@ class Site(guests.Cluster):
         is_up = self.may_start() and self.cib.get("have-quorum") != "0"
         return state if is_up else state._replace(resources={})
 
+    def read(self, deadline):
+        resources = self.context.state(deadline).resources
+        running = {name: r.nodes[0] for name, r in resources.items() if r.nodes}
+        status = self.cib.find("status")
+        status[:] = status.findall("tickets")
+        for state in with_state(self.cib, running).findall("status/node_state"):
+            if state.get("uname") not in self.unclean:
+                status.append(state)
+        return self.cib
+
     def amend(self, make, deadline):
         self.context.effect("amend")
         self.cib = make(self.cib)
@@ -37,6 +56,15 @@ class Site(guests.Cluster):
     def delete(self, paths, deadline):
         for element in self.cib.xpath("|".join(paths)):
             element.getparent().remove(element)
+
+    def set_options(self, values):
+        pairs = self.cib.find(".//cluster_property_set")
+        for name, value in values.items():
+            etree.SubElement(pairs, "nvpair", id=name, name=name, value=value)
+
+    def grant(self, ticket, expires="2000000000"):
+        self.cib = with_ticket(self.cib, ticket)
+        self.cib.find(f".//ticket_state[@id='{ticket}']").set("expires", expires)
 
     def cold_start(self):
         self.cib.find("status").clear()
@@ -63,6 +91,15 @@ class Site(guests.Cluster):
         return takeover.proofs(self.context, self.paired, ["db1"])["db1"]
 
 
+def set_meta(site, guest, name, value):
+    primitive = Configuration(site.cib).primitives[guest]
+    for pair in primitive.findall(f"meta_attributes/nvpair[@name='{name}']"):
+        pair.getparent().remove(pair)
+    if value:
+        pairs = etree.SubElement(primitive, "meta_attributes", id=f"s{uuid.uuid4()}")
+        etree.SubElement(pairs, "nvpair", id=f"{guest}-{name}", name=name, value=value)
+
+
 def two_sites(folder, monkeypatch):
     """Return north, which has sent db1, and south."""
     south = Site("south", "north", folder, monkeypatch, ())
@@ -75,6 +112,7 @@ def two_sites(folder, monkeypatch):
 
     monkeypatch.setattr(takeover, "ask", ask)
     monkeypatch.setattr(booth, "CONFIG", str(folder / "booth.conf"))
+    set_meta(north, "db1", "vmha-replica-site", "south")
     south.owners.admit("db1", north.owners.sending("db1"))
     return north, south
 

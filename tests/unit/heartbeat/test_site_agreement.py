@@ -82,3 +82,19 @@ def test_the_site_at_which_people_confirm_more_often_does_not_win(counts):
         for _ in range(count):
             record = taken(record, site, 0).record
         assert (record.site, record.epoch) == (site, 5)
+
+
+def test_a_hand_over_that_is_taken_back_unseen_counts_once():
+    """So a peer with an older vmha, which compares epochs alone, does not yield."""
+    north = taken(given_up(Ownership("N", 1, "S"), False).record, "N", 0).record
+    south = taken(Ownership("N", 1, "N"), "S", 0).record
+    assert north.epoch == south.epoch
+
+
+@pytest.mark.parametrize("epoch", [1, 2, 3, 9])
+@pytest.mark.parametrize("is_active", [False, True])
+def test_two_unseen_takeovers_are_contested_whatever_the_epochs(epoch, is_active):
+    north = Ownership("N", 2, "S", is_unilateral=True)
+    south = Ownership("S", epoch, "N", is_unilateral=True)
+    contested = Holding(north._replace(is_contested=True), True)
+    assert agreed(Holding(north, True), south, is_active) == contested

@@ -1,6 +1,7 @@
 """Returns, confirmations and proofs, on two sites in memory."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from lab.operations.guests import RESOURCE
@@ -9,6 +10,7 @@ from lxml import etree
 
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm import ownership as agent
+from vmha.agents.vm.presence import identity
 from vmha.heartbeat.backup.replica import booth, takeover
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import fence_agent, shutdown
@@ -17,23 +19,12 @@ from vmha.heartbeat.records import replicas
 from vmha.heartbeat.render import replica
 from vmha.heartbeat.render.model import OtherSite
 
+UUID = "11111111-2222-3333-4444-555555555555"
+
 
 @pytest.fixture
 def sites(tmp_path, monkeypatch):
     return two_sites(tmp_path, monkeypatch)
-
-
-def options(site, values):
-    pairs = site.cib.find(".//cluster_property_set")
-    for name, value in values.items():
-        etree.SubElement(pairs, "nvpair", id=name, name=name, value=value)
-
-
-def grant(site, ticket, expires="2000000000"):
-    tickets = etree.SubElement(site.cib.find("status"), "tickets")
-    etree.SubElement(
-        tickets, "ticket_state", id=ticket, granted="true", expires=expires
-    )
 
 
 def unnoticed_failover(north, south):
@@ -66,7 +57,7 @@ def test_the_lower_epoch_stops_and_its_disks_are_kept_before_any_delta(sites):
     north.owners.admit("db1", 2)
     with pytest.raises(Refused, match="knows epoch 2"):
         north.owners.admit("db1", 1)
-    grant(north, "vmha-guest-db1")
+    north.grant("vmha-guest-db1")
     assert not north.may_start()
 
 
@@ -168,7 +159,9 @@ def test_only_all_controllers_read_as_off_are_proof(
 ):
     north, south = sites
     given = {f"n{n}": {"agent": "a", "ip": code} for n, code in enumerate(codes, 1)}
-    options(south, replica.properties({"north": OtherSite(("n1",), controllers=given)}))
+    south.set_options(
+        replica.properties({"north": OtherSite(("n1",), controllers=given)})
+    )
 
     def call(_device, _agent, parameters, action, _deadline):
         assert action == {"action": "status"}
@@ -201,31 +194,31 @@ def test_a_lease_is_proof_if_it_covers_stop_and_fencing(
     Path(booth.CONFIG).write_text(
         f'ticket=__defaults__\nacquire-after=140\nticket="vmha-lease-north"\n{setting}'
     )
-    options(north, option)
-    grant(north, "vmha-lease-north")
+    north.set_options(option)
+    north.grant("vmha-lease-north")
     assert (north.tick(), south.tick()) == (0, 0)
     north.is_silent = True
     assert south.proof().needs_confirmation
-    grant(south, "vmha-lease-north")
+    south.grant("vmha-lease-north")
     assert south.proof().is_proven == is_proven
 
 
 def test_the_lease_proves_nothing_for_a_guest_that_its_site_has_forgotten(sites):
     north, south = sites
     Path(booth.CONFIG).write_text("ticket=vmha-lease-north\nacquire-after=900")
-    grant(north, "vmha-lease-north")
+    north.grant("vmha-lease-north")
     assert (north.tick(), south.tick()) == (0, 0)
     north.owners.release("db1")
     south.tick()
     north.is_silent = True
-    grant(south, "vmha-lease-north")
+    south.grant("vmha-lease-north")
     assert south.proof().needs_confirmation
 
 
 def test_the_lease_of_a_dead_booth_ends(sites, monkeypatch):
     north, _ = sites
     Path(booth.CONFIG).write_text("ticket=vmha-lease-north")
-    grant(north, "vmha-lease-north", expires="1")
+    north.grant("vmha-lease-north", expires="1")
     monkeypatch.setattr(booth, "call", lambda *_: None)
     assert (north.tick(), north.tick(), north.may_start()) == (0, 0, True)
 
@@ -296,3 +289,90 @@ def test_a_step_of_the_startup_waits_for_its_tickets_but_not_for_ever(sites, ans
     north.tick() if answers else north.context.sleep(startup.AGREES_S)
     startup.step_up(north.context)
     assert not shutdown.read(north.owners.cib()).held
+
+
+@pytest.fixture
+def leased(sites, monkeypatch):
+    """North's guest depends on its lease, and south relies on that."""
+    north, south = sites
+    Path(booth.CONFIG).write_text("ticket=vmha-lease-north\nacquire-after=900")
+    monkeypatch.setattr(booth, "call", lambda *_: None)
+    north.grant("vmha-lease-north")
+    assert (north.tick(), south.tick()) == (0, 0)
+    return sites
+
+
+def test_a_resume_without_the_lease_waits_until_the_other_site_knows(leased):
+    north, south = leased
+    north.cold_start()
+    code, _, said = north.resume("--yes", "--confirm-off", "south")
+    assert (code, north.may_start(), "still relies" in said) == (2, False, True)
+    north.context.sleep = lambda _: south.tick()
+    assert (north.resume("--yes")[0], north.may_start()) == (0, True)
+    south.is_silent = True
+    south.grant("vmha-lease-north")
+    assert south.proof().needs_confirmation
+
+
+def test_a_site_that_has_lost_its_quorum_no_longer_relies_on_the_lease(leased):
+    north, south = leased
+    north.is_silent = True
+    south.grant("vmha-lease-north")
+    assert south.proof().is_proven
+    south.cib.set("have-quorum", "0")
+    south.tick()
+    south.cib.set("have-quorum", "1")
+    assert south.proof().needs_confirmation
+
+
+def test_a_site_with_an_unclean_node_proves_no_hand_over(sites):
+    north, south = sites
+    north.unclean = {"n2"}
+    north.owners.give_up("db1")
+    with pytest.raises(Refused, match="may still run on n2"):
+        south.fail_over()
+    with pytest.raises(Refused, match="may still run on n2"):
+        north.owners.admit("db1", 2)
+    north.unclean = set()
+    south.fail_over(is_confirmed=False)
+
+
+def test_an_unclean_node_at_the_other_site_delays_a_start_and_is_no_contest(sites):
+    north, south = sites
+    south.cib.find(".//resources").append(etree.fromstring(RESOURCE.format("db1")))
+    south.unclean = {"n3"}
+    north.cold_start()
+    code, _, said = north.resume()
+    assert (code, north.may_start(), "run on n3" in said) == (1, False, True)
+    assert not north.owners.get("db1").is_contested
+    south.unclean = set()
+    assert (north.tick(), north.may_start()) == (0, True)
+
+
+def test_an_unclean_node_is_harmless_at_a_site_that_never_had_the_guest(sites):
+    north, south = sites
+    south.unclean = {"n3"}
+    north.cold_start()
+    assert (north.tick(), north.may_start()) == (0, True)
+    south.owners.admit("db1", 1)
+
+
+@pytest.mark.parametrize("is_readable", [True, False])
+def test_a_guest_whose_uuid_only_libvirt_knows_is_checked_too(
+    sites, tmp_path, monkeypatch, is_readable
+):
+    _, south = sites
+    south.owners.admit("db1", 1, UUID)
+    (tmp_path / "cib.xml").write_bytes(etree.tostring(south.cib))
+    monkeypatch.setattr(agent, "STORED_CIB", str(tmp_path / "cib.xml"))
+
+    def configuration():
+        if not is_readable:
+            raise Unreachable("no answer")
+        return south.owners.cib()
+
+    ours = SimpleNamespace(resource="database", configuration=configuration)
+    defined = identity.of_source("db1", "", south.context.deadline())
+    agent.require_defined(ours, defined, UUID.replace("1", "9"))
+    with pytest.raises(Refused):
+        agent.require_defined(ours, defined, UUID)

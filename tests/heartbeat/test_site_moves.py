@@ -1,0 +1,58 @@
+"""Moves and failovers with guest clusters, and with hosts that may run a guest."""
+
+import json
+
+import pytest
+from lab.operations.moves import Sites, running, set_meta, vmha
+
+from vmha.agents.cib import guest_clusters
+from vmha.heartbeat.api.site import send
+
+
+@pytest.fixture
+def sites(tmp_path, monkeypatch):
+    return Sites(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def grouped(sites):
+    set_meta(sites.north, "db1", guest_clusters.NAME, "db")
+    sites.add("db2", **{guest_clusters.NAME: "db"})
+    sites.send(sites.north.context, "db1")
+    return sites
+
+
+def counts(site, *words):
+    """Return how often a plan says that it splits the group, and that a key is lost."""
+    plan = json.loads(vmha(site, *words, "--dry-run", "--json")[1])
+    guests = plan.get("guests", [plan])
+    said = " ".join(warning for guest in guests for warning in guest["warnings"])
+    return said.count("splits the guest cluster db"), said.count("db and its key")
+
+
+def test_a_move_names_a_split_guest_cluster_and_the_missing_key_once(grouped):
+    assert counts(grouped.north, "move", "db1") == (1, 1)
+    assert counts(grouped.north, "move", "--all") == (0, 2)
+
+
+def test_a_guest_has_its_group_again_at_home(grouped):
+    assert vmha(grouped.north, "move", "--all", "--yes")[0] == 0
+    assert counts(grouped.south, "failback", "db1") == (1, 0)
+    assert counts(grouped.south, "failback", "--all") == (0, 0)
+
+
+def test_no_move_begins_while_the_guest_may_run_on_an_unclean_node(sites):
+    sites.north.unclean = {"n3"}
+    code, _, said = vmha(sites.north, "move", "db1", "--yes", "--force")
+    assert (code, "n3" in said, sites.north.context.effects) == (1, True, [])
+
+
+def test_nothing_is_handed_over_if_a_node_is_lost_during_the_move(sites, monkeypatch):
+    def send_now(context, guest, verify):
+        if verify:
+            sites.north.unclean = {"n3"}
+        return sites.send(context, guest, verify)
+
+    monkeypatch.setattr(send, "send_now", send_now)
+    assert vmha(sites.north, "move", "db1", "--yes")[0] == 2
+    assert (running(sites.north), running(sites.south)) == (["db1"], [])
