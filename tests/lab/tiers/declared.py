@@ -60,6 +60,9 @@ WEB = ("chromium", "cockpit-system", "cockpit-ws", "dbus-daemon", "nodejs", "nov
 
 LAB = ("debian-archive-keyring", "debootstrap", "iproute2", "openipmi")
 
+# lab.ownership: spin translates its model to C.
+MODEL_CHECKER = ("spin", COMPILER, "libc6-dev")
+
 # The real fencer runs by itself; no cluster is started on this machine.
 FENCER = ("pacemaker", "pacemaker-cli-utils")
 # What configurations are checked with; none of it is started.
@@ -148,6 +151,7 @@ TIERS = (
         2,
         (
             *CONFIGURED,
+            *MODEL_CHECKER,
             *WEB,
             "fdisk",
             "iputils-ping",

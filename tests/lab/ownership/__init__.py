@@ -1,0 +1,1 @@
+"""The protocol by which two sites own a guest: its model, and the model's replay."""
