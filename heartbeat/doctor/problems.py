@@ -133,6 +133,13 @@ def _of_nodes(overview: Overview) -> Iterator[Problem]:
             f"guests stay down until it is proven off. {lines}"
         )
         yield Problem("fencing-failed", text, [lost.node])
+    for host, guests in overview.forgotten.items():
+        text = (
+            f"Remote host {host} is offline and not proven off, so it may still run "
+            f"{listed(guests)}. Bring it back, or run vmha unblock."
+        )
+        if not may_be_off:
+            yield Problem("remote-host-unproven", text, [host])
     for node in overview.nodes:
         if not node.is_as_wanted and not (may_be_off and node.state == "offline"):
             text = f"Node {node.name} is {node.state}.{MAINTAINED * node.is_maintained}"

@@ -1,5 +1,6 @@
 """All members have restarted while a remote host and its controller were cut off."""
 
+import json
 import subprocess
 from contextlib import nullcontext
 from types import SimpleNamespace
@@ -7,9 +8,9 @@ from types import SimpleNamespace
 import pytest
 from lab.checkout import ocf_root
 from lab.clusters.commanded import Vmha
+from lab.clusters.context import FakeContext
 from lab.clusters.examples import deadline, rendered
 from lxml import etree
-from unit.agents.world import Clock, operation
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration, stopped
@@ -94,8 +95,8 @@ class Start:
         def excerpt(limit):
             return cluster.read_about("db", "/db.xml", limit)
 
-        given = {"config": "/db.xml", "peer_unknown": "start"}
-        start = operation("start", given, 120, Clock())
+        log = SimpleNamespace(warning=print)
+        start = SimpleNamespace(deadline=FakeContext().deadline(120), log=log)
         store, part = RecordStore(str(self.folder)), None
         if self.has_excerpt:
             part = excerpt
@@ -234,6 +235,13 @@ def vmha(cib, tmp_path):
     command = Vmha(tmp_path)
     command.cib.write_bytes(etree.tostring(cib))
     return command
+
+
+def test_status_names_the_host_and_why_the_guests_are_down(vmha):
+    assert vmha("status", "--json") == 1
+    problems = {one["code"]: one for one in json.loads(vmha.said)["problems"]}
+    assert problems["remote-host-unproven"]["subjects"] == ["r1"]
+    assert "may still run on the remote host r1" in problems["guest-down"]["text"]
 
 
 def test_unblock_asks_for_the_host_although_pacemaker_shows_it_as_offline(vmha):
