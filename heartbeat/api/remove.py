@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
-from typing import NamedTuple
+from dataclasses import dataclass, replace
+from typing import NamedTuple, Optional
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, stopped
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.api.apply import (
     Apply,
@@ -19,7 +19,8 @@ from vmha.heartbeat.api.cluster_file import editable
 from vmha.heartbeat.api.diff import Scope
 from vmha.heartbeat.api.registration import SingleChange, has_file
 from vmha.heartbeat.apply import single
-from vmha.heartbeat.cluster import lockstep, ownership
+from vmha.heartbeat.apply.proposal import Proposal
+from vmha.heartbeat.cluster import connections, lockstep, ownership
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.forecast.guests import AGENTS
@@ -35,7 +36,7 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.render.marks import MARK, MARKED
 from vmha.heartbeat.render.model import ClusterFile
 
-STOPS_S = 1800.0
+STOPS_S, PROBES_S = 1800.0, 30.0
 
 
 class DeletionPlan(NamedTuple):
@@ -53,7 +54,8 @@ def remove(
     context: Context, limits: Limits, consent: Consent, path: str | None, guest: str
 ) -> ChangeOutcome:
     """Change cluster and file."""
-    return runner.run(_removal(context, limits, path, guest, True), context, consent)
+    change = _removal(context, limits, path, guest, True)
+    return runner.run(Remove(change, guest), context, consent)
 
 
 def delete(
@@ -61,6 +63,41 @@ def delete(
 ) -> Outcome[DeletionPlan, str]:
     """Also delete the guest's own files; the result is why not, or ""."""
     return runner.run(Delete(limits, path, guest), context, consent)
+
+
+class Remove(Operation[Optional[Proposal], str]):
+    """A change of the configuration that takes a guest out of it."""
+
+    needs_root = False
+    accepts_saved = True
+
+    def __init__(self, change: ConfigurationChange, guest: str) -> None:
+        self.name = change.name
+        self._change = change
+        self._guest = guest
+
+    def plan(self, context: Context) -> ChangePlan:
+        """Plan the change, and object where it might not stop the guest."""
+        if not context.is_saved:
+            _await_probes(context, self._change.limits, self._guest)
+        plan = self._change.plan(context)
+        return replace(plan, refusals=[*plan.refusals, *self._refusals(context)])
+
+    def look_again(self, context: Context, plan: ChangePlan) -> list[Refusal]:
+        """Check the file and the hosts; the patch checks the configuration."""
+        self._change.look_again(context, plan)
+        return self._refusals(context)
+
+    def execute(self, context: Context, plan: ChangePlan) -> str:
+        """Make the change."""
+        return self._change.execute(context, plan)
+
+    def _refusals(self, context: Context) -> list[Refusal]:
+        if context.is_saved:  # no guest is stopped by a change of a file
+            return []
+        deadline = context.deadline(self._change.limits.timeout_s)
+        cib = Configuration(context.cluster.read(deadline))
+        return list(_out_of_reach(cib, self._guest, "--force"))
 
 
 @dataclass
@@ -75,6 +112,7 @@ class Delete(Operation[DeletionPlan, str]):
     def plan(self, context: Context) -> Plan[DeletionPlan]:
         """Plan the removal, and ask every node for the files."""
         limits = self.limits._replace(wait_s=self.limits.wait_s or STOPS_S)
+        _await_probes(context, limits, self.guest)
         view, removal = context.view(), None
         is_guest = self.guest in view.guests
         if is_guest or not mirror.of_guest(context, view.cib, self.guest):
@@ -87,12 +125,21 @@ class Delete(Operation[DeletionPlan, str]):
             context.progress("asking every node which files the guests use")
             files = deletion.planned(context, view.cib, self.guest)
         change: ChangePlan = removal.plan(context) if removal else Plan(None, "", None)
+        facts = {
+            **change.facts,
+            "deletes": files.everything,
+            "keeps": files.kept,
+            "files": [
+                {"path": file.path, "node": file.node, "size_bytes": file.size_bytes}
+                for file in files.files
+            ],
+        }
         return Plan(
             DeletionPlan(removal, change, files),
             f"Remove {self.guest}, and delete these files? That cannot be undone.",
             Terms(longest_s=2 * (limits.wait_s or STOPS_S)),
             [*refusals, *change.refusals],
-            {**change.facts, "deletes": files.everything, "keeps": files.kept},
+            facts,
         )
 
     def look_again(self, context: Context, plan: Plan[DeletionPlan]) -> list[Refusal]:
@@ -107,7 +154,10 @@ class Delete(Operation[DeletionPlan, str]):
         if removal and (problem := removal.execute(context, change)):
             return f"{problem}, so no file was deleted"
         try:
-            deletion.delete(context, context.view().cib, files)
+            cib = context.view().cib
+            if why := stopped.why_unproven(cib, self.guest):
+                return f"no file was deleted, because {why}"
+            deletion.delete(context, cib, files)
         except AgentError as error:
             return f"its files were not all deleted ({error})"
         context.stage(f"{self.guest} is removed, and its files are deleted.")
@@ -121,11 +171,15 @@ class Delete(Operation[DeletionPlan, str]):
                     f"{node.name} is {node.word}: only all nodes know if a disk is used"
                 )
                 yield Refusal("not-whole", text)
+        yield from _out_of_reach(view.cib, self.guest)
         if ownership.is_away(view.cib, self.guest):
             text = (
                 f"the disks of {self.guest} here are the other site's replica: use "
                 f"vmha remove {self.guest}, then vmha site forget {self.guest}"
             )
+            yield Refusal("replica", text)
+        elif held := ownership.why_held(view.cib, self.guest):
+            text = f"it is not certain that {self.guest} belongs to this site: {held}"
             yield Refusal("replica", text)
         if view.cib.is_lockstep(self.guest):
             yield Refusal(
@@ -135,6 +189,31 @@ class Delete(Operation[DeletionPlan, str]):
         if own and not own.is_managed:
             text = f"Pacemaker does not manage {self.guest} now, and would not stop it"
             yield Refusal("unmanaged", text)
+
+
+def _await_probes(context: Context, limits: Limits, guest: str) -> None:
+    """Give Pacemaker time to probe a guest that was added a moment ago."""
+    cib = Configuration(context.cluster.read(context.deadline(limits.timeout_s)))
+    if stopped.UNPROBED in stopped.unproven_hosts(cib, guest).values():
+        context.cluster.settle(context.deadline(PROBES_S))
+
+
+def _out_of_reach(
+    cib: Configuration, guest: str, override: str = ""
+) -> Iterator[Refusal]:
+    """Yield the hosts that may run a guest, and on which Pacemaker would not stop it.
+
+    Once the resource is gone, no host is probed for it any more.
+    """
+    online = connections.online(cib)
+    for host, reason in stopped.unproven_hosts(cib, guest).items():
+        if host in online and reason in (stopped.ACTIVE, stopped.BUSY):
+            continue
+        remedy = "try again when Pacemaker has finished"
+        if host not in online:
+            remedy = "bring it back, or run vmha unblock"
+        text = f"{guest} might keep running on {host} ({reason}): {remedy}"
+        yield Refusal("unproven", text, override, {"guest": guest, "node": host})
 
 
 def _removal(

@@ -5,11 +5,14 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import difference, terminal
+from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.remove import DeletionPlan
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.guests.deletion import Deletion
+    from vmha.heartbeat.guests.node_files import NodeFile
 
 DESCRIPTION = """\
 Remove a guest from the cluster, and from the cluster file. This shuts the guest down;
@@ -17,7 +20,8 @@ its definition and its disks stay. vmha first shows the change, as "vmha apply" 
 and asks for confirmation. "vmha undo" adds the guest to the cluster again.
 
 --delete-disks also deletes the guest's own files, once it has stopped. The plan names
-each. That cannot be undone. Backups, ISOs, devices and files of other guests stay.
+each, with its nodes. That cannot be undone. Backups, ISOs, devices and files of other
+guests stay, and so does a disk that is not the same file on all nodes that have it.
 Its mirror is deleted on both nodes, also if the guest was removed earlier.
 
 Exit codes: 0 the guest is removed; 1 refused and nothing changed, or changed but
@@ -59,10 +63,25 @@ def _plan(plan: DeletionPlan, is_verbose: bool, streams: Streams) -> None:
     if plan.change.details:
         difference.show(plan.change.details, streams, is_verbose)
     kept = [f"{path}: {why}" for path, why in plan.files.kept.items()]
-    deleted = plan.files.everything
+    deleted = [
+        f"{path} ({_places(plan.files, path)})" for path in plan.files.everything
+    ]
     for title, lines in (("Deleted for good", deleted), ("Not deleted", kept)):
         if lines:
             streams.line()
             streams.line(f"{title}:")
         for line in lines:
             streams.line(f"  {line}")
+
+
+def _places(deletion: Deletion, path: str) -> str:
+    """Return the size and the nodes of each file at a path, as a phrase."""
+    by_inode: dict[int, list[NodeFile]] = {}
+    for file in deletion.files:
+        if file.path == path:
+            by_inode.setdefault(file.inode, []).append(file)
+    places = []
+    for views in by_inode.values():
+        what = size(views[0].size_bytes) if views[0].is_regular else "a folder"
+        places.append(f"{what} on {', '.join(view.node for view in views)}")
+    return "; ".join(places) or f"with the mirror {deletion.mirror}, on both nodes"

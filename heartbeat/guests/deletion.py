@@ -1,64 +1,70 @@
 """Which files belong to one guest alone, and their deletion. Functions raise Refused.
 
 Called by ``vmha remove --delete-disks``. Every node is asked, because each may have its
-own definitions, guests and files. A file is compared by its inode, not by its name.
+own definitions, guests and files. A guest is compared by its UUID and a file by its
+inode, not by their names.
 """
 
 from __future__ import annotations
 
-import json
 import os
-import shlex
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import devices, firmware
 from vmha.agents.domainxml.document import Document
-from vmha.agents.hypervisor import virsh
-from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests import census, mirror
+from vmha.heartbeat.guests import census, mirror, node_files, usage
 from vmha.heartbeat.guests.census import Definition
 from vmha.heartbeat.guests.inventory import query
+from vmha.heartbeat.guests.node_files import NodeFile, is_one_file
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render.mirror import configured
 from vmha.heartbeat.storage import seed
 
-_CHAIN = '[ ! -e "$p" ] || qemu-img info -U --backing-chain --output=json {} -- "$p"'
-_INODE = '[ ! -e "$p" ] || stat -Lc %d:%i -- "$p"'
-_KIND = '[ ! -e "$p" ] || stat -c %F -- "$p"'
 _UNLOCKED = '[ ! -f "$p" ] || [ ! -s "$p" ] || qemu-io -f raw -c quit -- "$p"'
+_DRBD = "/dev/drbd"
+_NOWHERE = "no node has it"
 
 
 class Deletion(NamedTuple):
     """The paths that go, the definition last, and why each other one stays.
 
-    ``names`` has the guest's name and UUID in libvirt. ``mirrored`` are the volumes and
-    files that go with its ``mirror``.
+    ``identities`` has the guest's UUID, and its name only if its definition has none.
+    ``mirrored`` are the volumes and files that go with its ``mirror``. ``per_node`` are
+    the paths of which each node may have its own copy. ``files`` are those that go, as
+    each node sees them.
     """
 
     guest: str
-    names: frozenset[str]
+    identities: frozenset[str]
     paths: tuple[str, ...]
     kept: dict[str, str]
     mirror: str = ""
     mirrored: tuple[str, ...] = ()
+    per_node: frozenset[str] = frozenset()
+    files: tuple[NodeFile, ...] = ()
 
     @property
     def everything(self) -> list[str]:
         """All that is deleted."""
         return list(dict.fromkeys((*self.mirrored, *self.paths)))
 
+    def is_own(self, entry: Definition) -> bool:
+        """Return whether a definition is of this guest."""
+        if entry.resource:
+            return entry.resource == self.guest
+        return (entry.uuid or entry.name) in self.identities
+
 
 def planned(context: Context, cib: Configuration, guest: str) -> Deletion:
     """Return what would be deleted; it changes nothing."""
     known = _whole_census(context, cib)
     own = [entry for entry in known if entry.resource == guest]
-    names = frozenset(n for entry in own for n in (entry.name, entry.uuid) if n)
     variants = [dict(_files(entry.xml)) for entry in own]
     reasons = {
         path: why
@@ -67,13 +73,24 @@ def planned(context: Context, cib: Configuration, guest: str) -> Deletion:
         for variant in variants
         for path, why in variant.items()
     }
+    per_node = {
+        path
+        for entry in own
+        for path in (firmware.nvram_path(entry.xml), firmware.tpm_path(entry.xml))
+    }
     if config := query(cib, guest, False).config:
         reasons[config] = ""
+        per_node.add(config)
     paths = tuple(path for path, why in reasons.items() if not why)
-    plan = Deletion(guest, names, paths, {}, mirror.of_guest(context, cib, guest))
+    name = mirror.of_guest(context, cib, guest)
+    plan = Deletion(guest, _identities(guest, known), paths, {}, name)
     mirrored = _of_mirror(context, cib, known, plan)
     kept = {path: why for path, why in reasons.items() if why and path not in mirrored}
-    return _sifted(context, cib, known, plan._replace(kept=kept, mirrored=mirrored))
+    plan = plan._replace(
+        kept=kept, mirrored=mirrored, per_node=frozenset({*per_node, *mirrored})
+    )
+    plan = _sifted(context, cib, known, plan)
+    return _without_unread(plan, config, {entry.node for entry in own})
 
 
 def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
@@ -82,13 +99,15 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
     if deletion.guest in cib.primitives:
         raise Refused(f"{deletion.guest} is in the cluster again")
     for entry in known:
-        if entry.is_active and {entry.name, entry.uuid} & deletion.names:
+        if entry.is_active and {entry.name, entry.uuid} & deletion.identities:
             raise Refused(f"{deletion.guest} still runs on {entry.node}")
-    for path, why in _sifted(context, cib, known, deletion).kept.items():
-        if path in deletion.paths:
-            raise Refused(f"{path} must stay, because {why}")
-    for node in connections.hosts(cib):  # in turn: the test takes the lock itself
-        _each(context, node, _UNLOCKED, deletion.paths)
+    files = _still_as_planned(deletion, _sifted(context, cib, known, deletion))
+    paths = {
+        node: [file.path for file in files if file.node == node]
+        for node in connections.hosts(cib)
+    }
+    for node, own in paths.items():  # in turn: the test takes the lock itself
+        node_files.each(context, node, _UNLOCKED, own)
     if deletion.mirror:
         pair = Pair(context.nodes, deletion.mirror)
         with pair.alone():  # a vmha create may have ended since the census
@@ -97,8 +116,50 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
             if now != deletion.mirrored or deletion.guest in cib.primitives:
                 raise Refused(f"the mirror {pair.name} has changed meanwhile")
             pair.delete()
-    for node in connections.hosts(cib):
-        _each(context, node, 'rm -rf --one-file-system -- "$p"', deletion.paths)
+    for node, own in paths.items():
+        node_files.each(context, node, 'rm -rf --one-file-system -- "$p"', own)
+
+
+def _identities(guest: str, known: Sequence[Definition]) -> frozenset[str]:
+    own = [entry for entry in known if entry.resource == guest]
+    nodes = {entry.uuid: entry.node for entry in own if entry.uuid}
+    if len(nodes) > 1:
+        places = ", ".join(f"{uuid} on {node}" for uuid, node in nodes.items())
+        raise Refused(
+            f"the definitions of {guest} have different UUIDs ({places}), so it is "
+            "unknown whose files they name: give every node the right definition"
+        )
+    # Without a UUID in the definition, libvirt makes one at each start.
+    names = {entry.name for entry in own if not entry.uuid}
+    running = {e.uuid for e in known if e.is_active and e.uuid and e.name in names}
+    return frozenset({*nodes, *names, *running})
+
+
+def _without_unread(plan: Deletion, config: str, readers: set[str]) -> Deletion:
+    """Keep the definition's file if some node has another thing in its place."""
+    strangers = {file.node for file in plan.files if file.path == config} - readers
+    if not strangers or config in plan.mirrored:
+        return plan
+    return plan._replace(
+        paths=tuple(path for path in plan.paths if path != config),
+        kept={**plan.kept, config: f"it is no definition on {listed(strangers)}"},
+        files=tuple(file for file in plan.files if file.path != config),
+    )
+
+
+def _still_as_planned(plan: Deletion, now: Deletion) -> list[NodeFile]:
+    """Return the files that are left of a plan; raises Refused for any other one."""
+    for path, why in now.kept.items():
+        if path in plan.paths and why != _NOWHERE:
+            raise Refused(f"{path} must stay, because {why}")
+    shown = {(file.node, file.path, file.inode) for file in plan.files}
+    for file in now.files:
+        if (file.node, file.path, file.inode) not in shown:
+            raise Refused(f"{file.path} on {file.node} is not the file of the plan")
+    for path in plan.paths:  # libvirt itself deletes firmware files at a stop
+        if path not in now.paths and path not in plan.per_node:
+            raise Refused(f"no node has {path} any more")
+    return list(now.files)
 
 
 def _of_mirror(
@@ -109,16 +170,17 @@ def _of_mirror(
     for guest, name in configured(cib.root).items():
         if name == plan.mirror and guest != plan.guest:
             raise Refused(f"the mirror {name} must stay, because {guest} uses it")
-    return tuple(mirror.paths(context, plan.mirror, _others(known, plan)))
-
-
-def _others(known: Sequence[Definition], plan: Deletion) -> list[Definition]:
-    return [
-        entry
-        for entry in known
-        if entry.resource != plan.guest
-        and (entry.resource or entry.name not in plan.names)
-    ]
+    others = [entry for entry in known if not plan.is_own(entry)]
+    paths = mirror.paths(context, plan.mirror, others)
+    volumes = {path for path in paths if path.startswith(_DRBD)}
+    for entry in known:
+        is_foreign = volumes.isdisjoint(entry.xml.attributes(".//source", "dev"))
+        if entry.resource == plan.guest and volumes and is_foreign:
+            raise Refused(
+                f"the mirror {plan.mirror} may be another guest's: the definition of "
+                f"{plan.guest} on {entry.node} names none of its volumes"
+            )
+    return tuple(paths)
 
 
 def _whole_census(context: Context, cib: Configuration) -> list[Definition]:
@@ -154,82 +216,78 @@ def _sifted(
     context: Context, cib: Configuration, known: Sequence[Definition], plan: Deletion
 ) -> Deletion:
     """Leave out what no node has, what is no plain file, and what others need."""
-    others = _others(known, plan)
-    configs = {
-        query(cib, e.resource, False).config: e.resource for e in others if e.resource
-    }
+    others = [entry for entry in known if not plan.is_own(entry)]
+    is_running = any(entry.is_active and plan.is_own(entry) for entry in known)
     paths = [path for path in plan.paths if os.path.isabs(path)]
+    replies = census.of_each(
+        context,
+        connections.hosts(cib),
+        lambda node: node_files.find(context, node, paths, follows_links=False),
+    )
+    users = _users(context, cib, others, plan)
+    for path in plan.mirrored:
+        if user := users.get(path):
+            raise Refused(
+                f"the mirror {plan.mirror} must stay, because {user} uses {path}"
+            )
+    kept, going = dict(plan.kept), []
+    for path in paths:
+        views = [f for reply in replies.values() for f in reply if f.path == path]
+        why = _why_kept(path, views, users.get(path, ""), others)
+        if not (why or path in plan.per_node or is_one_file(views, is_running)):
+            why = f"{listed(v.node for v in views)} do not have the same file there"
+        if not why:
+            going += views
+        elif path not in plan.mirrored:
+            kept[path] = why
+    left = tuple(dict.fromkeys(file.path for file in going))
+    return plan._replace(paths=left, kept=kept, files=tuple(going))
+
+
+def _users(
+    context: Context, cib: Configuration, others: Sequence[Definition], plan: Deletion
+) -> dict[str, str]:
+    """Return the paths of a plan that something else needs, under whatever name."""
+    nodes = connections.hosts(cib)
+    needed = usage.of_guests(context, nodes, others)
+    everywhere = usage.of_replicas(context, plan.guest)
+    for resource in {entry.resource for entry in others if entry.resource}:
+        if config := query(cib, resource, False).config:
+            everywhere[config] = resource
+    paths = [path for path in plan.everything if os.path.isabs(path)]
 
     def of_node(node: str) -> dict[str, str]:
-        used = {**_used(context, node, others), **configs}
-        users = dict(zip(_each(context, node, _INODE, used), used.values()))
-        inodes, kinds = (_each(context, node, ask, paths) for ask in (_INODE, _KIND))
+        used = {**needed[node], **everywhere}
+        users = {
+            (file.device, file.inode): used[file.path]
+            for file in node_files.find(context, node, used, follows_links=True)
+        }
         return {
-            path: _why_kept(path, kind, users.get(inode, ""), others)
-            for path, inode, kind in zip(paths, inodes, kinds)
-            if inode
+            file.path: users[file.device, file.inode]
+            for file in node_files.find(context, node, paths, follows_links=True)
+            if (file.device, file.inode) in users
         }
 
-    replies = census.of_each(context, connections.hosts(cib), of_node).values()
-    kept = {path: why for reply in replies for path, why in reply.items() if why}
-    going = (p for p in paths if p not in kept and any(p in reply for reply in replies))
-    return plan._replace(paths=tuple(going), kept={**plan.kept, **kept})
+    replies = census.of_each(context, nodes, of_node).values()
+    # The node that knows of the use may not see the file itself.
+    by_name = {p: user for used in needed.values() for p, user in used.items()}
+    users = {path: by_name[path] for path in paths if path in by_name}
+    return {**users, **{p: user for reply in replies for p, user in reply.items()}}
 
 
-def _why_kept(path: str, kind: str, user: str, others: Iterable[Definition]) -> str:
+def _why_kept(
+    path: str, views: Sequence[NodeFile], user: str, others: Iterable[Definition]
+) -> str:
+    if not views:
+        return _NOWHERE
     if user:
         return f"{user} uses it too"
     for other in others:  # QEMU reaches GlusterFS and NFS also without a mount
         remote = other.xml.attributes("devices/disk//source[@protocol]", "name")
         if os.path.basename(path) in map(os.path.basename, remote):
             return f"{other.name} has a network disk of that name"
-    parent = os.path.dirname(os.path.normpath(path))
-    is_tpm = kind == "directory" and parent == firmware.TPM_FOLDER
-    return "" if is_tpm or kind.startswith("regular") else f"it is a {kind}"
-
-
-def _used(context: Context, node: str, guests: Iterable[Definition]) -> dict[str, str]:
-    """Return each path that these guests need on a node, with one of their names."""
-    used: dict[str, str] = {}
-    images: dict[str, dict[str, str]] = {}
-    for guest in (guest for guest in guests if guest.node == node):
-        xml, name = guest.xml, guest.resource or guest.name
-        named = [firmware.nvram_path(xml), firmware.tpm_path(xml)]
-        for key in ("file", "dev", "path", "template"):
-            named += xml.attributes(".//*", key)
-        for element in xml.parts("devices/disk[source]"):
-            named.append(path := _path(context, node, element))
-            kind = "".join(element.attributes("driver", "type"))
-            if path and kind not in ("", "raw"):
-                images.setdefault(kind, {})[path] = name
-        used.update(dict.fromkeys(filter(os.path.isabs, named), name))
-    for kind, users in images.items():
-        chains = _each(context, node, _CHAIN.format(f"-f {shlex.quote(kind)}"), users)
-        for name, chain in zip(users.values(), chains):
-            used.update(dict.fromkeys(_parts(chain), name))
-    return used
-
-
-def _path(context: Context, node: str, disk: Document) -> str:
-    pools, volumes = (disk.attributes("source", key) for key in ("pool", "volume"))
-    if not (pools and volumes):
-        return devices.Disk(disk).path
-    script = shlex.join(virsh.volume_path(SYSTEM, pools[0], volumes[0]))
-    return census.run(context, node, script).strip()
-
-
-def _parts(chain: str) -> Iterator[str]:
-    """Yield the backing files, data files and extents in qemu-img's answer."""
-    for image in json.loads(chain or "[]"):
-        own = image.get("format-specific", {}).get("data", {})
-        yield from (part["filename"] for part in (image, *own.get("extents", ())))
-        if "data-file" in own:
-            yield os.path.join(os.path.dirname(image["filename"]), own["data-file"])
-
-
-def _each(
-    context: Context, node: str, command: str, paths: Collection[str]
-) -> list[str]:
-    """Return what a command prints for each path, which it gets as $p."""
-    script = f"for p in {shlex.join(paths)}; do {command}; printf '\\0'; done"
-    return [text.strip() for text in census.run(context, node, script).split("\0")[:-1]]
+    is_tpm = os.path.dirname(os.path.normpath(path)) == firmware.TPM_FOLDER
+    for view in views:
+        if not (view.is_regular or (is_tpm and view.kind == "directory")):
+            return f"it is a {view.kind}"
+    return ""

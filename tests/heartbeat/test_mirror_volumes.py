@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from lab.clusters.halves import EQUAL, Halves
-from lab.operations.create import Site
+from lab.operations.create import Site, domain
 
 from vmha.agents.domainxml.document import parse
 from vmha.agents.protocol.errors import Refused
@@ -162,3 +162,12 @@ def test_a_late_failure_takes_the_mirror_back(site, halves):
     (site.folder / "n2/facts").write_text('{"missing": {}, "unanswered": ["a: mute"]}')
     assert "mute" in str(create(site))
     assert remains(halves) == site.guests() == []
+
+
+def test_a_mirror_stays_if_its_guest_names_none_of_its_volumes(site, halves):
+    create(site)
+    before = remains(halves)
+    for node in halves.nodes.values():
+        (node.folder / "db.xml").write_text(domain("db"))
+    code, _, problem = site.context.vmha("remove", "db", "--yes", "--delete-disks")
+    assert (code, remains(halves)) == (2, before), problem

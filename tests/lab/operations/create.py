@@ -30,6 +30,9 @@ have-quorum="1"><configuration><crm_config><cluster_property_set id="o">
 </crm_config><nodes>{"".join(map(NODE.format, NODES))}</nodes><resources>
 <primitive id="fence" class="stonith" type="fence_vmha_ipmi"/></resources><constraints/>
 </configuration><status>{"".join(map(STATE.format, NODES))}</status></cib>"""
+PROBED = """<lrm_resource id="{0}" class="ocf" provider="vmha" type="VirtualMachine">
+<lrm_rsc_op id="{0}_last_0" operation="monitor" call-id="1" rc-code="7" op-status="0"
+interval="0" transition-key="1:1:7:x" transition-magic="0:7;1:1:7:x"/></lrm_resource>"""
 # What a node answers is in the files of its folder, where its scripts run.
 FILES = {
     "virsh": """#!/bin/sh
@@ -124,6 +127,17 @@ class Site:
     def change(self, before, after, deadline):
         self.context.effect("patch")
         self.cib = after
+        self.probe()
+
+    def probe(self):
+        """Give each node a history of each guest, as Pacemaker's probes do."""
+        for state in self.cib.iterfind("status/node_state"):
+            if state.find("lrm") is None:
+                lrm = etree.SubElement(state, "lrm", id=state.get("id"))
+                etree.SubElement(lrm, "lrm_resources")
+            history = state.find("lrm/lrm_resources")
+            for guest in {*self.guests()} - {*history.xpath("*/@id")}:
+                history.append(etree.fromstring(PROBED.format(guest)))
 
     def is_idle(self, deadline):
         return True
@@ -157,6 +171,7 @@ class Site:
         config.write_text(domain(name, drive(disk) + devices))
         resource = RESOURCE.format(name).replace("/etc/guests", str(self.storage))
         self.cib.find("configuration/resources").append(etree.fromstring(resource))
+        self.probe()
 
 
 def domain(name, devices="", more=""):
@@ -193,4 +208,9 @@ def _delete(tmp_path, monkeypatch):
     return Case(site.context, words, lambda: not site.files(), [["undo", "--yes"]])
 
 
-CASES = {"Create": _create, "SingleChange": _remove, "Delete": _delete}
+CASES = {
+    "Create": _create,
+    "SingleChange": _remove,
+    "Remove": _remove,
+    "Delete": _delete,
+}

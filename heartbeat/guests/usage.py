@@ -1,0 +1,151 @@
+"""Which files some guests need, with the backing files of their images.
+
+Called by ``deletion``. Functions raise Refused, also if the answer is unknown: an image
+that no node can read may have any file as its base.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from vmha.agents.domainxml import devices, firmware
+from vmha.agents.domainxml.document import Document
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.guests import census, node_files
+from vmha.heartbeat.guests.census import Definition
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records import replicas
+
+WITHOUT_BASE = ("", "raw", "iso", "fat", "dir")
+"""Formats that have no backing file; libvirt takes a disk without a format as raw."""
+_CHAIN = """[ ! -e "$p" ] || {{
+why=$(qemu-img info -U --backing-chain --output=json -f {} -- "$p" 2>&1 >&3)
+}} 3>&1 || printf '!%s' "$why" """
+
+
+class _Image(NamedTuple):
+    """An image that may have a base. One on the network has no absolute ``path``."""
+
+    guest: Definition
+    path: str
+    format: str
+    is_declared: bool
+
+
+class _NodeUsage(NamedTuple):
+    """The paths with their guests, and the images with whether their base is known."""
+
+    paths: dict[str, str]
+    images: list[tuple[_Image, bool]]
+
+
+def of_guests(
+    context: Context, nodes: Sequence[str], guests: Sequence[Definition]
+) -> dict[str, dict[str, str]]:
+    """Return for each node the paths that its guests need, each with one of them."""
+    replies = census.of_each(context, nodes, lambda n: _of_node(context, n, guests))
+    images = [pair for reply in replies.values() for pair in reply.images]
+    known = {
+        (identity, image.path)
+        for image, is_known in images
+        for identity in (image.guest.uuid, image.guest.name)
+        if is_known
+    }
+    for image, _ in images:
+        if (image.guest.uuid or image.guest.name, image.path) not in known:
+            raise Refused(
+                f"no node can read {image.path}, an image of {_name(image.guest)}, so "
+                "it is unknown which files it is based on: make its storage available, "
+                "start that guest, or correct its definition"
+            )
+    return {node: reply.paths for node, reply in replies.items()}
+
+
+def of_replicas(context: Context, guest: str) -> dict[str, str]:
+    """Return the images into which other sites write, but for those of one guest."""
+    paths = {}
+    for paired in replicas.pairings().values():
+        stored, unreadable = replicas.read(paired, context.deadline())
+        if unreadable:
+            raise Refused(f"it is unknown which files are replicas: {unreadable[0]}")
+        for replica in stored:
+            if replica.guest != guest and not replica.is_promoted:
+                user = f"site {paired.site}'s replica of {replica.guest}"
+                paths.update({image.path: user for image in replica.images})
+    return paths
+
+
+def _name(guest: Definition) -> str:
+    return guest.resource or f"libvirt's guest {guest.name} on {guest.node}"
+
+
+def _of_node(context: Context, node: str, guests: Sequence[Definition]) -> _NodeUsage:
+    paths: dict[str, str] = {}
+    images = []
+    for guest in (guest for guest in guests if guest.node == node):
+        named = [firmware.nvram_path(guest.xml), firmware.tpm_path(guest.xml)]
+        for key in ("file", "dev", "path", "template"):
+            named += guest.xml.attributes(".//*", key)
+        for disk in guest.xml.parts("devices/disk[source]"):
+            named.append(path := _path(context, node, disk))
+            image_format = "".join(disk.attributes("driver", "type"))
+            if path and image_format not in WITHOUT_BASE:
+                images.append(_Image(guest, path, image_format, _has_whole_chain(disk)))
+        paths.update(dict.fromkeys(filter(os.path.isabs, named), _name(guest)))
+    chains = _chains(context, node, images)
+    for image, chain in zip(images, chains):
+        paths.update(dict.fromkeys(_parts(chain), _name(image.guest)))
+    known = [(i, i.is_declared or bool(chain)) for i, chain in zip(images, chains)]
+    return _NodeUsage(paths, known)
+
+
+def _chains(context: Context, node: str, images: Sequence[_Image]) -> list[str]:
+    """Return qemu-img's answer for each image, "" if the node does not see it."""
+    answers = {}
+    for image_format in {image.format for image in images}:
+        of_format = {i.path for i in images if i.format == image_format}
+        paths = sorted(filter(os.path.isabs, of_format))
+        command = _CHAIN.format(shlex.quote(image_format))
+        for path, answer in zip(paths, node_files.each(context, node, command, paths)):
+            answers[path, image_format] = answer
+    chains = [answers.get((image.path, image.format), "") for image in images]
+    for image, chain in zip(images, chains):
+        if chain.startswith("!"):
+            raise Refused(
+                f"{image.path}, an image of {_name(image.guest)}, cannot be read, so "
+                f"its base is unknown ({' '.join(chain[1:].split())})"
+            )
+    return chains
+
+
+def _has_whole_chain(disk: Document) -> bool:
+    """Return whether a definition lists all backing files, as a running guest's does.
+
+    An empty <backingStore/> ends the list (libvirt's domain XML, "Hard drives").
+    """
+    return any(not store.has("source") for store in disk.parts(".//backingStore"))
+
+
+def _path(context: Context, node: str, disk: Document) -> str:
+    pools, volumes = (disk.attributes("source", key) for key in ("pool", "volume"))
+    if pools and volumes:
+        script = shlex.join(virsh.volume_path(SYSTEM, pools[0], volumes[0]))
+        return census.run(context, node, script).strip()
+    if protocols := disk.attributes("source", "protocol"):
+        return f"{protocols[0]}:{''.join(disk.attributes('source', 'name'))}"
+    return devices.Disk(disk).path
+
+
+def _parts(chain: str) -> Iterator[str]:
+    """Yield the backing files, data files and extents in qemu-img's answer."""
+    for image in json.loads(chain or "[]"):
+        own = image.get("format-specific", {}).get("data", {})
+        yield from (part["filename"] for part in (image, *own.get("extents", ())))
+        if "data-file" in own:
+            yield os.path.join(os.path.dirname(image["filename"]), own["data-file"])
