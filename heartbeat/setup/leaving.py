@@ -50,7 +50,9 @@ keys=$(mktemp)
 trap 'rm -f "$keys"' EXIT
 grep . >"$keys" || exit 0
 file=~root/.ssh/authorized_keys
-{ grep -vF -f "$keys" "$file" || :; } >"$file.vmha"
+[ -e "$file" ] || exit 0
+# 1 means that no key is left; 2 is an error, such as a full disk.
+grep -vF -f "$keys" "$file" >"$file.vmha" || [ $? = 1 ] || { rm "$file.vmha"; exit 1; }
 chmod 600 "$file.vmha"
 mv "$file.vmha" "$file"
 """
