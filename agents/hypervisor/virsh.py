@@ -231,8 +231,12 @@ def define(uri: str) -> str:
 
 
 def undefine(uri: str, uuid: str) -> str:
-    """Return the script that takes ``define`` back; it gets the same input."""
-    return f"cat >&2; {_line(uri, 'undefine', uuid, '--nvram')} >&2 || :"
+    """Return the script that takes ``define`` back; it gets the same input.
+
+    UEFI variables and TPM state stay: they may be older than the definition.
+    """
+    flags = ("--keep-nvram", "--keep-tpm") if uri.startswith("qemu") else ()
+    return f"cat >&2; {_line(uri, 'undefine', uuid, *flags)} >&2 || :"
 
 
 def persistent(uri: str) -> str:
