@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import cache, partial
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ from vmha.heartbeat.backup.container import folders
 from vmha.heartbeat.backup.create.node import runs_here
 from vmha.heartbeat.backup.definition import OtherDisks, definition_of, disks_of_others
 from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.backup.restore.losses import CHANGED, AffectedFile
 from vmha.heartbeat.backup.snapshot import container, running, stored
 from vmha.heartbeat.backup.snapshot.reverting import Reverting
 from vmha.heartbeat.backup.snapshot.snapshot import NAME, Snapshot, problems
@@ -126,6 +128,18 @@ class _SnapshotOperation(DiskOperation[Result]):
         node = "" if runs_here(guest) else other_node(context, guest)
         return Route(node, [*self.name.split(), guest, self._name, *flags])
 
+    def _files(
+        self, context: Context, route: Route, definition: Document
+    ) -> list[dict[str, str]]:
+        """Return the guest's images or folders, as a fact of the plan."""
+        paths = [disk.source for disk in disks.chosen(definition)[0]]
+        if folders.is_container(definition):
+            paths = [
+                own.source for own in folders.chosen(definition, self._others())[0]
+            ]
+        node = route.node or context.nodes.own
+        return [AffectedFile(path, node, CHANGED)._asdict() for path in paths if path]
+
     def _among(self, known: Sequence[Snapshot]) -> Snapshot:
         for snapshot in known:
             if snapshot.name == self._name:
@@ -173,8 +187,13 @@ class DeleteSnapshot(_SnapshotOperation[Snapshot]):
         if self.consent.is_dry_run and not route.node:
             with running.opened(self.guest) as guest:
                 self._among(guest.snapshots())
+        files = []
+        if self.consent.is_dry_run:
+            with suppress(AgentError):  # the work asks libvirt on the guest's node
+                definition = definition_of(self.guest, self._parameters)
+                files = self._files(context, route, definition)
         loses = f"The snapshot {self._name}. {self.guest} keeps its current data."
-        return self._planned(route, "", loses, name=self._name)
+        return self._planned(route, "", loses, name=self._name, files=files)
 
     def _work(self, context: Context) -> Snapshot:
         with running.opened(self.guest) as guest:
@@ -215,7 +234,8 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
             f"What {guest} has written since {moment(self._wanted.made_s)}. A new "
             "snapshot keeps it until that expires."
         )
-        return self._planned(route, question, loses, name=self._name)
+        files = self._files(context, route, definition) if self._is_reviewed else []
+        return self._planned(route, question, loses, name=self._name, files=files)
 
     def _work(self, context: Context) -> tuple[Snapshot, float]:
         began_s = time.monotonic()

@@ -138,7 +138,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Carry out one action; 1 if something failed or is too old."""
     actions = {CREATE: _create, LIST: _list, VERIFY: _verify, DRILL: _drill}
     actions |= {SEND: _transfer, FETCH: _transfer, **dict.fromkeys(OF_ONE, _restore)}
-    context = terminal.context(arguments, streams)
+    context = terminal.context(
+        arguments, streams, lambda plan: disks.show_files(plan, streams)
+    )
     return actions[arguments.action](context, arguments, streams)
 
 

@@ -24,6 +24,19 @@ def add_dry_run(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--dry-run", action="store_true", help="only show the plan")
 
 
+def show_files(plan: Plan[Any], streams: Streams) -> None:
+    """Print the files and the snapshots that a plan names."""
+    facts: dict[str, Any] = dict(plan.facts)
+    for file in facts.get("files", ()):
+        streams.line(f"To be {file['action']} on {file['node']}: {file['path']}")
+    if facts.get("snapshots"):
+        streams.line(
+            f"Snapshots that go with the disks: {', '.join(facts['snapshots'])}"
+        )
+    for path in facts.get("unreadable", ()):
+        streams.line(f"Any snapshots in {path} go too: it cannot be read")
+
+
 def dry_run(plan: Plan[Any], arguments: argparse.Namespace, streams: Streams) -> int:
     """End a dry run."""
     if arguments.json:

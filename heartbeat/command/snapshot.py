@@ -75,6 +75,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             kept = duration(int(str(plan.facts["kept_h"])) * HOUR, exact=True)
             pause = f"{arguments.guest} pauses while its snapshot is made"
             streams.line(f"{pause}. The snapshot is kept for {kept}.")
+        disks.show_files(plan, streams)
 
     context = terminal.context(arguments, streams, show)
     if arguments.action == EXPIRE:

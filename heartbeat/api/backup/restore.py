@@ -7,6 +7,7 @@ command, and undone by ``revert``.
 from __future__ import annotations
 
 import time
+from abc import abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -22,7 +23,8 @@ from vmha.heartbeat.api.backup.relay import (
 )
 from vmha.heartbeat.backup.definition import disks_of_others
 from vmha.heartbeat.backup.downtime import Downtime
-from vmha.heartbeat.backup.restore import hosts
+from vmha.heartbeat.backup.restore import hosts, losses
+from vmha.heartbeat.backup.restore.losses import Losses
 from vmha.heartbeat.backup.restore.mirrored import MirroredRestoring
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.restoring import Restoring
@@ -31,6 +33,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Plan
+from vmha.heartbeat.records import restores
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render.mirror import PARAMETER
 from vmha.heartbeat.text import times
@@ -83,15 +86,11 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         self._machine = kind(self._store, downtime, nodes, others, context.progress)
         return Route(other_node(context, guest), [*self.name.split(), guest, "--yes"])
 
-    def _ending(self, route: Route, question: str, loses: str) -> Plan[Route]:
-        """Plan a confirm or a revert; a real one reads the journal under its lock."""
-        if self.consent.is_dry_run:
-            if (restore := self._machine.state()) is None:
-                raise Refused(f"there is no restore to {self.name.split()[1]}")
-            loses += f" It was restored from {restore.copy}."
-        return self._planned(
-            route, question.format(self.guest), loses.format(self.guest)
-        )
+    def _node(self, context: Context, route: Route) -> str:
+        """Return the node of the work; "" if it shows the plan itself (--yes)."""
+        if route.node and not self._is_reviewed:
+            return ""
+        return route.node or context.nodes.own
 
     def _timed(
         self, action: Callable[[], tuple[str, ...]], copy: str | None = None
@@ -102,22 +101,59 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         return RestoreResult(self.guest, copy, notes, took_s, self._machine.is_anew())
 
 
-class ConfirmRestore(_RestoreOperation):
+class _Ending(_RestoreOperation):
+    """A confirm or a revert; the work reads the journal again under its lock."""
+
+    def _ending(
+        self, context: Context, route: Route, question: str, loses: str
+    ) -> Plan[Route]:
+        node = self._node(context, route)
+        self._shown = self._machine.state() if node else None
+        if self._shown is None:
+            if self._is_reviewed:
+                raise Refused(f"there is no restore to {self.name.split()[1]}")
+            return self._planned(route, question, loses)
+        lost = self._losses(context, node, self._shown)
+        loses += f" It was restored from {self._shown.copy}."
+        if lost.of_snapshots:
+            sentence = f"That deletes {lost.of_snapshots}."
+            question, loses = f"{sentence}\n{question}", f"{loses} {sentence}"
+        return self._planned(route, question, loses, **lost.as_json())
+
+    @abstractmethod
+    def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
+        """Return what it takes away."""
+
+    def look_again(self, context: Context, plan: Plan[Route]) -> tuple[()]:
+        """Raise Refused if a person has agreed to the end of another restore."""
+        if self._is_reviewed and self._machine.state() != self._shown:
+            raise Refused(
+                f"the restore of {self.guest} has changed meanwhile: try again"
+            )
+        return ()
+
+
+class ConfirmRestore(_Ending):
     """Accepts a restore."""
 
     name = "backup confirm"
 
     def plan(self, context: Context) -> Plan[Route]:
         """Find the node that deletes the previous disks."""
-        question = "Delete the disks that {} had before the restore?"
-        loses = "What {} had written between the backup and the restore."
-        return self._ending(self._open(context), question, loses)
+        question = f"Delete the disks that {self.guest} had before the restore?"
+        loses = f"What {self.guest} had written between the backup and the restore."
+        return self._ending(context, self._open(context), question, loses)
+
+    def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
+        if restore.is_open:
+            raise Refused(obstacle(self.guest, restore))
+        return losses.of_confirm(context.nodes, node, restore)
 
     def _work(self, context: Context) -> RestoreResult:
         return self._timed(self._machine.confirm)
 
 
-class RevertRestore(_RestoreOperation):
+class RevertRestore(_Ending):
     """Undoes a restore, also an interrupted one."""
 
     name = "backup revert"
@@ -126,8 +162,15 @@ class RevertRestore(_RestoreOperation):
         """Find the node, and what else the guest's stop affects."""
         route = self._open(context)
         self._warn_of_stop(context, route.node)
-        question = "Stop {} and undo the restore? What it has written since is lost."
-        return self._ending(route, question, "What {} has written since the restore.")
+        question = (
+            f"Stop {self.guest} and undo the restore? What it has written since is "
+            "lost."
+        )
+        loses = f"What {self.guest} has written since the restore."
+        return self._ending(context, route, question, loses)
+
+    def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
+        return losses.of_revert(context.nodes, node, restore)
 
     def _work(self, context: Context) -> RestoreResult:
         return self._timed(self._machine.revert)
@@ -153,6 +196,7 @@ class Restore(_RestoreOperation):
             )
         before = None if self._is_forced else self._machine.state()
         self._copy: Copy | None = None  # None: the interrupted restore is finished
+        self._lost = Losses()
         if before and (why := obstacle(guest, before)):
             is_left = can_finish(before) and (before.is_open or self._machine.is_held())
             if not (is_left and self._means(before.copy)):
@@ -162,6 +206,10 @@ class Restore(_RestoreOperation):
             question = f"Finish the interrupted restore of {guest} from {before.copy}?"
         else:
             self._copy = selection.named_backup(self._store, *self.wanted)
+            if node := self._node(context, route):
+                self._lost = losses.of_restore(
+                    context.nodes, node, self._store, self._copy
+                )
             self._name, question = self._copy.name, self._question(context, self._copy)
             if self._is_reviewed and not (route.node or self._is_forced):
                 for note in self._machine.plan(self._copy).notes:
@@ -169,11 +217,16 @@ class Restore(_RestoreOperation):
         self._warn_of_stop(context, route.node)
         flags = ["--foreign"] * self.wanted.is_foreign + ["--force"] * self._is_forced
         route = route._replace(words=[*route.words, "--at", self._name, *flags])
-        loses = (
-            f"What {guest} has written since that backup. Its present disks are kept "
-            "until you accept or undo the restore."
+        lost = self._lost.as_json()
+        return self._planned(route, question, self._loses(), copy=self._name, **lost)
+
+    def _loses(self) -> str:
+        snapshots = self._lost.of_snapshots
+        also = f", and {snapshots}" if snapshots else ""
+        return (
+            f"What {self.guest} has written since that backup{also}. Its present disks "
+            "are kept until you accept or undo the restore."
         )
-        return self._planned(route, question, loses, copy=self._name)
 
     def _means(self, name: str) -> bool:
         if self.wanted.at in ("", name):
@@ -186,9 +239,11 @@ class Restore(_RestoreOperation):
             self._store.owner.owns(copy),
         )
         foreign = "" if is_own else f" It is a backup of {whose(copy)}."
+        snapshots = self._lost.of_snapshots
+        dropped = f"\nThe restore drops {snapshots}." if snapshots else ""
         return (
             f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
-            f"{foreign}\nStop {self.guest} and restore its disks from it?"
+            f"{foreign}{dropped}\nStop {self.guest} and restore its disks from it?"
         )
 
     def _work(self, context: Context) -> RestoreResult:
@@ -199,4 +254,7 @@ class Restore(_RestoreOperation):
             return self._machine.finish(self._name)
         is_own = self._store.owner.owns(self._copy)
         notes = self._machine.restore(self._copy, self._is_forced)
+        if self._lost.snapshots:
+            names = ", ".join(self._lost.snapshots)
+            notes += (f"these snapshots are only in the previous disks: {names}",)
         return notes if is_own else (*notes, f"the backup is of {whose(self._copy)}")

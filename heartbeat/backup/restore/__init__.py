@@ -1,6 +1,7 @@
 """Restores in place: ``vmha backup restore``, ``confirm`` and ``revert``.
 
 - ``plan``         what a copy replaces in the guest, or why it cannot
+- ``losses``       the files and snapshots that each of the three takes away
 - ``restoring``    the state machine
 - ``obstacles``    whether a recorded restore can be finished; pure
 - ``abandon``      gives up an exchange that nobody can finish

@@ -156,8 +156,8 @@ class Planner:
                 definition_of(self._store.guest, self._store.parameters)
                 return None
             answers = self._hosts.ask(virsh.persistent(uri))
-            has = [node for node, said in answers.items() if virsh.lists(said, name)]
-            if has:
+            known = (name, declared_uuid(then))  # somebody may have renamed it
+            if any(virsh.lists(said, k) for said in answers.values() for k in known):
                 return None  # reading it on this node then fails with the reason
         self._notes.append("the guest's definition is lost: it gets that of the backup")
         return File(path, path) if path else Persistent(then.text_at("uuid"), uri)

@@ -28,7 +28,7 @@ from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.container import folders, trees
 from vmha.heartbeat.backup.definition import OtherDisks, definition_of
 from vmha.heartbeat.backup.hold import exclusive, held
-from vmha.heartbeat.backup.restore import abandon, version1
+from vmha.heartbeat.backup.restore import abandon, losses, version1
 from vmha.heartbeat.backup.restore.exchange import (
     DeviceSteps,
     FolderSteps,
@@ -169,6 +169,7 @@ class Restoring:
                 raise Refused("there is no restore to confirm")
             if restore.is_open:
                 raise Refused(obstacle(self._store.guest, restore))
+            losses.require_unused(self._store, restore.parts, self._other_disks())
             gone = [one.former for one in restore.parts if _has_lost_former(one)]
             self._write(phase=Phase.CLEANING)
             self._clean()
@@ -315,8 +316,11 @@ class Restoring:
         guest = self._store.guest
         try:
             uuid = declared_uuid(definition_of(guest, self._store.parameters))
-        except AgentError:  # its definition is lost
-            return
+        except AgentError as error:
+            if restore.is_open:  # it has kept the guest stopped since
+                return
+            text = f"it is unknown whether {guest} is still the restored guest: {error}"
+            raise Refused(text) from error
         if restore.uuid not in (None, uuid):
             how = "restore --force" if restore.is_open else "confirm"
             raise Refused(

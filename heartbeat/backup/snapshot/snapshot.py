@@ -78,6 +78,11 @@ def _of_tag(tag: str, made_s: float) -> Snapshot:
     return Snapshot(name, made_s, float(fields[0]), further=tuple(fields[1:]))
 
 
+def name_in(tag: str) -> str:
+    """Return what a person calls the snapshot with a tag, also one of virsh."""
+    return tag.split(":")[1] if tag.startswith(f"{OWNER}:") else tag
+
+
 def problems(snapshots: Iterable[Snapshot]) -> str:
     """Return the sentences about snapshots that cannot be read, "" for none."""
     return "; ".join(snapshot.problem for snapshot in snapshots if snapshot.problem)

@@ -5,6 +5,7 @@ of files, are in tests/heartbeat/test_restore_interrupted.py and tests/libvirt.
 """
 
 import hashlib
+import subprocess
 from contextlib import nullcontext
 from types import SimpleNamespace
 
@@ -37,7 +38,7 @@ class Protected(FakeContext):
 
     def __init__(self, folder, monkeypatch, cluster_name="vmha"):
         cluster = SimpleNamespace(read=self._read, change=self._change, settle=bool)
-        nodes = SimpleNamespace(own="n1", run=lambda *_: "", call=self._call)
+        nodes = SimpleNamespace(own="n1", run=self._run, call=self._call)
         super().__init__(cluster, nodes)
         self.folder, self.image = folder, folder / "db1.img"
         self.meta, self.added = {"vmha-backup-folder": str(folder)}, None
@@ -82,6 +83,11 @@ class Protected(FakeContext):
         self.meta.pop(words[5], None)
         if words[4] == "--set-parameter":
             self.meta[words[5]] = words[7]
+
+    def _run(self, _node, script, _deadline, stdin=""):
+        """All nodes see the same files."""
+        words = ["sh", "-c", script]
+        return subprocess.check_output(words, input=stdin, text=True)
 
     def _call(self, node, words, _deadline, progress):
         self.calls.append((node, " ".join(words)))
