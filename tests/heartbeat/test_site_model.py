@@ -89,24 +89,52 @@ def test_a_story_that_ends_badly_under_other_rules_ends_well(
     replay(trace, True, tmp_path, monkeypatch)
 
 
-def wandering(seed):
-    """Return steps with a few favourite actions: an even choice gets nowhere."""
+EPISODES = (
+    "B POWER, A FAILOVER_CONFIRMED, A FINISH, B POWER",
+    "B POWER, A FAILOVER_CONTROLLERS, B POWER, B TICK, A FINISH",
+    "B POWER, A POWER, A POWER, A RESUME_CONFIRMED, B POWER",
+    "B POWER, A POWER, A POWER, A RESUME_CONTROLLERS, B POWER",
+    "A GIVE_UP, B FAILOVER, B FINISH",
+    "A GIVE_UP, A FAILOVER, A FINISH",
+    "A TICK, B TICK",
+    "A RESUME, B TICK, A RESUME",
+    "A SEND, B SEND",
+)
+BOOTH_EPISODES = (
+    "A LEASE_HOME, A TICK, B TICK",
+    "A LEASE_HOME, A TICK_SILENT, A LEASE_AWAY, B FAILOVER_SILENT, B FINISH",
+)
+ENDINGS = (
+    "A REPLICATE, A TICK, B TICK, A TICK, A FORGET, B TICK, A REPLICATE, A TICK",
+    "A REPLICATE, A TICK, B TICK, A TICK, A FORGET, B FORGET, A REPLICATE, A SEND",
+    "B FORGET, A POWER, A POWER, A TICK, A RESUME_FORGOTTEN",
+    "A END_BOOTH, A TICK, B TICK, A TICK",
+)
+
+
+def wandering(seed, has_booth):
+    """Return episodes with single steps among them: those alone seldom get far."""
     chance = random.Random(seed)
-    weights = {action: chance.choice((0.2, 1, 3)) for action in ACTIONS}
-    weights.update(TICK=4, FINISH=6, POWER=1.5, END_BOOTH=0.1)
-    actions = chance.choices(list(weights), list(weights.values()), k=150)
-    start = f"{LEASED}, south LEASE_HOME" if seed % 3 else "north TICK"
-    return [*model.steps(start), *(Step(chance.choice(SITES), a) for a in actions)]
+    script = model.steps(f"{LEASED}, south LEASE_HOME" if has_booth else "north TICK")
+    usual = (*EPISODES, *BOOTH_EPISODES) if has_booth else EPISODES
+    for count in range(16):
+        episode = chance.choice(usual if count < 12 else (*usual, *ENDINGS))
+        names = dict(zip("AB", chance.sample(SITES, 2)))
+        for site, action in model.steps(episode):
+            script.append(Step(names[site], action))
+            if chance.random() < 0.15:
+                script.append(Step(chance.choice(SITES), chance.choice(ACTIONS)))
+    return script
 
 
-@pytest.mark.parametrize("part", range(4))
+@pytest.mark.parametrize("leases", [0, 2])
 def test_the_code_is_in_the_models_state_after_each_step(
-    tmp_path, monkeypatch, is_long, part
+    tmp_path, monkeypatch, is_long, leases
 ):
-    for seed in range(part, 600 if is_long else 40, 4):
-        folder, leases = tmp_path / str(seed), 2 if seed % 3 else 0
+    for seed in range(300 if is_long else 20):
+        folder = tmp_path / str(seed)
         folder.mkdir()
-        trace = model.follow(folder, leases, wandering(seed))
+        trace = model.follow(folder, leases, wandering(seed, leases > 0))
         assert len(trace.steps) > 10
         assert not trace.broken
         replay(trace, leases > 0, folder, monkeypatch)
