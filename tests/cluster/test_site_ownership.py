@@ -141,6 +141,7 @@ def test_controllers_are_proof_and_a_second_owner_is_loud_until_it_gives_up(pair
     assert not runs(south)
     tick(south, north)
     south.cluster.run(["crm_resource", "--cleanup", "-r", "db1"])
+    south.cluster.wait_idle()  # until it is probed again, it may run anywhere
     south.vmha("site", "send", "--due")
     north.vmha("site", "send", "db1")
 

@@ -202,3 +202,12 @@ def test_a_guest_that_was_given_up_may_still_run_on_an_unclean_node(vmha):
     assert takeover.of_answer(vmha.owners.standing(), "north", "db1").is_proven
     vmha.context.cluster.delete(["//node_state[@uname='n2']"], deadline())
     assert not takeover.of_answer(vmha.owners.standing(), "north", "db1").is_proven
+
+
+def test_a_guest_of_the_other_site_is_not_added_again(configured, tmp_path):
+    vmha = configured
+    vmha.owners.give_up("db1")
+    words = ("--file", str(vmha.file), "--yes", "--force")
+    assert vmha("remove", "db1", *words) == 0, vmha.said
+    assert vmha("add", str(tmp_path / "copy.xml"), *words) == 1
+    assert "copy is the same guest as db1" in vmha.said
