@@ -43,6 +43,7 @@ _FLOCK = struct.Struct("hhqqi4x")
 LONGEST_NAME = 1023
 VERSION_2 = "QFI\udcfb\0\0\0\2"  # the first bytes, 0xfb as Python reads it from UTF-8
 ANSWERS_S = 60.0
+SECTOR = 512
 CARRIED = (
     "compat",
     "compression-type",
@@ -131,6 +132,17 @@ def _flushed(path: str, descriptor: int) -> Iterator[str]:
     finally:
         with suppress(OSError):  # NFS repeats the error of the flush
             os.close(descriptor)
+
+
+def pad(path: str) -> None:
+    """Let a qcow2 file end with a whole sector, as a loop device of it does.
+
+    A compressed cluster or a grown table ends at any byte, unless QEMU aligns its
+    writes. It does not on NFS, or through the page cache (QEMU, block/file-posix.c).
+    """
+    size = os.path.getsize(path)
+    if size % SECTOR:
+        os.truncate(path, size + -size % SECTOR)
 
 
 def _cache_mode(path: str) -> str:

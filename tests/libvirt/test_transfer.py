@@ -7,7 +7,7 @@ import json
 import os
 import signal
 import subprocess
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 import pytest
 from lab.storage import Storage
@@ -16,6 +16,7 @@ from lab.waiting import until
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.create import export
 from vmha.heartbeat.backup.create.export import Export
+from vmha.heartbeat.backup.drill import boot, loop
 from vmha.heartbeat.storage import images, work
 from vmha.heartbeat.storage.progress import Watch
 
@@ -141,6 +142,52 @@ def test_each_copy_of_a_chain_equals_the_disk_of_its_time(
         assert ("compressed-clusters" in counts) == bool(compression and number < 2)
         assert target.stat().st_mode & 0o777 == 0o600
         previous = target.name
+
+
+def through_devices(*chain):
+    """Return whether QEMU reads a whole disk from loop devices, as in a drill."""
+    with ExitStack() as devices:
+        options = None
+        for file in chain:
+            device = devices.enter_context(loop.attached(str(file)))
+            below = {"driver": "host_device", "filename": device}
+            options = {"driver": "qcow2", "file": below, "backing": options}
+        words = ["qemu-img", "compare", f"json:{json.dumps(options)}", chain[-1]]
+        return subprocess.run(words, check=False).returncode == 0
+
+
+@pytest.fixture
+def increment(tmp_path, monkeypatch):
+    """Make a compressed one as on NFS, where QEMU does not align its writes."""
+    monkeypatch.setattr(images, "_cache_mode", lambda _: "writeback")
+    disk, first, second = made(tmp_path / "disk"), tmp_path / "1", tmp_path / "2"
+    copied(disk, first, "", "zstd")
+    write(disk, "write -P 2 1M 64k")
+    return lambda: (first, second, copied(disk, second, first, "zstd")[1])
+
+
+def test_a_drill_reads_a_compressed_increment_to_its_end(increment):
+    first, second, checksum = increment()
+    assert through_devices(first, second)
+    assert checksum == hashlib.sha256(second.read_bytes()).hexdigest()
+
+
+def test_an_older_increment_is_drilled_from_a_padded_copy(
+    increment, tmp_path, monkeypatch
+):
+    with monkeypatch.context() as older:
+        older.setattr(images, "pad", lambda _: None)
+        first, second, checksum = increment()
+    assert not through_devices(first, second)
+    spare = str(tmp_path / "spare")
+    assert boot.in_whole_sectors(str(first), spare) == str(first)
+    assert through_devices(first, boot.in_whole_sectors(str(second), spare))
+    assert checksum == hashlib.sha256(second.read_bytes()).hexdigest()
+
+    monkeypatch.setattr(boot, "SPARE_BYTES", 2**60)
+    with pytest.raises(Refused, match="no room") as refusal:
+        boot.in_whole_sectors(str(second), spare)
+    assert not isinstance(refusal.value, boot.CannotBoot), "the backup is not at fault"
 
 
 def test_one_wrong_sector_in_any_changed_part_is_found(tmp_path, monkeypatch):

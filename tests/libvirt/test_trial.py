@@ -170,6 +170,11 @@ def test_qemu_reads_a_copy_without_privileges_and_its_files_stay_as_they_are(
     def files() -> str:  # a change of owner, mode or label sets the ctime
         return alpha.output("find", STORE, "-name", "*.qcow2", "-printf", "%p %C@\n")
 
+    # As older compressed increments do, it ends within a sector.
+    increment = max(alpha.path(f"{STORE}/{copied.name}").glob("*/vda.qcow2"))
+    packed = ["qemu-io", "-t", "writeback", "-c", "write -c -P 5 32M 64k", increment]
+    subprocess.run(packed, check=True)
+    assert increment.stat().st_size % 512
     before, done = files(), "/run/guests/seen"
     alpha.path(LOOK).write_text(f"#!/bin/sh\ntouch {done}.asked; rm {done}\n")
     with ThreadPoolExecutor() as pool:
@@ -198,7 +203,7 @@ def assert_confined(host: Host, name: str) -> None:
         "blockcopy", name, "vda", target, "--format", "raw", "--wait", "--finish"
     )
     reads = ("-c", "read -P 5 8M 1M", "-c", "read -P 5 16M 1M", "-c", "read -P 0 9M 7M")
-    host.run("qemu-io", "-r", "-f", "raw", *reads, target)
+    host.run("qemu-io", "-r", "-f", "raw", *reads, "-c", "read -P 5 32M 64k", target)
     host.run("rm", target)
 
 

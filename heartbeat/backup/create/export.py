@@ -94,6 +94,7 @@ def _copy_all(work: Work, export: Export, target: str, compression: str) -> str:
     with images.written(target) as cache:
         words = [*images.CONVERT, "-t", cache, "-f", "raw", "-O", COPIED, *packed]
         work.run([*words, source, target])
+        images.pad(target)
     with images.comparing(work, target):
         words = [*COMPARE, "-f", "raw", "-F", COPIED, source, target]
         return work.run_and_hash(words, target)
@@ -125,6 +126,7 @@ def _copy_changes(work: Work, export: Export, target: str, compression: str) -> 
         if size_bytes != changed.size_bytes:
             work.run([*SHRINK, target, str(changed.size_bytes)])
         work.run([*REBASE, "-b", export.previous, target])
+        images.pad(target)
     with TemporaryFile() as file:
         mask = f"/proc/{os.getpid()}/fd/{file.fileno()}"
         _make_mask(work, mask, changed)

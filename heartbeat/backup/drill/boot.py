@@ -8,6 +8,7 @@ this process ends, also if it is killed; the next drill clears what is left then
 
 from __future__ import annotations
 
+import os
 import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
@@ -25,7 +26,7 @@ from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.trials import FAILED
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import SPARE_BYTES
-from vmha.heartbeat.text.sizes import of_mib
+from vmha.heartbeat.text.sizes import of_mib, size
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -182,10 +183,31 @@ def _original(copy: Copy, folder: Path) -> Original:
 def _overlay(chain: Chain, path: str, devices: ExitStack) -> list[tuple[str, str]]:
     """Make an image that takes all writes; return the devices that go below it."""
     images.create(path, chain.size_bytes)
-    return [
-        (devices.enter_context(loop.attached(file)), kind)
-        for file, kind in chain.images
-    ]
+    below = []
+    for number, (file, kind) in enumerate(chain.images):
+        whole = in_whole_sectors(file, f"{path}.{number}")
+        below.append((devices.enter_context(loop.attached(whole)), kind))
+    return below
+
+
+def in_whole_sectors(file: str, spare_path: str) -> str:
+    """Return a file that a loop device shows to its end; raises Refused or OSError.
+
+    Older compressed increments lack the padding. They must keep their checksum, so
+    they are copied to ``spare_path``.
+    """
+    size_bytes, folder = os.path.getsize(file), os.path.dirname(spare_path)
+    if size_bytes % images.SECTOR == 0:
+        return file
+    if shutil.disk_usage(folder).free < size_bytes + SPARE_BYTES:
+        raise Refused(
+            f"{folder} has no room for a copy of {file} ({size(size_bytes)}), which "
+            "the drill needs: make room, or a full backup"
+        )
+    with images.written(spare_path):
+        shutil.copyfile(file, spare_path)
+        images.pad(spare_path)
+    return spare_path
 
 
 def _firmware(source: Path, place: Path) -> str:

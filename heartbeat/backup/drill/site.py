@@ -31,10 +31,9 @@ from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM
 from vmha.heartbeat.records.replicas import Image, Pairing, Replica
 from vmha.heartbeat.records.trials import FAILED, PASSED, POSTPONED, UNCONFIRMED, Trial
-from vmha.heartbeat.storage.images import COPIED
+from vmha.heartbeat.storage.images import COPIED, pad
 
 POLL_S, YEAR_S = 1.0, 365 * 86400
-SECTOR = 512
 
 
 class Candidate(NamedTuple):
@@ -204,7 +203,6 @@ def _chain(image: Image) -> Chain:
     listed = json.loads(blocks.qemu_img(words, lambda: None))
     images = [(layer["filename"], layer["format"]) for layer in listed]
     for path, kind in images:
-        # A loop device ends at the last whole sector; a grown image's table may not.
-        if kind == COPIED and (lacking := -os.path.getsize(path) % SECTOR):
-            os.truncate(path, os.path.getsize(path) + lacking)
+        if kind == COPIED:  # it has no checksum, and so needs no padded copy
+            pad(path)
     return Chain(image.size_bytes, images)
