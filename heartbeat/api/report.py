@@ -27,9 +27,11 @@ def report(
     """Write the page, and return its verdict; ``path`` may name a cluster file."""
     overview = next(status(context, path)).overview
     findings, unknown = _examined(context, path)
-    book = Ledger().read()
+    book, now_s = Ledger().read(), context.now_s()
+    if deletion := sla.deletion(book, now_s, days):
+        unknown = (*unknown, deletion)
     now = contents(overview)._replace(
-        now_s=context.now_s(),
+        now_s=now_s,
         findings=findings,
         unknown=(*unknown, *map(str, book.unreadable)),
         found=book,

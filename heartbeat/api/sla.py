@@ -14,7 +14,10 @@ from vmha.heartbeat.operation.errors import CannotDo
 
 
 class Availability(NamedTuple):
-    """``age_s`` is how long ago this node last got the other nodes' lines."""
+    """``age_s`` is how long ago this node last got the other nodes' lines.
+
+    ``deletion`` says which part of the period the ledger has deleted, if any.
+    """
 
     days: float
     target: float
@@ -22,6 +25,7 @@ class Availability(NamedTuple):
     outages: Sequence[Outage]
     now_s: float
     age_s: float
+    deletion: str = ""
 
     @property
     def is_met(self) -> bool:
@@ -41,6 +45,7 @@ class Availability(NamedTuple):
             "allowed_s": round(self.accounts[0].allowed_s, 3),
             "ledger_age_s": round(self.age_s, 3),
             "is_stale": self.is_stale,
+            "is_cut": bool(self.deletion),
             "guests": [
                 {
                     "guest": account.guest,
@@ -77,7 +82,8 @@ def sla(context: Context, days: float, target: float, guest: str = "") -> Availa
         own = book.outages.get(guest, [])
         outages = [o for o in own if o.ended_s is None or o.ended_s > since_s]
     age_s = now_s - ledger.copied_s()
-    return Availability(days, target, accounts, outages, now_s, age_s)
+    deletion = accounting.deletion(book, now_s, days)
+    return Availability(days, target, accounts, outages, now_s, age_s, deletion)
 
 
 def _of(guest: str, accounts: Sequence[Account]) -> Account:

@@ -82,6 +82,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.json(result.as_json())
     else:
         _show(result.accounts, arguments, streams)
+        if result.deletion:
+            streams.line(f"{result.deletion}\n")
         _show_outages(result.outages, result.now_s, streams)
         if result.is_stale:
             streams.say(

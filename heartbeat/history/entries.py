@@ -12,7 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.history.incident import Incident, Outage
+from vmha.heartbeat.history.incident import DRILL, FAILOVER, Incident, Outage
+from vmha.heartbeat.history.proofs import proven
 from vmha.heartbeat.history.spans import Span, joined
 from vmha.heartbeat.text.record import Record
 
@@ -24,10 +25,10 @@ NEAR = 50  # so many of the last entries of a guest are compared with a new one
 
 
 class Line(NamedTuple):
-    """One line: when it was written, by which node, and one of three contents.
+    """One line: when it was written, by which node, and one of four contents.
 
     ``incident`` happened; ``guests`` are all there were from then on; in ``watched``
-    the node was in a cluster with quorum.
+    the node was in a cluster with quorum; its lines up to ``deleted_s`` were deleted.
     """
 
     written_s: float
@@ -35,6 +36,7 @@ class Line(NamedTuple):
     incident: Incident | None = None
     guests: tuple[str, ...] | None = None
     watched: Span | None = None
+    deleted_s: float | None = None
 
 
 FORMAT = Record("ledger", Line)
@@ -44,13 +46,15 @@ class Book(NamedTuple):
     """Everything that is known: incidents by time, and which time is known at all.
 
     ``guests`` has the spans in which each guest was in the configuration.
-    ``unreadable`` names the lines that are not counted.
+    ``unreadable`` names the lines that are not counted. Up to ``missing_s`` lines are
+    missing; it is infinite if a whole file cannot be read.
     """
 
     incidents: tuple[Incident, ...] = ()
     watched: tuple[Span, ...] = ()
     guests: Mapping[str, tuple[Span, ...]] = {}
     unreadable: tuple[BadRecord, ...] = ()
+    missing_s: float = -math.inf
 
     @property
     def outages(self) -> dict[str, list[Outage]]:
@@ -83,7 +87,39 @@ def read(lines: Iterable[Line]) -> Book:
         tuple(incidents.left()),
         tuple(joined(line.watched for line in ordered if line.watched)),
         _existing([line for line in ordered if line.guests is not None]),
+        missing_s=deleted_s(ordered),
     )
+
+
+def deleted_s(lines: Iterable[Line]) -> float:
+    """Return up to when lines were deleted."""
+    times = (line.deleted_s for line in lines if line.deleted_s is not None)
+    return max(times, default=-math.inf)
+
+
+def remains(old: Sequence[Line], book: Book) -> list[Line]:
+    """Return what takes the place of one node's oldest lines, which are in order.
+
+    It says up to when lines are missing, and keeps what still describes the present:
+    the guests, what is not over, the last failover and drill, and proofs of fencing.
+    """
+    proofs = proven(book.incidents).items()
+    lasts = (book.last(FAILOVER), book.last(DRILL))
+    needed = [
+        incident
+        for incident in book.incidents
+        if not incident.is_over
+        or incident in lasts
+        or any(proof in proofs for proof in proven([incident]).items())
+    ]
+    incidents = [
+        line
+        for line in old
+        if line.incident and any(is_same(line.incident, one) for one in needed)
+    ]
+    guests = [line for line in old if line.guests is not None][-1:]
+    last_s, node = old[-1].written_s, old[-1].by
+    return [*incidents, *guests, Line(last_s, node, deleted_s=last_s)]
 
 
 def _existing(lines: Sequence[Line]) -> dict[str, tuple[Span, ...]]:

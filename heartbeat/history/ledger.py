@@ -1,15 +1,17 @@
 """The ledger's files on this node: one for each node that has written lines.
 
 Every node has all of them, so that no node's loss takes a line away. Lines are only
-appended; the oldest are deleted when a file has twice the size that is read. Called
-each minute by ``recorder``, and by whatever shows outages; ``entries`` knows what the
-lines mean.
+appended, and all are read. The older half of a full file is deleted, and a line says
+so. Called each minute by ``recorder``, and by whatever shows outages; ``entries`` knows
+what the lines mean.
 """
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
@@ -24,7 +26,7 @@ LOOKED, COPIED = "looked.json", "copied"
 NOTES = Record("notes of the ledger", dict[str, object])
 NEWER = "newer"
 """The file for lines of a newer vmha, until this node is upgraded and reads them."""
-MOST_BYTES = 4 * 1024 * 1024  # of a file; older lines are not read, and later deleted
+MOST_BYTES = 4 * 1024 * 1024  # are kept of a file that has reached twice as many
 GAP_S = 150.0
 """Without a look for so long, a node did not watch."""
 OPEN = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -38,13 +40,14 @@ class Ledger:
 
     def read(self) -> Book:
         """Return what all lines together say, and that this node still watches."""
-        lines, unreadable = self._parsed()
+        lines, unreadable, is_whole = self._parsed()
         notes = self.remembered()
         began_s, last_s = notes.get("began_s"), notes.get("last_s")
         if isinstance(began_s, float) and isinstance(last_s, float):
             span = began_s, last_s + GAP_S  # the next look is due by then
             lines.append(Line(last_s, str(notes.get("own")), watched=span))
-        return entries.read(lines)._replace(unreadable=unreadable)
+        book = entries.read(lines)._replace(unreadable=unreadable)
+        return book if is_whole else book._replace(missing_s=math.inf)
 
     def signs(self, since_s: float) -> list[Event]:
         """Return when nodes were known to run; a power cut leaves no other time."""
@@ -54,40 +57,54 @@ class Ledger:
             ends.append((str(notes.get("own")), last_s))
         return [Event(s, ALIVE, by, by, AGENT) for by, s in set(ends) if s >= since_s]
 
-    def _parsed(self) -> tuple[list[Line], tuple[BadRecord, ...]]:
-        lines, unreadable = [], {}
+    def _parsed(self) -> tuple[list[Line], tuple[BadRecord, ...], bool]:
+        """Return the lines, what cannot be read, and whether every file was read."""
+        lines, unreadable, is_whole = [], {}, True
         for name in self._files():
-            where = f"a line of {os.path.join(self._folder, name)}"
-            for text in self._lines(name, MOST_BYTES):
+            path = os.path.join(self._folder, name)
+            try:
+                texts = self._lines(name)
+            except OSError as error:
+                unreadable[path] = BadRecord(f"{path} cannot be read: {error.strerror}")
+                is_whole = False
+                continue
+            for text in texts:
                 try:
-                    lines.append(entries.FORMAT.read(text, where))
+                    lines.append(entries.FORMAT.read(text, f"a line of {path}"))
                 except BadRecord as error:
                     unreadable[str(error)] = error
-        return lines, tuple(unreadable.values())
+        return lines, tuple(unreadable.values()), is_whole
 
     def write(self, lines: Iterable[Line]) -> None:
         """Append lines; raises OSError."""
-        self.take(entries.written(line) for line in lines)
+        self._add((entries.written(line) for line in lines), are_new=True)
 
     def texts(self) -> Iterator[str]:
-        """Yield the lines of all nodes as they stand in the files."""
+        """Yield the lines of all nodes as they stand in the files that can be read."""
         for name in self._files():
-            yield from self._lines(name, MOST_BYTES)
+            with suppress(OSError):  # ``read`` names it
+                yield from self._lines(name)
 
     def take(self, texts: Iterable[str]) -> None:
         """Append those lines that are not there yet; raises OSError.
 
         A line goes to the file of the node that wrote it first. A damaged one stays on
-        the node that has it.
+        the node that has it, and a deleted one does not come back.
         """
-        new: dict[str, dict[str, None]] = {}
+        self._add(texts, are_new=False)
+
+    def _add(self, texts: Iterable[str], are_new: bool) -> None:
+        files: dict[str, dict[str, None]] = {}
         for text in texts:
             if writer := _writer(text):
-                new.setdefault(name_for(writer) + SUFFIX, {})[text.strip()] = None
+                files.setdefault(name_for(writer) + SUFFIX, {})[text.strip()] = None
         os.makedirs(self._folder, mode=0o755, exist_ok=True)
-        for name, wanted in new.items():
+        for name, wanted in files.items():
             there = set(self._lines(name))
-            self._append(name, [text for text in wanted if text not in there])
+            lacking = [text for text in wanted if text not in there]
+            if lacking and not are_new:
+                lacking = _not_deleted(lacking, there)
+            self._append(name, lacking)
 
     def _append(self, name: str, texts: list[str]) -> None:
         if not texts:
@@ -103,9 +120,22 @@ class Ledger:
         finally:
             os.close(descriptor)
         if is_full:
-            # What another process appends meanwhile comes back from the other nodes.
-            kept = "".join(f"{text}\n" for text in self._lines(name, MOST_BYTES))
-            write_atomically(os.path.join(self._folder, name), kept, 0o644)
+            self._shorten(name)
+
+    def _shorten(self, name: str) -> None:
+        """Delete a file's oldest lines; those that cannot be read go first."""
+        pairs = [(_line(text), text) for text in self._lines(name)]
+        pairs.sort(key=lambda pair: pair[0].written_s if pair[0] else -math.inf)
+        kept: list[str] = []
+        room = MOST_BYTES
+        while pairs and (room := room - len(pairs[-1][1]) - 1) >= 0:
+            kept.append(pairs.pop()[1])
+        old = [line for line, _ in pairs if line]
+        remains = entries.remains(old, self.read()) if old else []
+        texts = dict.fromkeys([*map(entries.written, remains), *reversed(kept)])
+        # What another process appends meanwhile comes back from the other nodes.
+        whole = "".join(f"{text}\n" for text in texts)
+        write_atomically(os.path.join(self._folder, name), whole, 0o644)
 
     def _ends_well(self, name: str) -> bool:
         with open(os.path.join(self._folder, name), "rb") as file:
@@ -121,15 +151,12 @@ class Ledger:
             return []
         return sorted(name for name in names if name.endswith(SUFFIX))
 
-    def _lines(self, name: str, most_bytes: int = 0) -> list[str]:
-        """Return the lines of a file, only the last ones if there are too many."""
+    def _lines(self, name: str) -> list[str]:
+        """Return the lines of a file, which may not exist; raises OSError."""
         try:
             with open(os.path.join(self._folder, name), "rb") as file:
-                size = file.seek(0, os.SEEK_END)
-                if file.seek(max(0, size - most_bytes - 1) if most_bytes else 0):
-                    file.readline()  # the rest of a line that began earlier
                 text = file.read().decode("utf-8", "replace")
-        except OSError:
+        except FileNotFoundError:
             return []
         return [line for line in text.split("\n") if line]
 
@@ -157,6 +184,22 @@ class Ledger:
         path = os.path.join(self._folder, COPIED)
         with open(path, "a", encoding="ascii"):
             os.utime(path, (now_s, now_s))
+
+
+def _line(text: str) -> Line | None:
+    """Return what a line says, None if it is newer or damaged."""
+    try:
+        return entries.FORMAT.read(text, "")
+    except BadRecord:
+        return None
+
+
+def _not_deleted(texts: Iterable[str], there: Iterable[str]) -> list[str]:
+    """Return the lines that are younger than those which a file has deleted."""
+    marks = (_line(text) for text in there if '"deleted_s"' in text)
+    deleted_s = entries.deleted_s(filter(None, marks))
+    pairs = ((_line(text), text) for text in texts)
+    return [text for line, text in pairs if not line or line.written_s > deleted_s]
 
 
 def _writer(text: str) -> str:

@@ -19,7 +19,7 @@ WEEK_S, BEFORE_S = 7 * 86400.0, 86400.0
 
 
 class Recent(NamedTuple):
-    """Incidents, and the nodes that did not answer, with the reason."""
+    """Incidents, and the nodes that did not answer, or not in full, with the reason."""
 
     incidents: Sequence[Incident]
     unasked: Mapping[str, str]
@@ -34,9 +34,15 @@ def look(
 ) -> Recent:
     """Return the incidents since a time; raises AgentError."""
     from vmha.heartbeat.history.finding import incidents
+    from vmha.heartbeat.records.node import OLDER
 
     found = recorded(since_s, environ, deadline)
-    return Recent(incidents(found.events, guests, now_s), found.unasked)
+    cut = {
+        node: why
+        for node in found.nodes
+        if (why := found.unread.get(f"{node}: {OLDER}"))
+    }
+    return Recent(incidents(found.events, guests, now_s), {**cut, **found.unasked})
 
 
 def recorded(

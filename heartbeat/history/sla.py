@@ -1,8 +1,9 @@
 """Seconds of outage of each guest in a period, by cause, against what is allowed. Pure.
 
 Each second counts once: as an unplanned outage, else as a planned one, else as unknown
-if no node watched. Only the rest is up. A guest's period begins when the ledger first
-had it. What is planned is shown and not counted against the target.
+if no node watched or lines are missing. Only the rest is up. A guest's period begins
+when the ledger first had it, or may have had it. What is planned is shown and not
+counted against the target.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import NamedTuple
 from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import PLANNED, Outage
 from vmha.heartbeat.history.spans import Span, joined, length_s, within, without
+from vmha.heartbeat.text.times import moment
 
 DAY_S = 86400.0
 DAYS, TARGET = 30.0, 99.95
@@ -65,16 +67,28 @@ def accounts(
     """Return the account of every guest that there was in the last days."""
     period = (now_s - days * DAY_S, now_s)
     outages = found.outages
-    unwatched = without([period], found.watched)
+    missing = within([(-math.inf, found.missing_s)], period)
+    unwatched = joined([*without([period], found.watched), *missing])
     made = []
     for guest, existed in sorted(found.guests.items()):
         own = within(existed, period)
         if own:
+            own = joined([*own, *missing])
             down, unknown_s = _counted(outages.get(guest, ()), own, unwatched)
             length = length_s(own)
             allowed = allowed_s(target, days)
             made.append(Account(guest, length, down, unknown_s, allowed))
     return made
+
+
+def deletion(found: Book, now_s: float, days: float) -> str:
+    """Say that the ledger has deleted lines of the last days; else ""."""
+    if not now_s - days * DAY_S < found.missing_s < math.inf:
+        return ""
+    return (
+        f"The ledger was full, and has deleted its lines up to "
+        f"{moment(found.missing_s)}. That time counts as unknown."
+    )
 
 
 def _counted(

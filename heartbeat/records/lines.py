@@ -42,13 +42,17 @@ class Line(NamedTuple):
 
 
 def of_files(
-    path: str, since_s: float, wanted: re.Pattern[bytes], deadline: Deadline
+    path: str,
+    since_s: float,
+    wanted: re.Pattern[bytes],
+    deadline: Deadline,
+    unread: dict[str, str] | None = None,
 ) -> list[Line]:
     """Return the wanted lines of a log file and of its rotated predecessors, in order.
 
     A damaged or truncated file is read as far as possible. If the time is over, the
-    oldest files are missing. Raises OSError if there is no such file, and Refused if
-    even the newest one takes too long.
+    oldest files are missing, and ``unread`` gets the reason. Raises OSError if there is
+    no such file, and Refused if even the newest one takes too long.
     """
     now_s = time.time()
     paths = [path, *glob.glob(f"{glob.escape(path)}[.-]*")]
@@ -61,9 +65,11 @@ def of_files(
             break
         try:
             found += _of_file(one, min(written_s, now_s), since_s, wanted, deadline)
-        except Refused:
+        except Refused as error:
             if not found:
                 raise
+            if unread is not None:
+                unread[f"older parts of {os.path.basename(path)}"] = str(error)
             break
     return sorted(found, key=lambda line: line.at_s)
 

@@ -36,6 +36,7 @@ from vmha.heartbeat.records import (
 )
 from vmha.heartbeat.records.event import JOINED, LOST, Event, merged
 from vmha.heartbeat.text.record import SAME_VERSION, Record
+from vmha.heartbeat.text.times import moment
 
 CIB = "/var/lib/pacemaker/cib/cib.xml"
 PACEMAKER_LOG = "/var/log/pacemaker/pacemaker.log"
@@ -46,6 +47,8 @@ READ_S = 1.0
 """For the answer, when the time for reading long logs is over."""
 MOST = 50_000
 """Events of one answer; the newest count."""
+OLDER = "older events"
+"""The source that is named as unread if there are more."""
 
 
 class Written(NamedTuple):
@@ -108,7 +111,7 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
 
     def of_corosync() -> list[Event]:
         found, seen = corosync.read(
-            _corosync_lines(since_s, deadline), place.names, place.own
+            _corosync_lines(since_s, deadline, skipped), place.names, place.own
         )
         rings.update(seen)
         return found
@@ -118,7 +121,7 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
         "alerts": lambda: _of_alerts(since_s, place, skipped),
         "fencing history": lambda: _fencings(deadline),
         "CIB": lambda: state.operations(place.cib, place.own),
-        "Pacemaker's log": lambda: _pacemaker(since_s, place, deadline),
+        "Pacemaker's log": lambda: _pacemaker(since_s, place, deadline, skipped),
         "Corosync's log": of_corosync,
         "controller's log": lambda: controller.events(since_s, place.own, deadline),
     }
@@ -128,6 +131,10 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
     found = [e for a in answers.values() if not isinstance(a, AgentError) for e in a]
     recent = [event for event in merged(found) if event.at_s >= since_s]
     unknown = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
+    if len(recent) > MOST:
+        skipped[OLDER] = (
+            f"only the last {MOST} are read, from {moment(recent[-MOST].at_s)}"
+        )
     return Written(recent[-MOST:], rings, {**skipped, **unknown})
 
 
@@ -143,6 +150,13 @@ def _of_agents(since_s: float, place: Place, skipped: dict[str, str]) -> list[Ev
         events.append(entry)
         if entry.at_s < since_s:  # so are the lines before it
             skipped.pop("agents", None)
+    older = f"{log.PATH}.1"
+    is_rotated = os.path.isfile(older) and os.path.getmtime(older) >= since_s
+    if is_rotated and events and events[0].at_s > since_s:
+        first = moment(events[0].at_s)
+        skipped["older events of agents"] = (
+            f"{log.PATH} was full, and begins at {first}"
+        )
     return events
 
 
@@ -151,6 +165,9 @@ def _of_alerts(since_s: float, place: Place, skipped: dict[str, str]) -> list[Ev
     found, mangled = alerts.read(place.own, since_s)
     if mangled:
         skipped["alerts"] = f"damaged lines in {alerts.FOLDERS[0]}: {mangled}"
+    for path, status in alerts.files().items():
+        if status.st_size > alerts.MOST_BYTES and status.st_mtime >= since_s:
+            skipped[f"the end of {path}"] = "the file is too long: rotate it"
     changes = (LOST, JOINED)
     return [e for e in found if e.kind not in changes or e.subject != place.own]
 
@@ -173,13 +190,15 @@ def _fencings(deadline: Deadline) -> list[Event]:
     return state.fencings(result.stdout)
 
 
-def _pacemaker(since_s: float, place: Place, deadline: Deadline) -> list[Event]:
+def _pacemaker(
+    since_s: float, place: Place, deadline: Deadline, skipped: dict[str, str]
+) -> list[Event]:
     """Read both logs: the file has more, the journal often the more exact times."""
     found: list[Event] = []
     problems = []
     wanted = pacemaker.WANTED
     sources: tuple[Callable[[], list[lines.Line]], ...] = (
-        lambda: lines.of_files(PACEMAKER_LOG, since_s, wanted, deadline),
+        lambda: lines.of_files(PACEMAKER_LOG, since_s, wanted, deadline, skipped),
         lambda: lines.of_journal(pacemaker.PROGRAMS, since_s, wanted, deadline),
     )
     for source in sources:
@@ -194,12 +213,14 @@ def _pacemaker(since_s: float, place: Place, deadline: Deadline) -> list[Event]:
     return found
 
 
-def _corosync_lines(since_s: float, deadline: Deadline) -> list[lines.Line]:
+def _corosync_lines(
+    since_s: float, deadline: Deadline, skipped: dict[str, str]
+) -> list[lines.Line]:
     """Return the lines of the log file, without one those of the journal."""
     wanted: re.Pattern[bytes] = corosync.WANTED
     path = next((path for path in COROSYNC_LOGS if os.path.exists(path)), "")
     if path:
-        found = lines.of_files(path, since_s, wanted, deadline)
+        found = lines.of_files(path, since_s, wanted, deadline, skipped)
         if found and all(line.error_s < lines.WHOLE_S for line in found):
             return found
     try:

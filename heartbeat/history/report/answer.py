@@ -94,7 +94,7 @@ def _cautions(now: Contents, accounts: Sequence[Account]) -> Iterator[str]:
         yield f"Down for longer than agreed: {listed(missed)}."
     unproven = [one.guest for one in accounts if one.verdict == sla.UNPROVEN]
     if unproven:
-        yield f"Nobody watched for some time, so it is not known: {listed(unproven)}."
+        yield f"Some time has no records, so it is not known: {listed(unproven)}."
     yield from _unproven(now)
     others = sum(finding.severity != ERROR for finding in now.findings)
     if others:

@@ -94,9 +94,10 @@ def _backups(now: Contents) -> dict[str, Any]:
 
 
 def _began_s(now: Contents) -> float:
-    """Return since when the ledger is kept."""
+    """Return since when the ledger has all lines."""
     spans = [span for spans in now.found.guests.values() for span in spans]
-    return min((began_s for began_s, _ in spans), default=now.now_s)
+    first_s = min((began_s for began_s, _ in spans), default=now.now_s)
+    return max(first_s, min(now.found.missing_s, now.now_s))
 
 
 def _last(incidents: Iterable[Incident], kind: str) -> Incident | None:

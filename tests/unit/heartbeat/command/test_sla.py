@@ -83,3 +83,25 @@ def test_an_old_copy_is_called_old(folder: Path) -> None:
     fill()
     Ledger().copied(NOW_S - 86400)
     assert "24 h ago" in answered("sla")[2]
+
+
+def test_time_whose_lines_were_deleted_is_unknown() -> None:
+    fill()
+    deleted_s = NOW_S - 20 * 86400
+    Ledger().write([Line(deleted_s, "n2", deleted_s=deleted_s)])
+    code, text, _ = answered("sla db1")
+    assert (code, "may have missed" in text, "deleted" in text) == (1, True, True)
+    assert "goes back only" not in text
+    found = json.loads(answered("sla db1 --days 365 --json")[1])
+    assert found["is_cut"]
+    assert found["guests"][0]["unknown_s"] == pytest.approx(345 * 86400, abs=3600)
+    code, text, _ = answered("sla db1 --days 19")
+    assert (code, "deleted" in text) == (0, False)
+
+
+def test_no_target_is_met_while_a_file_cannot_be_read(folder: Path) -> None:
+    fill()
+    (folder / "n2.lines").mkdir()
+    code, text, beside = answered("sla db1 --json")
+    assert (code, json.loads(text)["guests"][0]["verdict"]) == (1, "unproven")
+    assert "n2.lines" in beside

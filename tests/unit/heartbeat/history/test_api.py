@@ -11,6 +11,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.doctor import facts, margin
+from vmha.heartbeat.history.entries import Line
 from vmha.heartbeat.history.ledger import Ledger
 
 
@@ -44,6 +45,23 @@ def test_the_report_names_what_could_not_be_checked(context, tmp_path, monkeypat
     assert context.vmha("report", "-o", str(path))[0] == 0
     assert "cibadmin hangs" in path.read_text()
     assert context.vmha("report", "-o", str(path / "below"))[0] == 2
+
+
+def test_report_and_metrics_count_deleted_time_as_unknown(
+    context, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(margin, "of", lambda *_: None)
+    monkeypatch.setattr(facts, "read_cib", silent)
+    now_s = context.now_s()
+    since_s = now_s - 86400
+    watched = (now_s - 40 * 86400, now_s)
+    Ledger().write([Line(since_s, "n1", None, ("db1",), watched, deleted_s=since_s)])
+    unknown = f'vmha_guest_unknown_seconds{{guest="db1"}} {29 * 86400}\n'
+    assert unknown in context.vmha("metrics")[1]
+    context.vmha("report", "-o", str(tmp_path / "report.html"))
+    page = (tmp_path / "report.html").read_text()
+    assert "has deleted its lines" in page
+    assert ">met<" not in page
 
 
 def test_a_node_notes_when_it_got_the_lines_of_another(context, monkeypatch):

@@ -21,6 +21,7 @@ from vmha.heartbeat.history.incident import (
     Outage,
 )
 from vmha.heartbeat.history.ledger import MOST_BYTES, Ledger
+from vmha.heartbeat.history.proofs import proven
 
 
 def line(written_s: float, incident: Incident, by: str = "n1") -> Line:
@@ -131,22 +132,64 @@ def test_a_torn_line_takes_no_other_with_it(tmp_path: Path) -> None:
     assert len(ledger.read().incidents) == 2
 
 
-def test_a_very_long_ledger_is_read_from_its_end(tmp_path: Path) -> None:
-    ledger = Ledger(str(tmp_path))
-    text = entries.written(line(1, down(100, 130)))
-    (tmp_path / "n1.lines").write_text(f"{text}\n" * (MOST_BYTES // len(text) + 9))
-    ledger.write([line(3, down(500, 530))])
-    assert len(ledger.read().incidents) == 2
+def filled(folder: Path, size_bytes: int, *first: Line) -> Ledger:
+    """Return a ledger with these lines, and then lists of guests from second 10000."""
+    guests = ("db1", "x" * 100_000)
+    lists = (
+        Line(10_000 + n, "n1", guests=guests) for n in range(size_bytes // 100_100)
+    )
+    folder.mkdir(exist_ok=True)
+    texts = map(entries.written, (*first, *lists))
+    (folder / "n1.lines").write_text("".join(f"{text}\n" for text in texts))
+    return Ledger(str(folder))
 
 
-def test_a_ledger_does_not_fill_the_disk(tmp_path: Path) -> None:
-    ledger = Ledger(str(tmp_path))
-    text = entries.written(line(1, down(100, 130)))
-    path = tmp_path / "n1.lines"
-    path.write_text(f"{text}\n" * (2 * MOST_BYTES // len(text)))
-    ledger.write([line(3, down(500, 530))])
-    assert path.stat().st_size <= MOST_BYTES + 1
-    assert len(ledger.read().incidents) == 2
+def overflow(ledger: Ledger) -> None:
+    ledger.write([Line(20_000, "n1", guests=("db1", "y" * 200_000))])
+
+
+def test_a_long_ledger_is_read_and_passed_on_whole(tmp_path: Path) -> None:
+    ledger = filled(tmp_path / "old", 2 * MOST_BYTES, line(140, down(100, 130)))
+    joined = Ledger(str(tmp_path / "new"))
+    joined.take(ledger.texts())
+    for book in (ledger.read(), joined.read()):
+        assert (book.incidents, book.missing_s) == ((down(100, 130),), -math.inf)
+
+
+def test_a_full_ledger_deletes_its_older_half_and_says_so(tmp_path: Path) -> None:
+    late = line(15_000, down(500, 530))  # its place in the file does not count
+    ledger = filled(tmp_path, 2 * MOST_BYTES, late, line(140, down(100, 130)))
+    overflow(ledger)
+    book = ledger.read()
+    assert (tmp_path / "n1.lines").stat().st_size < MOST_BYTES + 101_000
+    assert book.incidents == (down(500, 530),)
+    assert 10_040 < book.missing_s < 10_050
+    assert book.guests["db1"] == ((book.missing_s, math.inf),)
+
+
+def test_a_full_ledger_keeps_what_still_describes_the_present(tmp_path: Path) -> None:
+    first, last = failover(1000), failover(2000)
+    of_other_node = failover(500)._replace(subject="n9")
+    incidents = (of_other_node, first, last, down(5000, None))
+    lines = [line(one.at_s + 99, one) for one in incidents]
+    ledger = filled(tmp_path, 2 * MOST_BYTES, *lines)
+    before = ledger.read()
+    overflow(ledger)
+    assert [one.at_s for one in ledger.read().incidents] == [500, 2000, 5000]
+    assert proven(ledger.read().incidents) == proven(before.incidents) != {}
+
+
+def test_deleted_lines_do_not_come_back_and_new_nodes_learn_of_them(
+    tmp_path: Path,
+) -> None:
+    cut, other = (filled(tmp_path / name, 2 * MOST_BYTES) for name in "12")
+    overflow(cut)
+    kept = list(cut.texts())
+    cut.take(other.texts())
+    assert list(cut.texts()) == kept
+    joined = Ledger(str(tmp_path / "3"))
+    joined.take(kept)
+    assert joined.read() == cut.read()
 
 
 def test_a_node_name_is_no_path(tmp_path: Path) -> None:

@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from unit.heartbeat.records.logs import COROSYNC, PACEMAKER, POWER_LOST_S
@@ -219,3 +220,13 @@ def test_pacemaker_3_writes_its_results_with_capitals(
         f"{operation} operation for web on node1: {words} | graph action confirmed"
     )
     assert [one.result for one in told(text)] == results
+
+
+def test_an_older_file_that_takes_too_long_is_named(tmp_path: Path) -> None:
+    log, unread = tmp_path / "pacemaker.log", {}
+    written(log, PACEMAKER.encode())
+    written(tmp_path / "pacemaker.log.1", PACEMAKER.encode(), POWER_LOST_S)
+    deadline = Mock(expired=Mock(side_effect=[False, True]))
+    found = of_files(str(log), 0.0, pacemaker.WANTED, deadline, unread)
+    assert 0 < len(found) < len(in_files(log))
+    assert "pacemaker.log.1" in "".join(unread.values())
