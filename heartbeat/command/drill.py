@@ -76,6 +76,11 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
+def only_reads(arguments: argparse.Namespace) -> bool:
+    """Return whether it only lists the earlier drills."""
+    return bool(arguments.list)
+
+
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show earlier drills, or do one."""
     from vmha.heartbeat.api import drill

@@ -183,7 +183,8 @@ def _run_subcommand(
         arguments.json = True
         streams.is_repeating = bool(getattr(arguments, "watch", None))
     action = getattr(arguments, "action", None) or ""
-    streams.environ = offline.admitted(command, action, streams.environ)
+    only_reads = command.saved == table.READING and module.only_reads(arguments)
+    streams.environ = offline.admitted(command, action, streams.environ, only_reads)
     if len(rest) < len(words):
         from vmha.heartbeat.command.tasks import detach
 

@@ -31,6 +31,11 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def only_reads(arguments: argparse.Namespace) -> bool:
+    """Return whether the ledger is left alone; it must get nothing of a saved CIB."""
+    return arguments.write is None
+
+
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the metrics, or write them down."""
     from vmha.heartbeat.api.metrics import metrics, write_metrics

@@ -20,7 +20,10 @@ FILE, SHADOW = "CIB_file", "CIB_shadow"
 
 
 def admitted(
-    command: table.Subcommand, action: str, environ: Mapping[str, str]
+    command: table.Subcommand,
+    action: str,
+    environ: Mapping[str, str],
+    only_reads: bool = False,
 ) -> Mapping[str, str]:
     """Return the environment for a subcommand; raises CannotDo if it must not run."""
     given = next((name for name in (SHADOW, FILE) if name in environ), None)
@@ -33,6 +36,8 @@ def admitted(
     why = ""
     if command.saved == table.REFUSES:
         why = "works on the running cluster"
+    elif command.saved == table.READING and not only_reads:
+        why = "with these arguments works on the running cluster"
     elif command.saved == table.OUTSIDE and action != "list" and may_have_guests():
         why = "works on the guests and disks of this node's cluster"
     if why:

@@ -11,6 +11,7 @@ help and every other subcommand start without importing it. Such a module has:
                  and ``clusterfile.errors`` declare for bad input (exit code 2)
     TAKES_COMMAND  True if the words after "--" are somebody's command: they are then in
                  ``arguments.command``
+    only_reads(arguments)  whether this command line changes nothing; only for READING
 
 It imports lxml, jsonschema, rich and its own floor inside of run and below only.
 """
@@ -19,16 +20,19 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-REFUSES, ACCEPTS, OUTSIDE = "refuses", "accepts", "outside"
+REFUSES, ACCEPTS, OUTSIDE, READING = "refuses", "accepts", "outside", "reading"
 """What a subcommand does with a saved CIB; ``offline`` enforces it.
 
 One that ACCEPTS it uses that file in place of the cluster. OUTSIDE is for those that
 act on real guests and disks: they accept it only on a machine outside of a cluster.
+READING accepts it for the command lines that only read: see ``only_reads`` above.
 """
 _WITH_SAVED = {
     **dict.fromkeys(("plan", "whatif", "status", "check", "explain"), ACCEPTS),
     **dict.fromkeys(("render", "diff", "apply", "undo", "add", "remove"), ACCEPTS),
     **dict.fromkeys(("import", "install-agents", "watch", "list"), ACCEPTS),
+    **dict.fromkeys(("sla", "report"), ACCEPTS),
+    **dict.fromkeys(("metrics", "drill"), READING),
     **dict.fromkeys(("backup", "snapshot", "site"), OUTSIDE),
 }
 DETACH, AS_TASK = "--detach", "--task"

@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import subprocess
+import time
 
 import pytest
 from lab.clusters.commanded import Vmha
@@ -16,6 +17,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.command import main, offline, table
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.ledger import Ledger
 
 EVERY = {
     one.name: one for group in (*table.GROUPS.values(), table.INTERNAL) for one in group
@@ -34,7 +37,9 @@ ON_THE_FILE = {
     "add": ["XML", "--file", "FILE", "--yes", "--wait", "3"],
     "remove": ["own", "--file", "FILE", "--yes", "--wait", "3"],
     "import": [],
+    "report": ["-o", "report.html"],
 }
+READING = (["metrics"], ["sla"], ["drill", "--list"])
 NEEDED = {
     **{verb: ["a"] for verb in ("start", "stop", "restart", "move", "console")},
     "node-screen": ["test:///default", "a", "0"],
@@ -45,7 +50,7 @@ NEEDED = {
     "limit": ["vmha.yaml"],
     "create": ["a", "--iso", "a.iso"],
     "clone": ["a", "new"],
-    "report": ["-o", "report.html"],
+    "metrics": ["--write"],
     "node-account": ["n1"],
     "guest-fence": ["digest"],
     "site-receive": ["north"],
@@ -65,6 +70,7 @@ REFUSED = [
         for name in sorted(
             EVERY.keys()
             - {*ON_THE_FILE, "backup", "snapshot", "site", "install-agents", "watch"}
+            - {"sla"}
         )
     ),
 ]
@@ -126,7 +132,19 @@ def test_the_others_use_only_the_file(name, flags, applied, tmp_path, monkeypatc
     assert code in (0, 1) or name == "check", said
     if flags:
         result = checked(code, said)[-1]
-        assert result["text"] if name == "render" else result["facts"]["answer"]
+        has_no_json = name in ("render", "report")
+        assert result["text"] if has_no_json else result["facts"]["answer"]
+
+
+@pytest.mark.parametrize("words", READING, ids=" ".join)
+def test_what_only_reads_answers_from_the_records_of_this_node(
+    words, applied, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(Ledger.__init__, "__defaults__", (str(tmp_path),))
+    Ledger().write([Line(0, "n1", guests=("web1",), watched=(0, time.time() + 600))])
+    code, said = run(words, CIB_file=str(applied.cib))
+    assert code == 0, said
+    assert ("drill" if "--list" in words else "web1") in said
 
 
 def test_a_watched_status_writes_each_round_at_once(applied):
