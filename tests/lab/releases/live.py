@@ -14,7 +14,7 @@ from lab import Lab
 from lab.commands import Result
 from lab.embedded import readme
 from lab.embedded.node import Node
-from lab.images import initramfs
+from lab.images import bootsector, initramfs
 from lab.images.cache import CACHE
 from lab.images.guest import Image
 from lab.releases import invocations
@@ -96,6 +96,7 @@ def prepare(lab: Lab) -> None:
         "vmha.yaml": f"cluster: {{name: lab}}\nnodes:\n{nodes}guests:\n{guests}",
     }.items():
         (shared / name).write_text(text)
+    (shared / "sector.img").write_bytes(bootsector.image().ljust(1 << 20, b"\0"))
     for node in lab.nodes:
         node.run(["ip", "link", "add", "lan5", "up", "type", "bridge"])
         node.run(["ip", "address", "add", "192.0.2.1/24", "dev", "lan5"])
