@@ -64,6 +64,15 @@ class Deadline:
         """Return a deadline ``seconds`` from now that ends no later than this one."""
         return Deadline(min(seconds, self.remaining_s()), self._clock, self._sleep)
 
+    def another(self, seconds: float) -> Deadline:
+        """Return a deadline ``seconds`` from now, which may end later than this one."""
+        return Deadline(seconds, self._clock, self._sleep)
+
+    def postpone(self, seconds: float) -> None:
+        """Move the end, after a wait that has had a deadline of its own."""
+        self.timeout_s += seconds
+        self._end += seconds
+
 
 class Watchdog:
     """Ends the process at the deadline, even if the main thread is blocked.

@@ -183,7 +183,7 @@ def spread(context: Context, revision: Revision, live: etree._Element) -> str:
 def await_idle(context: Context, deadline: Deadline) -> None:
     """Raise Refused unless Pacemaker comes to rest.
 
-    Any change of the CIB aborts its transition, which may restart a migrating guest.
+    A change that is planned from a busy cluster is outdated at its next status update.
     """
     if not deadline.until(lambda: context.cluster.is_idle(deadline), POLL_S):
         raise Refused("Pacemaker has an operation under way: try again later")

@@ -20,7 +20,7 @@ from vmha.heartbeat.api import cluster_file
 from vmha.heartbeat.api.apply import Apply, ChangeOutcome, Limits
 from vmha.heartbeat.api.cluster_file import NAME, Draft, Overtaken
 from vmha.heartbeat.api.diff import Scope
-from vmha.heartbeat.cluster.live import Moved
+from vmha.heartbeat.cluster.live import Migrating, Moved
 from vmha.heartbeat.clusterfile import reading
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.operation import runner
@@ -101,6 +101,8 @@ class WorkingCopy:
             operation = Apply(limits, draft, scope, command="edit")
             try:
                 outcome = runner.run(operation, self.context, consent)
+            except Migrating:
+                self.context.await_migrations()
             except (Moved, Overtaken):
                 self.context.notice("The cluster has changed meanwhile.")
             else:

@@ -16,7 +16,7 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import fence_keys
+from vmha.heartbeat.cluster import fence_keys, transition
 from vmha.heartbeat.guests import inventory, lifecycle
 from vmha.heartbeat.guests.fencing import decision, hold, host
 from vmha.heartbeat.guests.fencing.decision import (
@@ -129,7 +129,8 @@ def _off(
         return hold.placed(live, guest, until_s)
 
     try:
-        context.cluster.amend(held, context.deadline(CIB_S))
+        with transition.at_once(transition.Urgent.GUEST_FENCING):
+            context.cluster.amend(held, context.deadline(CIB_S))
     except Refused as error:
         return FenceAnswer(UNKNOWN, str(error))
     if guest in left:
@@ -167,7 +168,8 @@ def _on(context: Context, view: ClusterView, guest: str, later: Later) -> FenceA
             return live
         return hold.placed(live, guest, context.now_s() + hold.REBOOT_S)
 
-    made = context.cluster.amend(expiring, context.deadline(CIB_S))
+    with transition.at_once(transition.Urgent.GUEST_FENCING):
+        made = context.cluster.amend(expiring, context.deadline(CIB_S))
     if end := guest_clusters.hold_end(Configuration(made), guest):
         later(partial(_release, context, guest, end))
     if lifecycle.is_disabled(view.cib, guest):

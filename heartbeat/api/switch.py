@@ -93,6 +93,7 @@ class Switch(Operation[Switches, None]):
 
     def look_again(self, context: Context, plan: Plan[Switches]) -> Sequence[Refusal]:
         """Refuse a resource that has failed, is unmanaged or is busy."""
+        context.await_migrations()
         try:
             for resource, _ in plan.details:
                 agents.whereabouts(resource)

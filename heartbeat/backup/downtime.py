@@ -159,6 +159,7 @@ class Downtime:
         with suppress(AgentError):
             seen = self._look()
             if any(one.resource == self._guest for one in seen.failures):
+                self._context.await_migrations()
                 # Without --force, all resources of its group are refreshed.
                 words = ["crm_resource", "--refresh", "--force", "-r", self._guest]
                 pacemaker.answer(words, self._context.deadline(), self._environ)
@@ -190,6 +191,7 @@ class Downtime:
             if name not in self._meta():
                 return  # Pacemaker 3.0 would fail
             change = ["--delete-parameter", name]
+        self._context.await_migrations()
         pacemaker.answer([*words, *change], self._context.deadline(), self._environ)
 
     def _await_stop(self) -> None:

@@ -1,6 +1,6 @@
 """The running cluster, through Pacemaker's own tools.
 
-``live`` reads its CIB and is the only module that changes it; ``observed`` reads what
+``live`` reads and changes its CIB, when ``transition`` allows; ``observed`` reads what
 runs where; ``options`` asks which cluster options the installed Pacemaker has;
 ``saved`` reads answers that were saved in files. ``fence_agent`` runs a fence agent.
 ``sleepers`` says which nodes are switched off on purpose. ``remote`` runs a command on

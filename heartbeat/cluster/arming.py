@@ -71,13 +71,15 @@ trap 'exec 9>&-; /bin/sh {file}' EXIT
 {fault}
 trap - EXIT
 """
-WHEN_IDLE = """\
-idle() {{
+IDLE = """\
+idle() {
     node=$(crmadmin --output-as=xml --dc_lookup |
         sed -n 's/.*node_name="\\([^"]*\\)".*/\\1/p')
     [ -n "$node" ] &&
         crmadmin --output-as=xml --status="$node" | grep -q 'state="S_IDLE"'
-}}
+}
+"""
+WHEN_IDLE = """\
 left={limit_s:.0f} quiet=0
 while [ "$quiet" -lt 3 ] && [ "$left" -gt 0 ]; do
     sleep 1
@@ -148,7 +150,7 @@ def removal_when_idle(location: str, limit_s: float) -> str:
     """Return what a guard does to remove a location constraint without harm."""
     element = f'<rsc_location id="{location}"/>'
     remove = shlex.join(["cibadmin", "--delete", "--xml-text", element])
-    return WHEN_IDLE.format(limit_s=limit_s, remove=remove)
+    return IDLE + WHEN_IDLE.format(limit_s=limit_s, remove=remove)
 
 
 class Armed:

@@ -1,9 +1,9 @@
 """The live cluster: its CIB read, and changed against the very one that was read.
 
-The one place in heartbeat/ that changes a cluster. Called by apply, undo and daily
-operations; diff, import and the doctor only read. Pacemaker's tools do the work:
-``cibadmin``, ``crm_diff``; they take the CIB from CIB_file where the environment names
-one.
+Called by apply, undo and daily operations; diff, import and the doctor only read.
+Nothing is changed while a guest migrates: see ``transition``. Pacemaker's tools do the
+work: ``cibadmin``, ``crm_diff``; they take the CIB from CIB_file where the environment
+names one.
 """
 
 from __future__ import annotations
@@ -15,18 +15,19 @@ import tempfile
 from lxml import etree
 
 from vmha.agents import pacemaker
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import answers, shutdown
+from vmha.heartbeat.cluster import answers, dialect, shutdown, transition
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
 
 ADMIN = ("crmadmin", "--output-as=xml")
+ANSWERS_S = 30.0
 REACTION_S = 1.0  # after which Pacemaker has seen a change
 PAUSE_S = 0.5
 QUIET = 3  # idle so often in a row: between two transitions it is so once
@@ -47,6 +48,16 @@ class Moved(AgentError):
         )
 
 
+class Migrating(Refused):
+    """A change was planned while a guest migrated; nothing was applied."""
+
+    def __init__(self, migrations: list[transition.Migration]) -> None:
+        super().__init__(
+            f"nothing was changed: {transition.described(migrations)}, and a change "
+            "could restart it; try again when no guest migrates"
+        )
+
+
 class ShutDown(Refused):
     """Pacemaker does not run here, and its last ``cib`` has a whole shutdown."""
 
@@ -60,9 +71,13 @@ class Cluster:
     """The cluster of this node, or the file that CIB_file names.
 
     Each method raises NotInstalled, Unreachable, or Refused with the tool's words.
+    ``tell`` gets what a change waits for.
     """
 
-    def __init__(self, environ: Mapping[str, str]) -> None:
+    def __init__(
+        self, environ: Mapping[str, str], tell: Callable[[str], None] = lambda _: None
+    ) -> None:
+        self._tell = tell
         self._environ = {n: environ[n] for n in ENVIRONMENT if n in environ}
         self._is_saved = "CIB_file" in environ
 
@@ -78,12 +93,14 @@ class Cluster:
     def change(
         self, before: etree._Element, after: etree._Element, deadline: Deadline
     ) -> None:
-        """Make ``after`` of ``before`` in one step, or raise Moved.
+        """Make ``after`` of ``before`` in one step, or raise Moved or Migrating.
 
         The patch carries the versions of both. Pacemaker refuses it where the CIB is
         no longer ``before``, be it one status update later: what was predicted from it
-        would then not hold.
+        would then not hold. So a migration that has begun since is safe, too.
         """
+        if migrations := self._in_the_way(before, deadline):
+            raise Migrating(migrations)
         with tempfile.TemporaryDirectory(prefix="vmha-") as folder:
             paths = [os.path.join(folder, name) for name in ("old.xml", "new.xml")]
             for path, cib in zip(paths, (before, after)):
@@ -109,7 +126,9 @@ class Cluster:
         """Read the CIB, make another one of it, and change it; return what was made.
 
         Where somebody was faster, it begins again with theirs: nothing is overwritten.
+        The time that it waits for migrations is added to the deadline.
         """
+        patience = deadline.another(transition.WAITS_S)
         while True:
             before = self.read(deadline)
             after = make(before)
@@ -118,6 +137,8 @@ class Cluster:
             try:
                 self.change(before, raised(after), deadline)
                 return after
+            except Migrating:
+                deadline.postpone(self.await_migrations(patience))
             except Moved:
                 if deadline.expired():
                     raise
@@ -125,10 +146,29 @@ class Cluster:
 
     def delete(self, paths: list[str], deadline: Deadline) -> None:
         """Delete what these XPaths match, in one step; no match is no error."""
+        deadline.postpone(self.await_migrations(deadline.another(transition.WAITS_S)))
         self._run(
             ["cibadmin", "--delete-all", "--force", "--xpath", "|".join(paths)],
             deadline,
         )
+
+    def _in_the_way(
+        self, cib: etree._Element, deadline: Deadline
+    ) -> list[transition.Migration]:
+        if self._is_saved:
+            return []
+        return transition.in_the_way(Configuration(cib), lambda: self.is_idle(deadline))
+
+    def await_migrations(self, patience: Deadline) -> float:
+        """Wait until the CIB may be changed; return the seconds that it took."""
+
+        def look() -> list[transition.Migration]:
+            limit = patience.another(ANSWERS_S)
+            return self._in_the_way(self.read(limit), limit)
+
+        began_s = patience.elapsed_s()
+        transition.wait(look, self._tell, patience)
+        return patience.elapsed_s() - began_s
 
     def settle(self, deadline: Deadline) -> bool:
         """Wait until Pacemaker has nothing left to do; tell whether that came about.
@@ -164,6 +204,8 @@ class Cluster:
     def _run(self, words: list[str], deadline: Deadline) -> str:
         answer = process.run(words, deadline, self._environ)
         if answer.exit_code != 0:
+            if self._is_saved:
+                dialect.require_known_file(self._environ["CIB_file"])
             if answer.exit_code == pacemaker.DISCONNECTED and not self._is_saved:
                 refuse_if_shut_down()
             reason = answers.reason(answer)

@@ -190,7 +190,7 @@ class DrillRun:
         plan, cluster = self._plan, self._context.cluster
         cluster.settle(self._context.deadline(SETTLES_S))
         after = self._context.state(self._context.deadline(ARMING_S))
-        if refresh(plan.view.state, after):
+        if refresh(plan.view.state, after, self._context.await_migrations):
             cluster.settle(self._context.deadline(SETTLES_S))
             after = self._context.state(self._context.deadline(ARMING_S))
         node = plan.now.node

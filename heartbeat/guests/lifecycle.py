@@ -124,6 +124,7 @@ def without_failures(cib: etree._Element, guest: str) -> etree._Element:
 
 def forget_failures(context: Context, guest: str) -> None:
     """Let Pacemaker try the nodes again on which a guest has failed."""
+    context.await_migrations()
     # Without --force, all resources of its group are refreshed.
     words = ["crm_resource", "--refresh", "--force", "--resource", guest]
     pacemaker.answer(words, context.deadline(MARGIN_S), {})

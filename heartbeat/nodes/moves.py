@@ -270,5 +270,5 @@ class Mover:
             self._cluster, self._context.deadline(ASKS_S)
         ):
             self._cluster.settle(self._context.deadline(SETTLES_S))
-        if self._may_restart and refresh(before, after):
+        if self._may_restart and refresh(before, after, self._context.await_migrations):
             self._cluster.settle(self._context.deadline(SETTLES_S))

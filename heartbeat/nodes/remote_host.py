@@ -45,6 +45,7 @@ def reconnect(context: Context, cib: Configuration, host: str) -> None:
     is_waiting = node and node.word == "offline" and connection and not connection.nodes
     if is_waiting and listens(cib, host):
         _change(context, host, "--cleanup")
+        context.await_migrations()
         context.nodes.run(context.nodes.own, RESCHEDULE, context.deadline())
 
 
@@ -56,5 +57,6 @@ def wake(context: Context, cib: Configuration, host: str) -> None:
 
 
 def _change(context: Context, host: str, options: str) -> None:
+    context.await_migrations()
     script = f"crm_resource --resource {shlex.quote(host)} {options}"
     context.nodes.run(context.nodes.own, script, context.deadline())

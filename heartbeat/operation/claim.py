@@ -38,7 +38,8 @@ TAKES_S = 20.0
 SEEN_S = 1.0  # until every node has the attribute
 CLOCKS_S = 600.0  # by which the clocks of two nodes may differ
 # By the guard of a killed process; the next one on this node may hold the lock already.
-RELEASE = f"flock --nonblock {LOCK} attrd_updater --name {ATTRIBUTE} --delete"
+# A deletion creates an unknown attribute, and that decides for good if it is private.
+RELEASE = f"flock --nonblock {LOCK} attrd_updater --name {ATTRIBUTE} -D --private"
 RELEASE_S = 8.0
 GUARD_S = 3.0  # that guard has the lock for a moment, which is no reason to refuse
 POLL_S = 0.1

@@ -15,6 +15,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import events as history
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.operation.events import NOTICE, PROGRESS, STAGE, WORKING, Event
@@ -51,7 +52,7 @@ class Context:
         self.report = report
         self.is_saved = "CIB_file" in environ
         self.is_root = os.geteuid() == 0
-        self.cluster = Cluster(environ)
+        self.cluster = Cluster(environ, self.progress)
         self.tools = pacemaker.Cluster(environ)
 
     @cached_property
@@ -140,6 +141,17 @@ class Context:
             raise Refused("the cluster has changed since the forecast: try again")
         if not self.cluster.is_idle(self.deadline(limit_s)):
             raise Refused("Pacemaker has an operation under way: try again later")
+
+    def await_migrations(self) -> None:
+        """Wait until a tool may change the CIB; raises Refused if that takes long."""
+
+        def look() -> list[transition.Migration]:
+            limit = self.deadline()
+            cib = Configuration(self.cluster.read(limit))
+            return transition.in_the_way(cib, lambda: self.cluster.is_idle(limit))
+
+        if not self.is_saved:
+            transition.wait(look, self.progress, self.deadline(transition.WAITS_S))
 
     def claim(self, name: str, terms: Terms) -> AbstractContextManager[None]:
         """Keep all other operations out of the cluster; raises Claimed."""

@@ -77,7 +77,8 @@ def own_name() -> str:
 
 def shells(context: Context, names: Sequence[str]) -> Shells:
     """Return the servers' shells, once no earlier run works there any more."""
-    nodes = Shells(own_name() if own_name() in names else "", context.environ)
+    own = own_name() if own_name() in names else ""
+    nodes = Shells(own, context.environ, context.progress)
     context.progress("looking at the servers")
     nodes.wait(names, context.progress)
     return nodes

@@ -22,9 +22,9 @@ from vmha.heartbeat.backup.clone import (
     resource,
     sysprep,
 )
-from vmha.heartbeat.cluster import connections, definitions
+from vmha.heartbeat.cluster import connections, definitions, transition
 from vmha.heartbeat.cluster.definitions import File, Persistent
-from vmha.heartbeat.cluster.live import Moved, raised
+from vmha.heartbeat.cluster.live import Migrating, Moved, raised
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.forecast.guests import size
@@ -176,6 +176,7 @@ def _renew(name: str, guest: NewGuest) -> str:
 
 
 def _add(new: Newcomer, cluster: Cluster) -> None:
+    patience = Deadline(transition.WAITS_S)
     for _ in range(TRIES):
         before = cluster.read(Deadline(ANSWERS_S))
         if new.wanted.name in Configuration(before).primitives:
@@ -183,9 +184,12 @@ def _add(new: Newcomer, cluster: Cluster) -> None:
         after = raised(resource.added(before, new.copy.guest, new.wanted))
         try:
             cluster.change(before, after, Deadline(ANSWERS_S))
+        except Migrating:
+            cluster.await_migrations(patience)
         except (Moved, Unreachable):
             continue
-        return
+        else:
+            return
     raise Refused("the cluster's configuration changes all the time: try again later")
 
 

@@ -73,6 +73,7 @@ class Pacemaker:
         self._write(change.node, None)
 
     def _write(self, node: str, text: str | None) -> None:
+        self._context.await_migrations()
         deadline = self._context.deadline()
         self._context.tools.set_permanent_attribute(node, RESIZE, text, deadline)
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import shutdown as record
+from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.cluster.live import ShutDown
 from vmha.heartbeat.cluster.shutdown import (
     BATTERY,
@@ -77,7 +78,8 @@ class Service:
         if not self._rest.expired():
             return
         try:
-            self._act(self._policy.phase(supply, self._since.elapsed_s()))
+            with transition.at_once(transition.Urgent.BATTERY):
+                self._act(self._policy.phase(supply, self._since.elapsed_s()))
             self._complaint = ""
         except AgentError as error:
             if str(error) != self._complaint:
@@ -93,6 +95,11 @@ class Service:
                 self._switch_others_on(down.cib)
             return
         shutdown = record.read(cib)
+        # Without a power failure the next reading is early enough. It never waits,
+        # because the power may fail meanwhile.
+        is_failing = self._supply in (BATTERY, CRITICAL)
+        if not is_failing and self._guests_migrate(cib):
+            return
         with hosts.noticed(context):
             if record.supplies(cib).get(context.nodes.own, MAINS) != self._supply:
                 publish(context, self._supply)
@@ -105,6 +112,11 @@ class Service:
                 guests.step_up(context)
         elif self._supply != BATTERY:
             self._rest = context.deadline(IDLE_S)
+
+    def _guests_migrate(self, cib: Configuration) -> bool:
+        if not transition.under_way(cib):
+            return False
+        return not self._context.cluster.is_idle(self._context.deadline())
 
     def _switch_others_on(self, cib: Configuration) -> None:
         """One node does it, because a controller has few sessions."""
@@ -131,7 +143,7 @@ def power_off(context: Context) -> None:
     """Stop all guests of the cluster, then switch this node off in any case."""
     hosts.name_own(context, record.stored_cib())
     try:
-        with hosts.noticed(context):
+        with hosts.noticed(context), transition.at_once(transition.Urgent.BATTERY):
             _stop_guests(context)
     finally:
         hosts.power_off_own(context)
