@@ -10,15 +10,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from lab.clusters.examples import probed
 from lab.hosts.command import words
 from lab.hosts.host import PATH
+from lxml import etree
 
 TAG = "vmha:update:4102444800"
 KEPT = "vmha:before-revert-20991231T000000:4102444800"
 DISK = """<disk type='file'><driver type='qcow2'/><source file='{}'/>
 <target dev='{}'/></disk>"""
 NODE = '<node id="1" uname="n1"/>'
-STATE = '<node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member"/>'
+STATE = """<node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member">
+<lrm id="1"><lrm_resources/></lrm></node_state>"""
 GUEST = """<primitive id="db1" class="ocf" provider="vmha" type="VirtualMachine">
 <instance_attributes id="i"><nvpair id="i1" name="config" value="{}"/>
 </instance_attributes><meta_attributes id="m">
@@ -60,7 +63,7 @@ def cib(tmp_path: Path, disks: list[str]) -> str:
     text = text.replace("<nodes/>", f"<nodes>{NODE}</nodes>")
     text = text.replace("<resources/>", f"<resources>{guest}</resources>")
     text = text.replace("<status/>", f"<status>{STATE}</status>")
-    (tmp_path / "cib.xml").write_text(text)
+    (tmp_path / "cib.xml").write_bytes(etree.tostring(probed(etree.fromstring(text))))
     return str(tmp_path / "cib.xml")
 
 

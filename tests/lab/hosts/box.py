@@ -9,6 +9,9 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
+from lxml import etree
+
+from lab.clusters.examples import probed
 from lab.hosts import trees
 from lab.hosts.backups import defined_by
 from lab.hosts.command import CIB, words
@@ -21,7 +24,8 @@ MOUNT = '<filesystem type="mount"><source dir="{}"/><target dir="{}"/></filesyst
 WRITES = (
     "(while :; do echo >> /first; echo >> /data/second; sleep 0.005; done) &\ntick=0"
 )
-STATE = '<node_state id="1" uname="alpha" in_ccm="true" crmd="online" join="member"/>'
+STATE = """<node_state id="1" uname="alpha" in_ccm="true" crmd="online" join="member">
+<lrm id="1"><lrm_resources/></lrm></node_state>"""
 GUEST = """<primitive id="{0}" class="ocf" provider="vmha" type="VirtualMachine">{1}
 <instance_attributes id="{0}-h"><nvpair id="{0}-h1" name="hypervisor" value="{2}"/>
 </instance_attributes><meta_attributes id="{0}-m">{3}</meta_attributes></primitive>"""
@@ -70,7 +74,7 @@ class Box(Container):
         node = '<node id="1" uname="alpha"/>'
         for tag, inner in {"nodes": node, "resources": guests, "status": STATE}.items():
             text = text.replace(f"<{tag}/>", f"<{tag}>{inner}</{tag}>")
-        self.host.path(CIB).write_text(text)
+        self.host.path(CIB).write_bytes(etree.tostring(probed(etree.fromstring(text))))
 
     def act(self, action: str) -> None:
         answer = self.agent.call(self.host, action)
