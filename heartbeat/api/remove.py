@@ -33,7 +33,7 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
-from vmha.heartbeat.render.marks import MARK, MARKED
+from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED
 from vmha.heartbeat.render.model import ClusterFile
 
 STOPS_S, PROBES_S = 1800.0, 30.0
@@ -97,7 +97,14 @@ class Remove(Operation[Optional[Proposal], str]):
             return []
         deadline = context.deadline(self._change.limits.timeout_s)
         cib = Configuration(context.cluster.read(deadline))
-        return list(_out_of_reach(cib, self._guest, "--force"))
+        refusals = list(_out_of_reach(cib, self._guest, "--force"))
+        if command := cib.meta(self._guest).get(EXCHANGE):
+            text = (
+                f"the disks of {self._guest} are partly exchanged, and only its "
+                f"resource records that: to finish, run vmha {command}"
+            )
+            refusals.append(Refusal("unfinished", text, "--force"))
+        return refusals
 
 
 @dataclass

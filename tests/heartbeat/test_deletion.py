@@ -13,6 +13,7 @@ from vmha.agents.cib.tickets import PROPERTY
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Ownership
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.render.marks import EXCHANGE
 
 DELETE = ("remove", "db", "--delete-disks", "--yes")
 OTHER = b"other data" * 1000
@@ -227,6 +228,14 @@ def test_a_removal_waits_for_the_probes_of_a_new_guest(site, monkeypatch):
     site.cib.find("status/node_state/lrm/lrm_resources").clear()
     monkeypatch.setattr(site, "settle", lambda _: site.probe())
     answer(site, "remove", "db", "--yes")
+
+
+def test_a_half_restored_guest_is_not_freed_by_its_removal(site):
+    adopt(site)
+    meta = etree.SubElement(site.cib.find(".//*[@id='db']"), "meta_attributes", id="m")
+    etree.SubElement(meta, "nvpair", id="m1", name=EXCHANGE, value="backup restore db")
+    assert "vmha backup restore db" in refusal(site, "remove", "db", "--yes")
+    answer(site, "remove", "db", "--yes", "--force")
 
 
 def test_a_guest_that_runs_on_an_online_host_is_removed(site):
