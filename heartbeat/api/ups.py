@@ -44,7 +44,7 @@ def serve(context: Context, policy: Policy) -> NoReturn:
     service = ups.Service(context, policy)
     try:
         while True:
-            service.step(nut.supply(nut.monitored()))
+            service.step(nut.follow(nut.monitored()))
             context.deadline().sleep(ups.POLL_S)
     finally:
         with suppress(AgentError):
@@ -52,7 +52,7 @@ def serve(context: Context, policy: Policy) -> NoReturn:
 
 
 def power_off(context: Context, consent: runner.Consent) -> None:
-    """Stop all guests and this node. Not on the runner: nothing may refuse it."""
+    """Stop all guests and this node if the power has failed. Nothing may refuse it."""
     runner.require_root(context, "ups")
     if not consent.agrees("Stop all guests of the cluster, and switch this node off?"):
         raise Refused(runner.DECLINED.text)

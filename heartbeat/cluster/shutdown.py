@@ -38,11 +38,14 @@ SUPPLY = "vmha-ups"
 """A node's transient attribute while its UPS reports anything but MAINS."""
 MAINS, BATTERY, CRITICAL = "mains", "battery", "critical"
 CHARGING, UNKNOWN = "charging", "unknown"
+BYPASS, OFF = "bypass", "off"
 SUPPLIES = {
     MAINS: "has mains power",
     BATTERY: "is on battery",
     CRITICAL: "is about to switch off",
     CHARGING: "has mains power, but its battery is low",
+    BYPASS: "is in bypass, so a power failure would end the nodes at once",
+    OFF: "reports that its output is off",
     UNKNOWN: "does not report its state",
 }
 

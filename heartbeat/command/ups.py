@@ -27,7 +27,11 @@ def add(parser: argparse.ArgumentParser) -> None:
     mode = parser.add_mutually_exclusive_group()
     for flag, text in (
         ("--service", "follow the UPS, as vmha-ups.service does"),
-        ("--power-off", "for upsmon: stop all guests of the cluster, then this node"),
+        (
+            "--power-off",
+            "for upsmon: if the power has failed, stop all guests of the cluster, "
+            "then this node",
+        ),
     ):
         mode.add_argument(flag, action="store_true", help=text)
     for flag, default_s, text in TIMES:

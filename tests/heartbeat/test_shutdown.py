@@ -284,6 +284,10 @@ def test_pacemaker_waits_at_boot(cluster, monkeypatch, phase, by_ups, sleeper, w
         ("OL", "OL LB", 2, CHARGING),
         ("OL", "WAIT", 2, UNKNOWN),
         ("", "OB", 1, UNKNOWN),
+        ("OL", "OL BYPASS", 2, shutdown.BYPASS),
+        ("OL", "OL OFF", 2, shutdown.OFF),
+        ("OFF", "OB", 1, BATTERY),
+        ("OFF", "OB LB", 1, CRITICAL),
     ],
 )
 def test_two_devices_count_as_in_upsmon(tmp_path, monkeypatch, a, b, needed, supply):

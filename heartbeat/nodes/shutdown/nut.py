@@ -3,11 +3,17 @@
 The devices and their weights are those of upsmon, so that both judge alike. Source:
 upsmon.conf(5), and ``recalc`` in NUT's clients/upsmon.c. Unlike upsmon, this never
 takes a silent UPS for one with mains power.
+
+From NUT 2.8.1 on, upsmon also calls SHUTDOWNCMD without a power failure: after one
+failed poll of a UPS that had one of the flags ``TROUBLES`` (``is_ups_critical``).
 """
 
 from __future__ import annotations
 
+import json
+import os
 import shlex
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -16,10 +22,25 @@ from typing import NamedTuple
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.cluster.shutdown import BATTERY, CHARGING, CRITICAL, MAINS, UNKNOWN
+from vmha.agents.protocol.files import write_atomically
+from vmha.heartbeat.cluster.shutdown import (
+    BATTERY,
+    BYPASS,
+    CHARGING,
+    CRITICAL,
+    MAINS,
+    OFF,
+    UNKNOWN,
+)
 
 PATHS = ("/etc/nut/upsmon.conf", "/etc/ups/upsmon.conf")  # Debian, RHEL
 ANSWERS_S = 5.0
+TROUBLES = {"BYPASS", "CAL", "OFF", "ALARM", "OVER"}
+LAST = "/run/vmha/ups-answers"
+"""The last flags that each UPS has reported; the service writes it after each poll."""
+FRESH_S = 60.0
+Flags = dict[str, list[str]]
+"""Those of each UPS; none if it is silent."""
 
 
 class Monitored(NamedTuple):
@@ -59,13 +80,53 @@ def monitored() -> Monitored:
 
 def supply(devices: Monitored) -> str:
     """Ask each UPS, and return the best state that enough power supplies have."""
-    states = {name: _state(_flags(name)) for name in devices.feeds}
+    return _supply(devices, _ask(devices))
+
+
+def follow(devices: Monitored) -> str:
+    """Return the ``supply``, and keep the answers for ``is_false_alarm``."""
+    flags = _ask(devices)
+    with suppress(OSError):  # then each alarm counts as a power failure
+        os.makedirs(os.path.dirname(LAST), mode=0o700, exist_ok=True)
+        write_atomically(LAST, json.dumps(_or_last(flags)))
+    return _supply(devices, flags)
+
+
+def is_false_alarm(devices: Monitored) -> bool:
+    """Return whether upsmon has called SHUTDOWNCMD although there is mains power.
+
+    If a silent UPS had none of the ``TROUBLES``, upsmon has seen it on battery just
+    before it fell silent, and the service has missed that.
+    """
+    flags = _ask(devices)
+    known = _or_last(flags)
+    silent = [name for name in flags if not flags[name]]
+    if silent and not any(TROUBLES.intersection(known[name]) for name in silent):
+        return False
+    return _supply(devices, known) in (MAINS, BYPASS, CHARGING, OFF)
+
+
+def _or_last(flags: Flags) -> Flags:
+    """Give each silent UPS its last flags, if the service has been polling since."""
+    last: Flags = {}
+    with suppress(OSError, ValueError):
+        if abs(time.time() - os.stat(LAST).st_mtime) < FRESH_S:
+            last = json.loads(Path(LAST).read_bytes())
+    return {name: flags[name] or last.get(name, []) for name in flags}
+
+
+def _supply(devices: Monitored, flags: Flags) -> str:
+    states = {name: _state(flags[name]) for name in devices.feeds}
     count = 0
-    for state in (MAINS, CHARGING, UNKNOWN, BATTERY):
+    for state in (MAINS, BYPASS, CHARGING, UNKNOWN, BATTERY):
         count += sum(devices.feeds[name] for name in states if states[name] == state)
         if count >= devices.needed:
             return state
-    return CRITICAL
+    return CRITICAL if {BATTERY, CRITICAL} & {*states.values()} else OFF
+
+
+def _ask(devices: Monitored) -> Flags:
+    return {name: _flags(name) for name in devices.feeds}
 
 
 def _flags(name: str) -> list[str]:
@@ -81,6 +142,10 @@ def _state(flags: list[str]) -> str:
         return CRITICAL
     if "OB" in flags and "CAL" not in flags:  # a calibration is no power failure
         return CRITICAL if "LB" in flags else BATTERY
-    if "OL" in flags or "CAL" in flags:
-        return CHARGING if "LB" in flags else MAINS
-    return UNKNOWN
+    if "OFF" in flags:
+        return OFF
+    if not {"OL", "CAL", "BYPASS"}.intersection(flags):
+        return UNKNOWN
+    if "LB" in flags:
+        return CHARGING
+    return BYPASS if "BYPASS" in flags else MAINS

@@ -17,14 +17,16 @@ from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.cluster.live import ShutDown
 from vmha.heartbeat.cluster.shutdown import (
     BATTERY,
+    BYPASS,
     CRITICAL,
     MAINS,
+    OFF,
     PARTIAL,
     STARTING,
     STOPPING,
     UNKNOWN,
 )
-from vmha.heartbeat.nodes.shutdown import guests, hosts
+from vmha.heartbeat.nodes.shutdown import guests, hosts, nut
 from vmha.heartbeat.operation.context import Context
 
 POLL_S = 3.0
@@ -32,6 +34,12 @@ IDLE_S = 60.0  # between two readings of the CIB while nothing is to be done
 ORDERED_S = 60.0
 """With a low battery, all guests that are left after this time stop together."""
 STOPS_S = 300.0
+# upsmon has ended. Its start deletes the flag by which the next shutdown of this node
+# would switch the UPS off. A primary has also set FSD in upsd, which keeps it until it
+# restarts, and shows it to all nodes as soon as the driver answers again.
+WATCH_AGAIN = """\
+systemctl try-restart nut-server 2>/dev/null
+systemctl --no-block restart nut-monitor"""
 
 
 class Policy(NamedTuple):
@@ -48,7 +56,8 @@ class Policy(NamedTuple):
             return STOPPING
         if supply == BATTERY and lasted_s >= self.unimportant_s:
             return PARTIAL
-        return STARTING if supply == MAINS and lasted_s >= self.start_s else ""
+        has_power = supply in (MAINS, BYPASS, OFF)
+        return STARTING if has_power and lasted_s >= self.start_s else ""
 
 
 def on_battery(cib: Configuration) -> list[str]:
@@ -140,13 +149,38 @@ def publish(context: Context, supply: str) -> None:
 
 
 def power_off(context: Context) -> None:
-    """Stop all guests of the cluster, then switch this node off in any case."""
+    """Stop all guests of the cluster, then switch this node off, whatever fails.
+
+    After a false alarm, upsmon is started again instead.
+    """
     hosts.name_own(context, record.stored_cib())
+    if _is_false_alarm(context):
+        context.notice("no node has seen a power failure: this node stays on")
+        context.nodes.run(context.nodes.own, WATCH_AGAIN, context.deadline(STOPS_S))
+        return
     try:
         with hosts.noticed(context), transition.at_once(transition.Urgent.BATTERY):
             _stop_guests(context)
     finally:
         hosts.power_off_own(context)
+
+
+def _is_false_alarm(context: Context) -> bool:
+    """Return whether this node knows of mains power, and no other of a failure."""
+    try:
+        if not nut.is_false_alarm(nut.monitored()):
+            return False
+    except AgentError:
+        return False
+    try:
+        cib = Configuration(context.cluster.read(context.deadline()))
+    except ShutDown as down:
+        return not down.shutdown.by_ups
+    except AgentError:  # the other nodes act on their own readings
+        return True
+    shutdown = record.read(cib)
+    is_going_down = shutdown and shutdown.by_ups and shutdown.phase != STARTING
+    return not (is_going_down or on_battery(cib))
 
 
 def _stop_guests(context: Context) -> None:

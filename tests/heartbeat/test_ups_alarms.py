@@ -1,0 +1,107 @@
+"""upsmon calls ``vmha ups --power-off`` with and without a power failure.
+
+The cases are those of ``is_ups_critical`` in NUT 2.8.1's clients/upsmon.c.
+"""
+
+import os
+
+import pytest
+from lab.operations.shutdown import _pair
+
+from vmha.heartbeat.cluster import shutdown, transition
+from vmha.heartbeat.nodes.shutdown import hosts, nut, ups
+
+SILENT = ""
+POLICY = ups.Policy(60, 300, 120)
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    pair = _pair(tmp_path, monkeypatch)
+    (tmp_path / "upsmon.conf").write_text("MONITOR ups@n2 1 vmha secret secondary\n")
+    monkeypatch.setattr(nut, "PATHS", [str(tmp_path / "upsmon.conf")])
+    monkeypatch.setattr(nut, "LAST", str(tmp_path / "run/answers"))
+    monkeypatch.setattr(nut, "_flags", lambda _: pair.status.split())
+    return pair
+
+
+def poll(cluster, *readings):
+    for reading in readings:
+        cluster.status = reading
+        nut.follow(nut.monitored())
+
+
+def stops(cluster):
+    """Let upsmon call; return whether guests and node stop. Otherwise nothing may."""
+    assert cluster.context.vmha("ups", "--power-off", "--yes")[0] == 0
+    if cluster.scripts[-1] == ("n1", hosts.POWER_OFF):
+        assert cluster.places == {}
+        return True
+    assert (cluster.scripts, cluster.log) == ([("n1", ups.WATCH_AGAIN)], [])
+    return False
+
+
+@pytest.mark.parametrize("last", ["OL BYPASS", "OL CAL", "OB CAL", "OFF", "ALARM OL"])
+def test_a_ups_that_falls_silent_on_mains_power_stops_nothing(cluster, last):
+    poll(cluster, "OL", last, SILENT, SILENT)
+    assert not stops(cluster)
+
+
+def test_a_upsd_that_is_back_with_mains_power_stops_nothing(cluster):
+    cluster.status = "OL BYPASS"
+    assert not stops(cluster)
+
+
+@pytest.mark.parametrize(
+    "readings",
+    [
+        ("OL BYPASS", "OB LB"),
+        ("FSD OL BYPASS",),
+        ("OL BYPASS", "OB", SILENT, SILENT),
+        ("OB ALARM", SILENT),
+        ("OL BYPASS", "OL", SILENT),
+        (SILENT,),
+    ],
+    ids=["low", "forced", "link dies", "alarm", "only upsmon saw OB", "never read"],
+)
+def test_a_power_failure_stops_the_cluster(cluster, readings):
+    poll(cluster, *readings)
+    assert stops(cluster)
+
+
+def test_the_reading_of_a_service_that_has_ended_excuses_nothing(cluster):
+    poll(cluster, "OL BYPASS", SILENT)
+    os.utime(nut.LAST, (0, 0))
+    assert stops(cluster)
+
+
+def test_a_power_failure_that_only_another_node_has_seen_stops_the_cluster(cluster):
+    poll(cluster, "OL BYPASS", SILENT)
+    cluster.set_attribute(shutdown.SUPPLY, shutdown.BATTERY, None, "n2")
+    assert stops(cluster)
+
+
+def test_bypass_is_a_problem_but_lets_the_guests_start_again(cluster):
+    poll(cluster, "OL BYPASS")
+    assert "The UPS is in bypass" in cluster.context.vmha("ups")[1]
+    assert POLICY.phase(shutdown.BYPASS, POLICY.start_s) == shutdown.STARTING
+
+
+@pytest.mark.parametrize(
+    ("supply", "is_urgent"), [(shutdown.CRITICAL, True), (shutdown.BYPASS, False)]
+)
+def test_only_a_power_failure_changes_the_cib_during_a_migration(
+    cluster, monkeypatch, supply, is_urgent
+):
+    moving = [transition.Migration("web", "n1", "n2")]
+    monkeypatch.setattr(transition, "under_way", lambda _: moving)
+    cluster.is_idle, amend = lambda _: False, cluster.amend
+
+    def without_waiting(make, limit):
+        assert transition.in_the_way(None, lambda: False) == []
+        return amend(make, limit)
+
+    cluster.amend = without_waiting
+    ups.Service(cluster.context, POLICY).step(supply)
+    is_published = cluster.cib.find(f".//nvpair[@name='{shutdown.SUPPLY}']") is not None
+    assert (is_published, bool(cluster.log)) == (is_urgent, is_urgent)
