@@ -47,15 +47,20 @@ class Summary(NamedTuple):
     drill_age_s: float = 0.0
     problem: str = ""
     lacks: tuple[str, ...] = ()
+    uuid: str = ""
 
 
 class Inventory(NamedTuple):
-    """A site's folder by guest: replicas, failed transfers, paths of unsent data."""
+    """A site's folder by guest: replicas, failed transfers, paths of unsent data.
+
+    ``uuids`` are those of the guests that the site sends, as far as they are known.
+    """
 
     replicas: Mapping[str, Summary] = {}
     unreadable: tuple[str, ...] = ()
     failures: Mapping[str, str] = {}
     unsent: Mapping[str, tuple[str, ...]] = {}
+    uuids: Mapping[str, str] = {}
 
 
 class Sighting(NamedTuple):
@@ -78,6 +83,7 @@ class Failure(NamedTuple):
 
     guest: str
     reason: str
+    uuid: str = ""
 
 
 Notes = Mapping[str, Folders]
@@ -97,13 +103,13 @@ def read() -> Notes:
     return FORMAT.cached(path()) or {}
 
 
-def note_failure(paired: Pairing, guest: str, reason: str) -> None:
+def note_failure(paired: Pairing, guest: str, reason: str, uuid: str = "") -> None:
     """Tell all nodes why a transfer has failed; "" after a success."""
     file = paired.root / FAILURES / f"{name_for(guest)}.json"
     with suppress(OSError):  # the lag grows all the same
         if reason:
             file.parent.mkdir(mode=0o700, exist_ok=True)
-            write_atomically(str(file), FAILURE.text(Failure(guest, reason)))
+            write_atomically(str(file), FAILURE.text(Failure(guest, reason, uuid)))
         else:
             file.unlink()
 
@@ -213,6 +219,13 @@ def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> La
     passed_s = keeper.age.now_s(now) if keeper.age else math.inf
     unlisted = Summary(problem="; ".join(keeper.inventory.unreadable[:1]))
     summary = keeper.inventory.replicas.get(lag.guest, unlisted)
+    uuid, stranger = sender.inventory.uuids.get(lag.guest), ""
+    if uuid and summary.uuid and uuid != summary.uuid:
+        stranger = (
+            f"the replica with that name is of another guest, {summary.uuid}: if that "
+            f"one is gone, run vmha site forget {lag.guest} at the replica's site"
+        )
+        summary = Summary(allowed_s=summary.allowed_s)
     lag = lag._replace(
         allowed_s=how.allowed_lag_s if how else summary.allowed_s,
         lacks=summary.lacks,
@@ -229,7 +242,7 @@ def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> La
     unseen = keeper.problem or UNWATCHED * (passed_s > SILENT_S) or summary.problem
     failure = sender.inventory.failures.get(lag.guest, "")
     cause = sender.problem or (failure and f"the last transfer failed: {failure}")
-    state, why = _state(lag, unseen, cause)
+    state, why = _state(lag, unseen, stranger or cause)
     return lag._replace(state=state, why=why.rstrip("."))
 
 

@@ -15,7 +15,7 @@ import math
 import os
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -113,14 +113,25 @@ class Image(NamedTuple):
         return (self.deltas[-1], "qcow2") if self.deltas else (self.path, self.kind)
 
 
+class Kept(NamedTuple):
+    """The copy of a ``moment`` that was made when a guest was lost at ``epoch``."""
+
+    folder: str
+    moment: str
+    epoch: int
+
+
 class Replica(NamedTuple):
     """A guest's images at the site that does not run it.
 
     ``moment`` is the sender's name for what they show. Without one they must not boot,
     and only save traffic. ``files`` has the SHA-256 of each small file by its name in a
     backup. ``entry`` is the guest's entry of the cluster file. ``sent_bytes`` crossed
-    the line for this moment. Once it ``is_promoted``, the guest may have run on the
-    images. ``dropped`` are images of removed disks, which the next merge deletes.
+    the line for this moment. ``dropped`` are images of removed disks, which the next
+    merge deletes. ``merge_error`` says why the last merge has failed.
+
+    Once it ``is_promoted``, the guest may have run on the images, unless it
+    ``is_unused``: that ends before the failover gives the guest its ticket.
     """
 
     uuid: str
@@ -134,6 +145,9 @@ class Replica(NamedTuple):
     sent_bytes: int = 0
     is_promoted: bool = False
     dropped: tuple[str, ...] = ()
+    is_unused: bool = False
+    merge_error: str = ""
+    kept: Kept | None = None
 
     def age_s(self) -> float:
         """Return how old the moment is; infinity if there is none, or it is unknown."""
@@ -142,6 +156,15 @@ class Replica(NamedTuple):
 
 PAIRING = Record("site", Pairing)
 FORMAT = Record("replica", Replica)
+
+
+def by_guest(stored: Iterable[Replica]) -> dict[str, Replica]:
+    """Return the replica that a failover takes for each name.
+
+    A guest that was created anew has left another replica under its former UUID.
+    """
+    ranked = sorted(stored, key=lambda r: (r.is_promoted, r.epoch, -r.age_s()))
+    return {replica.guest: replica for replica in ranked}
 
 
 def sites_folder() -> Path:

@@ -42,7 +42,8 @@ GUEST, UUID = min(RUNS_ON), "11111111-2222-3333-4444-555555555555"
 CARD = "<interface type='bridge'><source bridge='{}'/></interface>"
 CARDS = CARD.format("mapped") + CARD.format("forgotten")
 NAMES = f"<name>g</name><uuid>{UUID}</uuid>"
-XML = f"<domain type='kvm'>{NAMES}<devices>{CARDS}</devices></domain>".encode()
+DISK = "<disk type='file'><source file='/srv/g'/><target dev='vda'/></disk>"
+XML = f"<domain type='kvm'>{NAMES}<devices>{DISK}{CARDS}</devices></domain>".encode()
 HOURS = {"every_s": 60, "rpo_s": 7200, "networks": {"mapped": "lo"}}
 
 
@@ -102,7 +103,9 @@ def test_both_sites_know_lag_drill_and_cause_also_without_the_line(sites, monkey
     lags.note_failure(sites.north, GUEST, "the folder is full")
     cib = north()
     timer._lags(parse(etree.tostring(cib.root, encoding="unicode")), is_kept=True)
-    here, there = lags.of(cib, lags.read())
+    there = lags.of(cib, lags.read())[1]
+    empty = parse(survey.NO_CIB)  # south has no resource of the guest
+    here = lags.of(empty, survey.look(empty))[0]
     assert (here.place, there.place) == ("here, from north", "at south")
     for lag in (here, there):
         assert (lag.state, lag.lacks) == (lags.LATE, ("forgotten",))
@@ -110,10 +113,21 @@ def test_both_sites_know_lag_drill_and_cause_also_without_the_line(sites, monkey
         assert lag.drilled == "booted in a drill 6 days ago"
     cut(monkeypatch)
     arrive(sites.place)
-    here, there = lags.of(cib, survey.look(cib))
+    here = lags.of(empty, survey.look(empty))[0]
+    there = lags.of(cib, survey.look(cib))[1]
     assert (here.state, there.state) == (lags.CURRENT, lags.LATE)
     lags.note_failure(sites.north, GUEST, "")
     assert survey.inventory(sites.north).failures == {}
+
+
+def other_disk(place):
+    return (Image("vdb", str(place / "vda.qcow2"), "qcow2", 1),)
+
+
+def with_tpm(place):
+    """Return files with a TPM state, although the definition has no TPM."""
+    files = replicas.FORMAT.load(place / replicas.RECORD).files
+    return {**files, "tpm/tpm2/tpm2-00.permall": files["domain.xml"]}
 
 
 FUTURE = Age(0.0, time.time() + 86400, "another boot", 0.0)
@@ -125,6 +139,9 @@ FUTURE = Age(0.0, time.time() + 86400, "another boot", 0.0)
         (lambda _: None, [lags.CURRENT]),
         (lambda place: arrive(place, 8000.0), [lags.LATE]),
         (lambda place: arrive(place, age=FUTURE), [lags.UNKNOWN]),
+        (lambda place: arrive(place, images=other_disk(place)), [lags.UNKNOWN]),
+        (lambda place: arrive(place, files=with_tpm(place)), [lags.UNKNOWN]),
+        (lambda place: arrive(place, entry={"cpu": "two"}), [lags.UNKNOWN]),
         (lambda place: drill(place, trials.FAILED), [lags.UNBOOTABLE]),
         (lambda place: (place / "vda.qcow2").unlink(), [lags.UNKNOWN]),
         (lambda place: shutil.rmtree(place / replicas.FILES), [lags.UNKNOWN]),
@@ -247,6 +264,7 @@ def test_a_guest_at_the_other_site_owes_no_backup_and_no_uptime_here():
 
 def test_data_that_was_never_sent_is_named_and_is_no_fault(south):
     arrive(south.place, files={})
+    (south.place / replicas.CONFIG).write_bytes(XML)
     (south.place / "unsent-2").mkdir()
     code, out, _ = FakeContext().vmha("site", "status", "--json")
     (lag,) = json.loads(out)["replicas"]

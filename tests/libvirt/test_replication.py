@@ -13,12 +13,13 @@ from lab.hosts.host import PATH
 from lab.hosts.replicas import MIB, SIZE, Replicated, run
 from lab.waiting import until
 
+from vmha.agents.domainxml import document
 from vmha.agents.hypervisor import virsh
 from vmha.heartbeat.backup.replica import store
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.guests.resize.calls import REQUEST, Request
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.records.copies import NVRAM
+from vmha.heartbeat.records.copies import DEFINITION, NVRAM
 
 long = pytest.mark.long
 BLOCK = 4096
@@ -57,6 +58,21 @@ def test_only_changes_travel_also_after_a_lost_confirmation(db):
     db.write("-P 3 8M 4k", "-z 1M 4k")
     assert increment(db.send()) == 2 * BLOCK
     assert not has_job(db.host, db.guest)
+
+
+def test_a_disk_that_is_plugged_in_for_one_run_travels_with_its_definition(new):
+    host, name, more = new.host, new.guest.name, new.folder / "more.raw"
+    more.write_bytes(b"\1" * MIB)
+    new.call("start")
+    host.virsh("define", guests.config_path(new.guest))
+    try:
+        host.virsh("attach-disk", name, str(more), "vdb")
+        new.send()
+    finally:
+        host.virsh("undefine", "--checkpoints-metadata", name)
+    sent = store.files(new.place, new.replica())[DEFINITION].decode()
+    targets = document.parse(sent, name).attributes("devices/disk/target", "dev")
+    assert targets == [image.target for image in new.replica().images] == ["vda", "vdb"]
 
 
 @long

@@ -5,34 +5,40 @@ It never changes the other site, and never deletes images on which a guest runs.
 
 from __future__ import annotations
 
+import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.cib import Configuration
+from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.replica import pairing, store
+from vmha.heartbeat.backup.definition import disks_of_others
+from vmha.heartbeat.backup.replica import pairing, store, takeover
 from vmha.heartbeat.backup.replica.keys import Keys
-from vmha.heartbeat.backup.replica.line import Line
 from vmha.heartbeat.backup.replica.owners import Owners
-from vmha.heartbeat.cluster.ownership import STANDING
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records import replicas
-from vmha.heartbeat.records.replicas import Pairing
+from vmha.heartbeat.records.replicas import Pairing, Replica
 from vmha.heartbeat.render.replica import replicated
 
 
 class Forgotten(NamedTuple):
-    """The guest's folders, and those of its images that are deleted."""
+    """The guest's folders, and those of its images that are deleted.
+
+    The images in ``merged`` stay, and are overwritten with the changes that wait.
+    """
 
     paired: Pairing
     folders: tuple[Path, ...] = ()
     deleted: tuple[str, ...] = ()
+    merged: tuple[str, ...] = ()
 
 
 def forget(
@@ -76,25 +82,32 @@ class ForgetGuest(Forgetting):
             raise Refused(f"this site shares no guest {self.guest} with another site")
         for problem in unreadable:
             context.notice(f"warning: {problem}; its folder stays")
-        is_used = self.guest in owners.cib().primitives
-        deleted = tuple(
-            image.path
-            for replica in own
-            for image in replica.images
-            if Path(image.path).parent == paired.place(replica.uuid)
-            and not (is_used or replica.is_promoted)
-        )
-        begun = [file.parent for file in paired.root.glob(f"*/{store.STAGED}")]
-        folders = {paired.place(replica.uuid) for replica in own}
-        folders.update(f for f in begun if store.sender(f) == self.guest)
-        return Plan(
-            Forgotten(paired, tuple(sorted(folders)), deleted),
-            f"Forget that {self.guest} is replicated with site {paired.site}?",
-            None,
-            list(self._against(owners, paired)),
-            {"guest": self.guest, "site": paired.site, "deleted": deleted},
-            loses=f"The replica is deleted: {', '.join(deleted)}." if deleted else "",
-        )
+        cib = owners.cib()
+        details = _forgotten(paired, cib, self.guest, own)
+        refusals = list(self._against(owners, paired))
+        notes = list(_losses(details))
+        if details.deleted and (why := why_unproven(cib, self.guest)):
+            refusals.append(Refusal("not-stopped", why))
+        if details.deleted:
+            try:
+                notes += _require_other_copy(paired, cib, self.guest)
+            except AgentError as error:
+                text = (
+                    f"the replica may be the last copy of {self.guest} ({error}): "
+                    f"if that site is lost, run vmha site failover {self.guest}"
+                )
+                refusals.append(Refusal("last-copy", text, "--force"))
+        facts = {
+            "guest": self.guest,
+            "site": paired.site,
+            "node": os.uname().nodename,
+            "deleted": details.deleted,
+            "merged": details.merged,
+            "folders": [*map(str, details.folders)],
+        }
+        question = f"Forget that {self.guest} is replicated with site {paired.site}?"
+        loses = " ".join(notes)
+        return Plan(details, question, None, refusals, facts, loses=loses)
 
     def _against(self, owners: Owners, paired: Pairing) -> Iterator[Refusal]:
         guest, record = self.guest, owners.get(self.guest)
@@ -109,7 +122,13 @@ class ForgetGuest(Forgetting):
                 f"a failover of {guest} is unfinished: run vmha site failover {guest}"
             )
             yield Refusal("claimed-guest", text)
-        if record and record.is_ours and not _has_let_go(paired, guest):
+        if record and record.own_lease:
+            text = (
+                f"site {paired.site} may rely on this site's lease for {guest}: try "
+                "again in a minute"
+            )
+            yield Refusal("leased", text, "--force")
+        if record and record.is_ours and not _has_let_go(paired, owners.cib(), guest):
             text = (
                 f"site {paired.site} has not confirmed that {guest} belongs here, so "
                 "it could run twice"
@@ -123,9 +142,58 @@ class ForgetGuest(Forgetting):
         Owners(context, plan.details.paired).release(self.guest)
 
 
-def _has_let_go(paired: Pairing, guest: str) -> bool:
-    with suppress(AgentError), Line(paired) as line:
-        theirs = STANDING.of(line.ask("standing"), paired.site).guests.get(guest)
+def _forgotten(
+    paired: Pairing, cib: Configuration, guest: str, own: Sequence[Replica]
+) -> Forgotten:
+    """An image stays while a resource of any name has it."""
+    begun = [file.parent for file in paired.root.glob(f"*/{store.STAGED}")]
+    folders = {paired.place(replica.uuid) for replica in own}
+    folders.update(folder for folder in begun if store.sender(folder) == guest)
+    used = disks_of_others(cib, guest)
+    deleted, merged = [], []
+    for replica in (replica for replica in own if not replica.is_promoted):
+        for image in replica.images:
+            is_inside = Path(image.path).parent == paired.place(replica.uuid)
+            whose = used.get(os.path.realpath(image.path))
+            if is_inside and not (whose or guest in cib.primitives):
+                deleted.append(image.path)
+            elif image.deltas and whose:
+                raise Refused(
+                    f"{image.path} is a disk of {whose} now, and changes of {guest} "
+                    f"wait to be written into it: give {whose} a copy of it first"
+                )
+            elif image.deltas:
+                merged.append(image.path)
+    return Forgotten(paired, (*sorted(folders),), (*deleted,), (*merged,))
+
+
+def _losses(details: Forgotten) -> Iterator[str]:
+    """Overlays and small files change with each cycle, so their folder is named."""
+    where = f"on {os.uname().nodename}"
+    if details.deleted:
+        yield f"The replica is deleted {where}: {', '.join(details.deleted)}."
+    if details.merged:
+        yield f"The last changes are written {where} into {', '.join(details.merged)}."
+    if details.deleted or details.merged:
+        yield (
+            "The record, the received definition and firmware files, and unfinished "
+            f"transfers are deleted in {', '.join(map(str, details.folders))}."
+        )
+
+
+def _require_other_copy(paired: Pairing, cib: Configuration, guest: str) -> list[str]:
+    """Raise AgentError unless the owner answers; return what a person must check."""
+    theirs = takeover.ask(paired, cib).guests.get(guest)
+    if theirs is None:  # as after its own forget, but also after its reinstallation
+        return [f"Site {paired.site} has no record of {guest}: check that it is there."]
+    if not theirs.is_ours:
+        raise Refused(f"site {paired.site} has given it up")
+    return []
+
+
+def _has_let_go(paired: Pairing, cib: Configuration, guest: str) -> bool:
+    with suppress(AgentError):
+        theirs = takeover.ask(paired, cib).guests.get(guest)
         return theirs is None or not (theirs.is_ours or theirs.is_claimed)
     return False
 

@@ -18,8 +18,6 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.records.lags import Lag
 
-NO_CIB = "<cib><configuration/></cib>"
-
 
 class SiteStatus(NamedTuple):
     """``problems`` are those that no replica's state shows."""
@@ -44,7 +42,7 @@ def status(context: Context, guests: Sequence[str] = ()) -> SiteStatus:
     except AgentError as error:
         if not pairings:
             raise
-        cib = Configuration(etree.fromstring(NO_CIB))
+        cib = Configuration(etree.fromstring(survey.NO_CIB))
         problems.append(f"Only the replicas that are here can be shown: {error}")
     notes = survey.look(cib)
     every = lags.of(cib, notes)
@@ -72,4 +70,4 @@ def _cib(context: Context, pairings: Iterable[replicas.Pairing]) -> etree._Eleme
     if not records:
         return context.cluster.read(context.deadline())
     held = {g: ownership.Holding(own[g], True) for own in records for g in own}
-    return ownership.changed(etree.fromstring(NO_CIB), held)
+    return ownership.changed(etree.fromstring(survey.NO_CIB), held)

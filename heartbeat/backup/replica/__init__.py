@@ -7,7 +7,7 @@ record always names a whole moment. Only the site that owns a guest runs and sen
               ``differences``
 - the line:   ``line``, ``wire``; ``pairing`` and ``keys`` set it up
 - receiving:  ``receiver``, ``staging``, ``store``, ``blocks``
-- both ends:  ``nbd``, ``checksums``; ``survey`` reads the lag
+- both ends:  ``nbd``, ``checksums``, ``paths``; ``survey`` reads the lag
 - ownership:  ``owners``, ``agreement``, ``rounds``, ``takeover``, ``booth``
 - moving:     ``arrival``, ``departure``, ``definition``, ``entry``
 """

@@ -22,7 +22,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import disks, mirror
 from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.backup.replica import definition, store
+from vmha.heartbeat.backup.replica import definition, paths, store
 from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
 from vmha.heartbeat.backup.restore.hosts import Hosts, of_cluster
 from vmha.heartbeat.cluster.remote import Nodes
@@ -77,31 +77,51 @@ def planned(
     sent = store.files(place, replica).get(DEFINITION, b"").decode(errors="replace")
     named = sites(cib).get(paired.site, OtherSite()).networks
     networks = {**networks, **{there: here for here, there in named.items()}}
-    paths = {image.target: (image.path, image.kind) for image in replica.images}
-    xml, lacks = definition.localized(sent, paths, str(place / NVRAM), networks)
+    local_images = {i.target: (i.path, i.kind) for i in replica.images}
+    xml, lacks = definition.localized(sent, local_images, str(place / NVRAM), networks)
     warnings, is_changed = [f"it lacks {what} here" for what in lacks], True
     if parameters.get("config") != str(place / CONFIG):
         own = definition_of(guest, parameters)
         had = {disk.target: disk.source for disk in disks.chosen(own)[0]}
-        warnings += _against_own(own, xml, had, paths)
-        xml = definition.at_home(own.text, xml, had)
+        warnings += _against_own(own, xml, had, local_images)
+        reused = paths.writable(own, [image.path for image in replica.images])
+        usable = {disk.target: disk.source for disk in reused}
+        xml = definition.at_home(own.text, xml, {t: usable.get(t, "") for t in had})
         is_changed = xml != own.text
     local = document.parse(xml, guest)
     if declared_uuid(local) != replica.uuid:
         raise Refused(f"its definition does not have the UUID of the replica {place}")
     files = dict(_firmware(local, place, replica))
-    return Arrival(replica, parameters, xml, is_changed, files, tuple(warnings))
+    arrival = Arrival(replica, parameters, xml, is_changed, files)
+    return arrival._replace(warnings=(*warnings, *_effects(place, arrival)))
+
+
+def _effects(place: Path, arrival: Arrival) -> Iterator[str]:
+    """Name what is overwritten outside the replica's folder, and what must stay."""
+    replaced, config = [*arrival.firmware], arrival.parameters.get("config", "")
+    if arrival.is_changed:
+        replaced.append(config or "its definition in libvirt")
+    if outside := [path for path in replaced if Path(path).parent != place]:
+        yield f"it overwrites {', '.join(outside)} on every node of this site"
+    error = arrival.replica.merge_error
+    if error and arrival.replica.is_promoted:
+        yield (
+            f"its last changes cannot be merged ({error}), so it runs on overlays in "
+            f"{place}: keep its former images, which are their backing files"
+        )
+    elif error:
+        yield f"the last merge has failed ({error}): it may have to run on overlays"
 
 
 def _against_own(
-    own: Document, xml: str, had: Mapping[str, str], paths: definition.Images
+    own: Document, xml: str, had: Mapping[str, str], now: definition.Images
 ) -> Iterator[str]:
-    for target, (path, _) in paths.items():
+    for target, (path, _) in now.items():
         if had.get(target) != path:
             disk = f"devices/disk/target[@dev='{target}']/.."
             plain = ", and no longer encrypted" * bool(own.parts(f"{disk}//encryption"))
             yield f"its disk {target} is now {path}{plain}"
-    for target in sorted({*had} - {*paths}):
+    for target in sorted({*had} - {*now}):
         yield f"its disk {target} was removed at the other site"
     with suppress(sizes.NoSize):
         if sizes.of_xml(own.text, own.source) != sizes.of_xml(xml, own.source):
@@ -156,7 +176,10 @@ def reserve(arrival: Arrival, known: list[tuple[str, str, str]]) -> None:
 
 
 def install(place: Path, arrival: Arrival, hosts: Hosts) -> list[str]:
-    """Write the files of a guest that cannot run yet; return warnings. Repeatable."""
+    """Write the files of a guest that cannot run yet; return warnings. Repeatable.
+
+    From then on its images count as changed by the guest.
+    """
     files, warnings = dict(arrival.firmware), list[str]()
     config, steps = arrival.parameters.get("config", ""), FirmwareSteps(hosts)
     with store.refusing(place):
@@ -172,6 +195,7 @@ def install(place: Path, arrival: Arrival, hosts: Hosts) -> list[str]:
             part = Part(Kind.FIRMWARE, path, str(file), former)
             steps.keep(part)
             warnings.append(steps.put(part))
+    store.use(place)
     return list(filter(None, warnings))
 
 

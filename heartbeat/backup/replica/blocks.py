@@ -20,6 +20,7 @@ from vmha.heartbeat.storage.images import COPIED, QEMU_IMG, named
 from vmha.heartbeat.storage.progress import Watch
 from vmha.heartbeat.storage.work import Work, flush
 
+DELTA = ".delta.qcow2"  # AppArmor lets libvirt read *.qcow2
 CLUSTER = 64 * 1024
 UNVERIFIED_BYTES = 64 * 1024**2
 
@@ -121,6 +122,25 @@ def merge(image: Image, tick: Tick) -> None:
                     if extent["present"] and length > 0:
                         _copy(None if extent["zero"] else source, writer, at, length)
         writer.verify()
+
+
+def as_overlay(image: Image, tick: Tick) -> Image:
+    """Return the top delta as an image of its own, for which no merge is needed.
+
+    Each delta gets a second name, which no merge deletes. The former names show the
+    same disk throughout, so this can be repeated.
+    """
+    below, kind = image.path, image.kind
+    for delta in image.deltas:
+        path = delta.removesuffix(DELTA) + ".overlay.qcow2"
+        with suppress(FileExistsError):
+            os.link(delta, path)
+        qemu_img(["rebase", "-u", "-f", COPIED, "-b", below, "-F", kind, path], tick)
+        with open(path, "rb") as file:
+            flush(file.fileno())
+        below, kind = path, COPIED
+    qemu_img(["info", "--backing-chain", "-f", kind, below], tick)
+    return Image(image.target, below, kind, image.size_bytes)
 
 
 def _copy(source: nbd.Disk | None, writer: Writer, at: int, length: int) -> None:

@@ -16,23 +16,32 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from vmha.agents.cib import Configuration
+from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup import access, disks, identity
+from vmha.heartbeat.backup import access, identity
 from vmha.heartbeat.backup.create import state
 from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.downtime import Downtime
-from vmha.heartbeat.backup.replica import arrival, store
+from vmha.heartbeat.backup.replica import arrival, paths, store
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.backup.replica.staging import used_bytes
-from vmha.heartbeat.cluster import connections, locks
+from vmha.heartbeat.cluster import locks
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.records.copies import NVRAM, TPM
-from vmha.heartbeat.records.replicas import CONFIG, UNSENT, Age, Image, Pairing, Replica
+from vmha.heartbeat.records.replicas import (
+    CONFIG,
+    UNSENT,
+    Age,
+    Image,
+    Kept,
+    Pairing,
+    Replica,
+)
 from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.render.marks import is_moving
 from vmha.heartbeat.storage import images
@@ -61,13 +70,9 @@ def alone(paired: Pairing, guest: str, wait_s: float = WAITS_S) -> Iterator[None
 
 
 def stored(paired: Pairing) -> tuple[dict[str, Replica], list[str]]:
-    """Return the replicas by guest, and why others cannot be read.
-
-    A guest that was created anew has left another replica under its former UUID.
-    """
+    """Return the replicas by guest, and why others cannot be read."""
     records, unreadable = replicas.read(paired, Deadline(ANSWERS_S))
-    records.sort(key=lambda r: (r.is_promoted, r.epoch, -r.age_s()))
-    return {record.guest: record for record in records}, unreadable
+    return replicas.by_guest(records), unreadable
 
 
 def own_definition(paired: Pairing, cib: Configuration, guest: str) -> Document | None:
@@ -86,22 +91,16 @@ def as_replica(paired: Pairing, guest: str, own: Document, age: Age | None) -> R
     uuid = declared_uuid(own)
     parts = (
         Image(d.target, d.source, d.kind, images.virtual_bytes(d.source, d.kind))
-        for d in _reusable(own)
+        for d in paths.writable(own)
     )
     former = store.load(paired.place(uuid)) or Replica(uuid, guest, ())
-    moment = f"own-{secrets.token_hex(8)}"
+    moment = _new_moment()
     return Replica(uuid, guest, (*parts,), moment, age, former.epoch, {}, former.entry)
 
 
-def _reusable(own: Document) -> list[disks.Disk]:
-    """The other disks stay as they are, and come back as new images."""
-    locked = [
-        target
-        for disk in ("disk[encryption]", "disk/source[encryption]/..")
-        for target in own.attributes(f"devices/{disk}/target", "dev")
-    ]
-    plain = (d for d in disks.chosen(own)[0] if d.source and d.target not in locked)
-    return [disk for disk in plain if not disk.source.startswith("/dev/drbd")]
+def _new_moment() -> str:
+    """No sender knows it, so the next cycle compares all blocks."""
+    return f"own-{secrets.token_hex(8)}"
 
 
 def hand_over(context: Context, paired: Pairing, guest: str) -> None:
@@ -143,34 +142,51 @@ def turn_round(context: Context, paired: Pairing, guest: str) -> Path | None:
         return None
     cib = owners.cib()
     record = owners.all(cib)[guest]
-    if not record.has_unsent:  # a failover was given up, or the CIB has lost it
-        replica = stored(paired)[0][guest]
-        place = paired.place(replica.uuid)
-        if not _may_have_run(place, replica):
-            store.adopt(place, replica._replace(is_promoted=False))
-            return None
-        if (earlier := place / f"{UNSENT}{record.epoch}").exists():
-            raise Refused(f"{earlier} has an earlier copy: move it elsewhere")
+    former = stored(paired)[0].get(guest)
+    is_undone = not record.has_unsent  # a failover was given up, or the CIB has lost it
+    if former and is_undone and former.is_unused:
+        unused = former._replace(moment=_new_moment(), is_promoted=False)
+        store.adopt(paired.place(former.uuid), unused)
+        return None
     _require_stopped(context, paired, guest)
-    if (own := own_definition(paired, cib, guest)) is None:
-        if former := stored(paired)[0].get(guest):  # its images stay as they are
-            store.adopt(paired.place(former.uuid), Replica(former.uuid, guest, ()))
-    else:
-        replica = as_replica(paired, guest, own, None)
-        place = store.place(paired, replica.uuid)
-        if not (kept := place / f"{UNSENT}{record.epoch}").exists():
-            _keep(context, paired, own, kept)
-        store.adopt(place, replica)
+    own = own_definition(paired, cib, guest)
+    if own is None and former and is_undone:
+        own = _installed(paired, former)
+    if own is not None:
+        kept = _keep_and_adopt(context, paired, guest, own, record.epoch)
+    elif former:  # its images stay as they are
+        store.adopt(paired.place(former.uuid), Replica(former.uuid, guest, ()))
     release(context, paired, guest)
     owners.kept(guest)
     return kept
 
 
-def _may_have_run(place: Path, replica: Replica) -> bool:
-    """Return whether an image was written since its promotion; a device cannot tell."""
-    promoted_ns = (place / replicas.RECORD).stat().st_mtime_ns
-    paths = (Path(image.path) for image in replica.images)
-    return any(not p.is_file() or p.stat().st_mtime_ns > promoted_ns for p in paths)
+def _installed(paired: Pairing, replica: Replica) -> Document | None:
+    """Return what a failover has defined for a guest that has no resource here."""
+    config = paired.place(replica.uuid) / CONFIG
+    if not all(map(os.path.exists, [str(config), *(i.path for i in replica.images)])):
+        return None
+    return definition_of(replica.guest, {"config": str(config)})
+
+
+def _keep_and_adopt(
+    context: Context, paired: Pairing, guest: str, own: Document, epoch: int
+) -> Path:
+    """Return the copy for this loss of ownership; only the record can name one."""
+    place = store.place(paired, declared_uuid(own))
+    former = store.load(place)
+    if former and former.kept and not former.is_promoted:
+        folder, moment, lost_at = former.kept
+        if (moment, lost_at) == (former.moment, epoch):  # a later step has failed
+            return Path(folder)
+    replica = as_replica(paired, guest, own, None)
+    kept, number = place / f"{UNSENT}{epoch}", 1
+    while kept.exists():
+        number += 1
+        kept = place / f"{UNSENT}{epoch}-{number}"
+    _keep(context, paired, own, kept)
+    store.adopt(place, replica._replace(kept=Kept(str(kept), replica.moment, epoch)))
+    return kept
 
 
 def by_timer(context: Context, paired: Pairing, guest: str) -> tuple[bool, str]:
@@ -194,19 +210,15 @@ def by_timer(context: Context, paired: Pairing, guest: str) -> tuple[bool, str]:
 
 def _require_stopped(context: Context, paired: Pairing, guest: str) -> None:
     owners = Owners(context, paired)
-    if not paired.is_single:
-        nodes = context.state(context.deadline()).nodes.values()
-        if any(n.is_unclean for n in nodes) or connections.unprobed(
-            owners.cib(), guest
-        ):
-            raise Refused("it may still run on a node that has not answered")
+    if why := why_unproven(owners.cib(), guest):
+        raise Refused(why)
     if guest in owners.standing().active:
         raise Refused("it has not stopped yet")
 
 
 def _keep(context: Context, paired: Pairing, own: Document, kept: Path) -> None:
     """The folder gets its name when all of it has been read back."""
-    new, chosen = kept.with_name(images.NEW), _reusable(own)
+    new, chosen = kept.with_name(images.NEW), paths.writable(own)
     shutil.rmtree(new, ignore_errors=True)
     needed_bytes = SPARE_BYTES + sum(used_bytes(disk.source) for disk in chosen)
     if shutil.disk_usage(kept.parent).free < needed_bytes:
@@ -219,8 +231,10 @@ def _keep(context: Context, paired: Pairing, own: Document, kept: Path) -> None:
             watch = Watch(disk.source, context.progress, str(new))
             images.copy(disk.source, disk.kind, f"{new}/{disk.target}.qcow2", watch)
         files = _newest_firmware(context, paired, own)
-        paths = {disk.target: f"{kept}/{disk.target}.qcow2" for disk in chosen}
-        who = identity.new(f"{own.child('name')}-{kept.name}", paths, f"{kept}/{NVRAM}")
+        copies = {disk.target: f"{kept}/{disk.target}.qcow2" for disk in chosen}
+        who = identity.new(
+            f"{own.child('name')}-{kept.name}", copies, f"{kept}/{NVRAM}"
+        )
         xml = identity.link_down(identity.renewed(own.text, who).xml)
         state.keep(new, {**files, CONFIG: xml.encode()})
         access.make_searchable(*new.glob(TPM))  # as swtpm needs it

@@ -8,15 +8,18 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.replica import (
     checksums,
     pairing,
+    paths,
     staging,
     store,
     survey,
@@ -27,7 +30,7 @@ from vmha.heartbeat.backup.replica.wire import Broken, Cycle, Message, State
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
-from vmha.heartbeat.records.replicas import Pairing
+from vmha.heartbeat.records.replicas import Pairing, Replica
 
 SILENT_S = 120.0
 """A silent connection is ended; a sender that lives connects again and goes on."""
@@ -56,8 +59,9 @@ def _standing(context: Context, paired: Pairing, _: object) -> object:
     return ownership.STANDING.as_json(Owners(context, paired).standing())
 
 
-def _inventory(_: Context, paired: Pairing, __: object) -> object:
-    return lags.INVENTORY.as_json(survey.inventory(paired))
+def _inventory(context: Context, paired: Pairing, _: object) -> object:
+    cib = None if paired.is_single else Owners(context, paired).cib()
+    return lags.INVENTORY.as_json(survey.inventory(paired, cib))
 
 
 def _hello(_: Context, paired: Pairing, meant: object) -> None:
@@ -73,6 +77,29 @@ ANSWERS: dict[str, Callable[[Context, Pairing, Any], object]] = {
     "standing": _standing,
 }
 """The requests that only read, and need no cycle."""
+
+
+def _check_home(paired: Pairing, own: Replica, parameters: Mapping[str, str]) -> None:
+    """An image outside the replica's folder is written only while it is the guest's."""
+    place = paired.place(own.uuid)
+    if not (outside := [i for i in own.images if Path(i.path).parent != place]):
+        return
+    home = definition_of(own.guest, parameters)
+    if declared_uuid(home) != own.uuid:
+        raise Refused(
+            f"{own.guest} at site {paired.own} is another guest by now, and "
+            f"{outside[0].path} may be its disk: restore the definition with the UUID "
+            f"{own.uuid}, or remove {own.guest} there"
+        )
+    disks = paths.writable(home, [image.path for image in outside])
+    writable = {(disk.source, disk.kind) for disk in disks}
+    for image in outside:
+        if (image.path, image.kind) not in writable:
+            raise Refused(
+                f"the definition of {own.guest} at site {paired.own} does not have "
+                f"{image.path} as a plain {image.kind} disk, so it is not overwritten: "
+                "correct that definition"
+            )
 
 
 class Receiver:
@@ -163,7 +190,7 @@ class Receiver:
         store.merge(folder, self._tick)
         replica = store.load(folder)
         if is_resumed and replica and replica.moment == cycle.moment:
-            store.save(folder, replica)  # its writer may have died before the flush
+            store.replace(folder, replica, replica)  # its writer may not have flushed
             return cycle.moment
         staged = self._held.enter_context(staging.Staging(folder, cycle, self._tick))
         staged.begin(is_resumed)
@@ -181,10 +208,13 @@ class Receiver:
                     f"the replica of {replica.guest} has the UUID {replica.uuid}; if "
                     f"that guest is gone, run vmha site forget {replica.guest} there"
                 )
-        owners.admit(cycle.guest, cycle.epoch)
-        is_resource = cycle.guest in owners.cib().primitives
+        owners.admit(cycle.guest, cycle.epoch, cycle.uuid)
+        cib = owners.cib()
+        is_resource = cycle.guest in cib.primitives
         if own is None and is_resource:
             raise Refused(f"the own images of {cycle.guest} are not a replica yet")
+        if own and is_resource:
+            _check_home(paired, own, cib.parameters(own.guest) or {})
         if own and not (is_resource or paired.is_single):
             for image in own.images:
                 if Path(image.path).parent != paired.place(own.uuid):
@@ -204,7 +234,8 @@ class Receiver:
         with store.locked(folder, self._tick):
             if replicas.pairing(self._site).root != paired.root:
                 raise Refused("the sites were paired anew during this cycle")
-            Owners(self._context, paired).admit(cycle.guest, cycle.epoch)
+            Owners(self._context, paired).admit(cycle.guest, cycle.epoch, cycle.uuid)
+            staged.require_current()
             store.save(folder, replica)
         store.discard(folder)
         self._turn = folder, ""

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from lxml import etree
 
+from vmha.agents.domainxml import document
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import NOTES, Backups
 from vmha.agents.hypervisor.connection import connect
@@ -23,6 +24,7 @@ from vmha.agents.hypervisor.state import State
 from vmha.agents.hypervisor.virsh import REPLICA_JOBS
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.vm.presence.record import PAUSED, STOPS, Record, RecordStore
+from vmha.heartbeat.backup import disks
 from vmha.heartbeat.backup.create import export
 from vmha.heartbeat.backup.create.job import ANSWERS_S, NEEDED, Job, Scratch
 from vmha.heartbeat.backup.freeze import GaveWay, Safeguard
@@ -69,19 +71,20 @@ class RunningGuest:
                 job.begin(REPLICA + name, since and REPLICA + since, BITMAP)
             if job.firmware(self._say).contents != firmware.contents:
                 raise GaveWay("the guest was writing its UEFI variables or TPM state")
-            files = {DEFINITION: without_note(job.definition), **firmware.contents}
+            definition = with_running_disks(job.definition, job.running)
+            files = {DEFINITION: without_note(definition), **firmware.contents}
 
             def changes(work: Work, target: str) -> list[Part]:
                 shown = export.Export(job.socket, target, BITMAP)
                 return [(at, end - at) for at, end in export.changes(work, shown).parts]
 
             with job.reading():
-                disks = {
+                opened = {
                     d.target: stack.enter_context(nbd.connected(job.socket, d.target))
                     for d in job.disks
                 }
                 recorded = [*job.recording] if since else []
-                yield Moment(name, age, disks, files, recorded, changes, self._check)
+                yield Moment(name, age, opened, files, recorded, changes, self._check)
 
     def _connected(self, stack: ExitStack) -> Backups:
         record, deadline = self._record, Deadline(ANSWERS_S)
@@ -129,6 +132,26 @@ class RunningGuest:
         if records.is_held(self._guest, STOPS):
             raise GaveWay(NEEDED)
         self._scratch.check_room()
+
+
+def with_running_disks(stored: str, running: document.Document) -> str:
+    """Return the definition for the next start, with the disks that travel now.
+
+    A guest that is defined in libvirt can get and lose disks for this run alone.
+    """
+    root = etree.fromstring(stored.encode())
+    defined = {d.target for d in disks.chosen(document.parse(stored, "libvirt"))[0]}
+    sent = {disk.target for disk in disks.chosen(running)[0]}
+    (devices,) = root.findall("devices")
+    for target in sorted(defined ^ sent):
+        path = f"disk/target[@dev='{target}']/.."
+        for disk in devices.findall(path):
+            devices.remove(disk)
+        if target in sent:
+            plugged = etree.fromstring(running.parts(f"devices/{path}")[0].xml())
+            etree.strip_elements(plugged, "address", "alias")  # its slot may be taken
+            devices.append(plugged)
+    return etree.tostring(root, encoding="unicode")
 
 
 def without_note(definition: str) -> bytes:

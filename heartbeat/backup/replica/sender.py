@@ -10,7 +10,8 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import Callable, NamedTuple
 
-from vmha.agents.cib import Configuration, number
+from vmha.agents.cib import Configuration, guest_clusters, number
+from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.hypervisor.uri import SYSTEM
@@ -51,7 +52,9 @@ class Outgoing(NamedTuple):
 def of_cluster(cib: Configuration) -> list[Outgoing]:
     """Return a cluster's replicated guests, whichever site owns them."""
     sites, guests = replica.sites(cib), []
+    groups = guest_clusters.groups(cib)
     for guest, how in replica.replicated(cib).items():
+        group = next((name for name in groups if guest in groups[name]), "")
         other, meta = sites.get(how.site, OtherSite()), cib.meta(guest)
         parameters, needs = cib.parameters(guest) or {}, cib.utilization(guest) or {}
         role = meta.get(BEFORE if is_held(meta) else "target-role", "")
@@ -68,6 +71,8 @@ def of_cluster(cib: Configuration) -> list[Outgoing]:
             "rpo_s": how.rpo_s,
             "networks": dict(other.networks),
             "has_backups": backup.configured(meta) is not None,
+            "guest_cluster": group,
+            "partners": [name for name in groups.get(group, ()) if name != guest],
         }
         guests.append(Outgoing(guest, how, other, parameters, entry))
     return guests
@@ -121,14 +126,15 @@ def send_here(
     """Run a cycle on this node, and note how it has ended; raises AgentError."""
     guest, paired = outgoing.guest, replicas.pairing(outgoing.how.site)
     with turns.turn(guest, is_due, context.progress) as check:
+        sending = _Sending(context, outgoing, paired)
         try:
-            sent = _Sending(context, outgoing, paired).run(is_due, proves, check)
+            sent = sending.run(is_due, proves, check)
         except OSError as error:
             reason = f"{error.filename or 'its storage'}: {error.strerror}"
-            lags.note_failure(paired, guest, reason)
+            lags.note_failure(paired, guest, reason, sending.uuid)
             raise Refused(reason) from error
         except AgentError as error:
-            lags.note_failure(paired, guest, str(error))
+            lags.note_failure(paired, guest, str(error), sending.uuid)
             raise
         lags.note_failure(paired, guest, "")
     if sent.repaired:
@@ -145,6 +151,7 @@ class _Sending:
     ) -> None:
         self._context, self._outgoing, self._paired = context, outgoing, paired
         self._guest, self._owners = outgoing.guest, Owners(context, paired)
+        self.uuid = ""  # until the definition has been read
 
     def run(self, is_due: bool, proves: bool, check: Callable[[], None]) -> cycle.Sent:
         guest, how, other, parameters, entry = self._outgoing
@@ -154,12 +161,13 @@ class _Sending:
             raise Refused("only guests of QEMU can be replicated")
         if not (uuid := canonical_uuid(definition.text_at("uuid"))):
             raise Refused("its definition needs a <uuid>, which names its replica")
+        self.uuid = uuid
         cycle.require_plain(definition)
         epoch = self._owners.sending(guest)
         with ExitStack() as stack:
             source: cycle.Source
             if record := self._record(definition, uuid):
-                uuid = record.uuid
+                self.uuid = uuid = record.uuid
                 source = RunningGuest(guest, record, definition.xml(), say).moment
             else:
                 source = self._stopped(definition).moment
@@ -205,8 +213,10 @@ class _Sending:
         now = state.resources.get(self._guest)
         if now is None or now.nodes or now.pending:
             raise GaveWay("the cluster is starting, moving or stopping it")
-        if lacks_quorum(cib) or any(node.is_unclean for node in state.nodes.values()):
+        if lacks_quorum(cib):
             raise GaveWay("it may run on a node that does not answer")
+        if why := why_unproven(cib, self._guest):
+            raise GaveWay(why)
         command = cib.meta(self._guest).get(EXCHANGE, "")
         if command and not command.startswith("site "):  # a move only holds it
             raise GaveWay(f"vmha {command} is exchanging its disks")

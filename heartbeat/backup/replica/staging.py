@@ -17,7 +17,7 @@ from pathlib import Path
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup.replica import blocks, store
-from vmha.heartbeat.backup.replica.blocks import Tick, Writer
+from vmha.heartbeat.backup.replica.blocks import DELTA, Tick, Writer
 from vmha.heartbeat.backup.replica.wire import Commit, Cycle
 from vmha.heartbeat.records.replicas import FILES, Age, Image, Replica
 from vmha.heartbeat.records.restores import sync_folder
@@ -66,7 +66,8 @@ class Staging(ExitStack):
     def __init__(self, folder: Path, cycle: Cycle, tick: Tick) -> None:
         super().__init__()
         self._folder, self._cycle, self._tick = folder, cycle, tick
-        self._replica = store.load(folder) or Replica(cycle.uuid, cycle.guest, ())
+        self._stored = store.load(folder)
+        self._replica = self._stored or Replica(cycle.uuid, cycle.guest, ())
         self._below = {image.target: image for image in self._replica.images}
         self._staged = store.staged(folder)
         self._writers: dict[str, Writer] = {}
@@ -140,7 +141,7 @@ class Staging(ExitStack):
     def _new(self, target: str) -> Image:
         path, unique = self._folder / f"{target}.qcow2", os.urandom(6).hex()
         if target in self._below:
-            path = self._folder / f"{target}-{unique}{store.DELTA}"
+            path = self._folder / f"{target}-{unique}{DELTA}"
         elif path.exists() or str(path) in self._replica.dropped:
             path = self._folder / f"{target}-{unique}.qcow2"
         return Image(target, str(path), COPIED, self._cycle.sizes[target])
@@ -150,7 +151,7 @@ class Staging(ExitStack):
         return ["-b", below.top[0], "-F", below.top[1]] if below else []
 
     def _create(self, image: Image) -> None:
-        new, below = f"{self._folder}/new{store.DELTA}", self._below.get(image.target)
+        new, below = f"{self._folder}/new{DELTA}", self._below.get(image.target)
         words = ["create", "-q", "-u", "-f", COPIED, *self._backing(image), new]
         with images.written(new):
             blocks.qemu_img([*words, str(image.size_bytes)], self._tick)
@@ -234,6 +235,12 @@ class Staging(ExitStack):
             commit.sent_bytes,
             dropped=(*self._replica.dropped, *own),
         )
+
+    def require_current(self) -> None:
+        """Raise Refused if another writer has come between; only under ``locked``."""
+        store.require_unchanged(self._folder, self._stored)
+        if store.staged(self._folder) != self._staged:
+            raise Refused(f"another cycle of {self._cycle.guest} has replaced this one")
 
 
 def _check_merge(after: list[Image]) -> None:

@@ -21,7 +21,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import disks
 from vmha.heartbeat.backup.create import state
 from vmha.heartbeat.backup.freeze import GaveWay
-from vmha.heartbeat.backup.replica import nbd
+from vmha.heartbeat.backup.replica import nbd, paths
 from vmha.heartbeat.backup.replica.cycle import Moment, require_whole
 from vmha.heartbeat.backup.replica.running import without_note
 from vmha.heartbeat.records.copies import DEFINITION
@@ -48,9 +48,8 @@ class StoppedGuest(NamedTuple):
         age, chosen = aged(0.0), self._disks()
         chains = {d.target: images.chain(d.source, d.kind, True) for d in chosen}
         stamp, pause = _stamp(chains), Deadline(LOOKS_S)
-        self._check_chains(chains)
         files = self._files(bool(base) and not self.ran_here)
-        plain = [t for t, paths in chains.items() if all(map(os.path.isfile, paths))]
+        plain = [t for t, chain in chains.items() if all(map(os.path.isfile, chain))]
 
         def check(is_last: bool = False) -> None:
             nonlocal pause
@@ -81,28 +80,9 @@ class StoppedGuest(NamedTuple):
         if not chosen:
             raise Refused("it has no disk that can be copied")
         for disk in chosen:
-            if not disk.source:
-                raise Refused(
-                    f"disk {disk.target} has no path on this node: it can be sent only "
-                    "while the guest runs"
-                )
+            if why := paths.against(self.definition, disk):
+                raise Refused(f"{why}: it can be sent only while the guest runs")
         return chosen
-
-    def _check_chains(self, chains: Mapping[str, Sequence[str]]) -> None:
-        """Raise Refused if libvirt shows the guest other data than the images do."""
-        for target, paths in chains.items():
-            disk = f"devices/disk/target[@dev='{target}']/.."
-            named = self.definition.attributes(f"{disk}//source", "file")
-            unread = {*map(os.path.realpath, named)} - {*map(os.path.realpath, paths)}
-            links = self.definition.parts(f"{disk}//backingStore")
-            is_cut = any(not link.has("source") for link in links) and len(links) < len(
-                paths
-            )
-            if unread or is_cut or self.definition.parts(f"{disk}//slices"):
-                raise Refused(
-                    f"the definition gives disk {target} a slice or a backing chain of "
-                    "its own: it can be sent only while the guest runs"
-                )
 
     def _files(self, needs_all: bool) -> dict[str, bytes]:
         firmware = state.State(self.definition)
@@ -124,7 +104,7 @@ def _stamp(chains: Mapping[str, Sequence[str]]) -> str:
     NFS asks its server for the times when a file is opened (nfs(5), close-to-open).
     """
     facts: list[object] = [chains]
-    for path in (path for paths in chains.values() for path in paths):
+    for path in (path for chain in chains.values() for path in chain):
         if images.has_writer(path):
             raise GaveWay(f"{path} is in use, although the guest was stopped")
         with open(path, "rb") as file:

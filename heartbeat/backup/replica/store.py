@@ -4,7 +4,7 @@ Called by the receiver, and by whatever boots a replica. Functions raise AgentEr
 Three file locks work between the nodes, and end with their process or node:
 
 - ``exclusive``  whoever writes the images or the record; a transfer gives way to others
-- ``locked``     short: a change of ownership, or a commit with its check of ownership
+- ``locked``     short: a change of the record, with the checks that allow it
 - ``held``       shared by drills; merges wait meanwhile
 """
 
@@ -21,14 +21,14 @@ from typing import IO, NamedTuple
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.replica import blocks
-from vmha.heartbeat.backup.replica.blocks import Tick
+from vmha.heartbeat.backup.replica.blocks import DELTA, Tick
 from vmha.heartbeat.cluster.locks import POLL_S, try_lock
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import FILES, RECORD, Image, Pairing, Replica
 from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.text.record import Record
 
-STAGED, DELTA = "staged.json", ".delta.qcow2"  # AppArmor lets libvirt read *.qcow2
+STAGED = "staged.json"
 WANTED, AT_ONCE = "wanted-", "!"
 WAITS_S = 120.0
 """Longer than an NFS server keeps the locks of a dead node."""
@@ -80,7 +80,7 @@ def load(folder: Path) -> Replica | None:
 
 
 def save(folder: Path, replica: Replica) -> None:
-    """Write the record durably; only under ``exclusive``."""
+    """Write the record durably; only under ``exclusive`` and ``locked``."""
     sync_folder(folder)  # first the names of the files that it lists
     replicas.FORMAT.save(folder / RECORD, replica)
     sync_folder(folder)
@@ -141,8 +141,27 @@ def _lock(
 
 
 def locked(folder: Path, tick: Tick = lambda: None) -> AbstractContextManager[None]:
-    """Keep every commit out, as for a change of ownership."""
+    """Keep every other change of the record out."""
     return _lock(folder, "commit", tick, WAITS_S)
+
+
+def require_unchanged(folder: Path, before: Replica | None) -> None:
+    """Raise Refused unless the record is still the one that a writer began with.
+
+    NFS ends the locks of a node that was cut off, and does not tell their holders.
+    """
+    if load(folder) != before:
+        raise Refused(
+            f"another node has changed {folder / RECORD} while this one had its lock: "
+            "check the storage network, and try again"
+        )
+
+
+def replace(folder: Path, before: Replica | None, after: Replica) -> None:
+    """Save a record in the place of ``before``; only under ``exclusive``."""
+    with locked(folder):
+        require_unchanged(folder, before)
+        save(folder, after)
 
 
 @contextmanager
@@ -215,11 +234,18 @@ def _merge(folder: Path, tick: Tick) -> None:
     if replica and (replica.dropped or any(image.deltas for image in replica.images)):
         for path in replica.dropped:
             Path(path).unlink(missing_ok=True)
-        for image in replica.images:
-            if image.deltas:
-                blocks.merge(image, tick)
+        try:
+            for image in replica.images:
+                if image.deltas:
+                    require_unchanged(folder, replica)
+                    blocks.merge(image, tick)
+        except (Refused, OSError) as error:
+            with suppress(Refused, OSError):  # the next cycle fails, and reports it
+                replace(folder, replica, replica._replace(merge_error=str(error)))
+            raise
         merged = tuple(image._replace(deltas=()) for image in replica.images)
-        save(folder, replica._replace(images=merged, dropped=()))
+        after = replica._replace(images=merged, dropped=(), merge_error="")
+        replace(folder, replica, after)
     _sweep(folder)
 
 
@@ -244,17 +270,40 @@ def discard(folder: Path) -> None:
 
 
 def promote(folder: Path, say: Callable[[str], None] = lambda _: None) -> Replica:
-    """Make the images ready to boot, and refuse all deltas from now on; repeatable."""
+    """Make the images ready to boot, and refuse all deltas from now on; repeatable.
+
+    If their merge fails, the guest boots from the deltas.
+    """
     with _unused(folder, WAITS_S):  # a drill ends when it sees the failover's claim
         replica = _bootable(folder)
         files(folder, replica)
         discard(folder)
         if any(image.deltas for image in replica.images):
             say(f"{replica.guest}: merging the last changes into the replica")
-        _merge(folder, lambda: None)
-        replica = _bootable(folder)._replace(is_promoted=True)
-        save(folder, replica)
+        try:
+            _merge(folder, lambda: None)
+        except (Refused, OSError):
+            if not _bootable(folder).merge_error:
+                raise
+        before = _bootable(folder)
+        replica = before._replace(
+            images=tuple(
+                blocks.as_overlay(image, lambda: None) if image.deltas else image
+                for image in before.images
+            ),
+            is_promoted=True,
+            is_unused=before.is_unused or not before.is_promoted,
+        )
+        replace(folder, before, replica)
         return replica
+
+
+def use(folder: Path) -> None:
+    """Record that the guest may run on the promoted images from now on."""
+    with exclusive(folder):
+        replica = _bootable(folder)
+        if replica.is_unused:
+            replace(folder, replica, replica._replace(is_unused=False))
 
 
 def adopt(folder: Path, replica: Replica) -> None:
@@ -262,7 +311,7 @@ def adopt(folder: Path, replica: Replica) -> None:
     with _unused(folder):
         discard(folder)
         _merge(folder, lambda: None)
-        save(folder, replica)
+        replace(folder, load(folder), replica)
 
 
 def forget(folder: Path, deleted: Collection[str]) -> None:
@@ -275,7 +324,8 @@ def forget(folder: Path, deleted: Collection[str]) -> None:
         if replica and not replica.is_promoted:
             kept = tuple(image for image in replica.images if image.path not in deleted)
             dropped = (*replica.dropped, *deleted)
-            save(folder, Replica(replica.uuid, replica.guest, kept, dropped=dropped))
+            rest = Replica(replica.uuid, replica.guest, kept, dropped=dropped)
+            replace(folder, replica, rest)
             _merge(folder, lambda: None)
         (folder / RECORD).unlink(missing_ok=True)
         _sweep(folder)

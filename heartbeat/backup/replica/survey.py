@@ -14,16 +14,20 @@ from contextlib import suppress
 from functools import cache, partial
 from pathlib import Path
 
+from lxml import etree
+
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.domainxml.needs import INTERFACES
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup.replica import store
-from vmha.heartbeat.backup.replica.definition import localized
+from vmha.heartbeat.backup.definition import definition_of
+from vmha.heartbeat.backup.replica import arrival, entry, store
 from vmha.heartbeat.backup.replica.line import Line
+from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.records import copies, lags, protection, replicas, trials
 from vmha.heartbeat.records.lags import Folders, Inventory, Notes, Sighting, Summary
@@ -32,6 +36,7 @@ from vmha.heartbeat.render import replica as settings
 from vmha.heartbeat.render.model import OtherSite
 
 FOLDER_S, PATIENCE_S, ALL_S = 10.0, 12.0, 45.0
+NO_CIB = "<cib><configuration/></cib>"
 FUTURE = "its time is in the future: check the clocks of the site that keeps it"
 
 
@@ -43,7 +48,7 @@ def look(cib: Configuration) -> Notes:
     questions: dict[str, Callable[[], Sighting]] = {}
     for site in names:
         hosts = settings.sites(cib).get(site, OtherSite()).hosts
-        questions[f"the folder for {site}"] = partial(_here, site)
+        questions[f"the folder for {site}"] = partial(_here, site, cib)
         questions[f"site {site}"] = partial(_there, site, hosts)
     answers, before = together(questions, Deadline(ALL_S)), lags.read()
 
@@ -70,9 +75,28 @@ def look(cib: Configuration) -> Notes:
     return notes
 
 
-def _here(site: str) -> Sighting:
+def _here(site: str, cib: Configuration) -> Sighting:
     asked = replicas.aged(0.0)
-    return Sighting(inventory(replicas.pairing(site)), asked)
+    stored = inventory(replicas.pairing(site), cib)
+    return Sighting(stored._replace(uuids={**stored.uuids, **_uuids(site, cib)}), asked)
+
+
+def _uuids(site: str, cib: Configuration) -> dict[str, str]:
+    """Return who the guests are that go to a site.
+
+    Where this node lacks a definition, the sending node's failure names the UUID.
+    """
+
+    def uuid(guest: str) -> str:
+        return declared_uuid(definition_of(guest, cib.parameters(guest) or {}))
+
+    questions = {
+        guest: partial(uuid, guest)
+        for guest, how in settings.replicated(cib).items()
+        if how.site == site and not ownership.is_away(cib, guest)
+    }
+    answers = together(questions, Deadline(FOLDER_S), at_once=4)
+    return {g: answer for g, answer in answers.items() if isinstance(answer, str)}
 
 
 def _there(site: str, hosts: Sequence[str]) -> Sighting:
@@ -81,8 +105,12 @@ def _there(site: str, hosts: Sequence[str]) -> Sighting:
         return Sighting(lags.INVENTORY.of(line.ask("inventory"), f"site {site}"), asked)
 
 
-def inventory(paired: Pairing) -> Inventory:
-    """Return what this site's folder has; raises AgentError if it hangs or is gone."""
+def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:
+    """Return what this site's folder has; raises AgentError if it hangs or is gone.
+
+    Without a ``cib`` the site has no resources, like a single server.
+    """
+    cib = cib or Configuration(etree.fromstring(NO_CIB))
     deadline, root = Deadline(FOLDER_S), str(paired.root)
     probe = [*protection.once(root), copies.FIND, "-H", root, "-maxdepth", "2"]
     probed = copies.ask(root, [*probe, "-false"], deadline)
@@ -90,26 +118,31 @@ def inventory(paired: Pairing) -> Inventory:
         raise Unreachable(f"an earlier look at {root} still hangs: check its mount")
     stored, unreadable = replicas.read(paired, deadline)
     networks = cache(partial(_networks, deadline))
-    # A guest that was made anew has left an older replica with its name.
-    youngest = {r.guest: r for r in sorted(stored, key=Replica.age_s, reverse=True)}
-    failures = map(lags.FAILURE.cached, (paired.root / lags.FAILURES).glob("*.json"))
+    notes = (paired.root / lags.FAILURES).glob("*.json")
+    failures = list(filter(None, map(lags.FAILURE.cached, notes)))
     guests, unsent = {r.uuid: r.guest for r in stored}, dict[str, list[str]]()
     for kept in sorted(paired.root.glob(f"*/{replicas.UNSENT}*[0-9]")):
         unsent.setdefault(guests.get(kept.parent.name, ""), []).append(str(kept))
     return Inventory(
         {
-            guest: _summary(paired.place(replica.uuid), replica, networks)
-            for guest, replica in youngest.items()
+            guest: _summary(paired, cib, replica, networks)
+            for guest, replica in replicas.by_guest(stored).items()
         },
         tuple(unreadable),
-        dict(filter(None, failures)),
+        {failure.guest: failure.reason for failure in failures},
         {guest: tuple(paths) for guest, paths in unsent.items()},
+        {failure.guest: failure.uuid for failure in failures if failure.uuid},
     )
 
 
 def _summary(
-    place: Path, replica: Replica, networks: Callable[[], set[str]]
+    paired: Pairing,
+    cib: Configuration,
+    replica: Replica,
+    networks: Callable[[], set[str]],
 ) -> Summary:
+    """What a failover would refuse protects nothing, so its own check is called."""
+    place = paired.place(replica.uuid)
     how = settings.configured(
         {
             settings.SITE: "any",
@@ -118,6 +151,7 @@ def _summary(
         }
     )
     summary = Summary(allowed_s=how.allowed_lag_s) if how else Summary()
+    summary = summary._replace(uuid=replica.uuid)
     if replica.is_promoted or not (replica.moment and replica.age):
         return summary
     if not math.isfinite(age_s := replica.age_s()):
@@ -127,19 +161,20 @@ def _summary(
         for image in replica.images:
             for path in (image.path, *image.deltas):
                 os.stat(path)
-        definition = store.files(place, replica).get(copies.DEFINITION, b"")
-        is_home = any(place not in Path(i.path).parents for i in replica.images)
-        if definition and not is_home:  # at home the guest's own definition counts
-            lacks = _lacks(definition, replica, networks)
+        mapped = entry.FORMAT.of(replica.entry, replica.guest).networks
+        planned = arrival.planned(paired, cib, replica, mapped)
+        if arrival.is_visitor(paired, planned.parameters):
+            lacks = _lacks(document.parse(planned.xml, replica.guest), networks)
             summary = summary._replace(lacks=tuple(sorted({*lacks})))
-        if definition:  # what a failover would refuse protects nothing
-            localized(definition.decode(errors="replace"), {}, "")
     except (AgentError, OSError) as error:
         if (newer := store.load(place)) and newer != replica:  # a commit came between
-            return _summary(place, newer, networks)
+            return _summary(paired, cib, newer, networks)
         why = str(error)
         if isinstance(error, OSError):
             why = f"{error.filename} cannot be read: {error.strerror}"
+        return summary._replace(problem=why)
+    if replica.merge_error:
+        why = f"its last changes cannot be merged: {replica.merge_error}"
         return summary._replace(problem=why)
     return summary
 
@@ -154,16 +189,11 @@ def _with_drill(summary: Summary, path: Path) -> Summary:
     return summary
 
 
-def _lacks(
-    definition: bytes, replica: Replica, networks: Callable[[], set[str]]
-) -> Iterator[str]:
-    """Yield the networks of a replica, by their names here, that this node lacks."""
-    mapped = replica.entry.get("networks")
-    parsed = document.parse(definition.decode("utf-8", "replace"), replica.guest)
-    for source in parsed.parts("devices/interface/source"):
+def _lacks(local: document.Document, networks: Callable[[], set[str]]) -> Iterator[str]:
+    """Yield the networks of a definition that this node lacks."""
+    for source in local.parts("devices/interface/source"):
         virtual = source.attribute("network")
         name = virtual or source.attribute("bridge") or source.attribute("dev")
-        name = str(mapped.get(name, name)) if isinstance(mapped, dict) else name
         if name and name not in (networks() if virtual else os.listdir(INTERFACES)):
             yield name
 

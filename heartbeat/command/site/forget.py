@@ -38,7 +38,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.site.forget import forget
 
     def show(plan: Plan[Forgotten]) -> None:
-        if not plan.refusals:
+        if plan.loses or not plan.refusals:  # --force may overrule the refusals
             streams.line(plan.loses or "No replica is deleted.")
 
     if not (arguments.guest or arguments.site):
