@@ -5,6 +5,7 @@ import os
 import subprocess
 
 import pytest
+from lab.images import numbered
 from lab.operations.site_drill import Drilling, put_replica
 
 from vmha.heartbeat.backup.drill.life import Result
@@ -13,6 +14,7 @@ from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import trials
+from vmha.heartbeat.records.copies import NVRAM
 
 
 @pytest.fixture
@@ -59,6 +61,27 @@ def test_missing_and_damaged_replicas_fail_and_the_others_boot(south):
     assert outcomes.pop("db") == "passed"
     assert outcomes == dict.fromkeys(("new", "diskless", "damaged"), "failed")
     assert (code, report["recovery_s"]) == (1, None)
+
+
+def test_variables_that_name_a_file_of_this_host_do_not_boot(south, tmp_path):
+    (other := tmp_path / "other").write_bytes(bytes(4096))
+    for guest, options in (("own", []), ("reads", ["-F", "raw", "-b", other])):
+        create = [
+            "qemu-img",
+            "create",
+            "-qf",
+            "qcow2",
+            *options,
+            tmp_path / guest,
+            "4k",
+        ]
+        subprocess.run(create, check=True)
+        xml = numbered.definition(guest, "/srv", "/srv/console", "br0")
+        xml = xml.replace("</os>", "<nvram format='qcow2'/></os>")
+        files = {NVRAM: (tmp_path / guest).read_bytes()}
+        put_replica(south.paired, guest, xml, files=files)
+    assert drill(south)[1] == {"own": "passed", "reads": "failed"}
+    assert south.effects == ["own"]
 
 
 def test_a_stopped_guest_boots_only_by_name_and_one_of_this_site_never(south):

@@ -17,13 +17,14 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.domainxml import document
 from vmha.agents.hypervisor.connection import connect
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.drill.boot import LOCK, CannotBoot, Chain, Original, Trials
 from vmha.heartbeat.backup.drill.life import Boot, Result, Sign
 from vmha.heartbeat.backup.drill.network import SharedEnclosure
-from vmha.heartbeat.backup.replica import blocks, definition, store
+from vmha.heartbeat.backup.replica import blocks, definition, store, variables
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.operation.context import Context
@@ -189,12 +190,14 @@ def _original(place: Path, replica: Replica, folder: Path) -> Original:
         sent = files.get(DEFINITION, b"").decode(errors="replace")
         tops = {image.target: image.top for image in replica.images}
         xml = definition.localized(sent, tops, str(folder / NVRAM)).xml
+        for name, content in files.items():
+            (folder / name).parent.mkdir(0o700, parents=True, exist_ok=True)
+            (folder / name).write_bytes(content)
+        local = document.parse(xml, replica.guest)
+        variables.require_self_contained(local, folder / NVRAM)
         disks = {image.target: _chain(image) for image in replica.images}
     except Refused as error:
         raise CannotBoot(str(error)) from error
-    for name, content in files.items():
-        (folder / name).parent.mkdir(0o700, parents=True, exist_ok=True)
-        (folder / name).write_bytes(content)
     return Original(replica.guest, xml, disks, folder)
 
 

@@ -1,8 +1,10 @@
-"""Turns the definition that came with a replica into one for this site. Pure.
+"""Builds a definition for this site from the one that came with a replica. Pure.
 
-Called by ``arrival`` and the site drill. The guest keeps its name, UUID and addresses.
-Whoever can define a guest is root on its host, and the key of the line must not give
-that. So only listed elements stay, and every path is chosen here.
+Called by everything that boots or judges a replica. The guest keeps its name, UUID and
+addresses. Whoever can define a guest is root on its host, and the key of the line must
+not give that. So no element of the sender is passed on: a new tree gets what the
+``vocabulary`` lists, and then the paths that are chosen here. It has no namespaces,
+because libvirt ignores the prefix of an attribute.
 """
 
 from __future__ import annotations
@@ -17,52 +19,20 @@ from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.backup import identity
-from vmha.heartbeat.backup.identity import Renewed, at, remove, strip
+from vmha.heartbeat.backup.identity import Renewed, at, remove
+from vmha.heartbeat.backup.replica import host_ends, vocabulary
+from vmha.heartbeat.backup.replica.vocabulary import TEXT, WORD
 
 Images = Mapping[str, tuple[str, str]]
 """The local path and format of each disk, by its name in the guest."""
 
 LOGS = "/var/log/libvirt/qemu"
-KERNELS = "/var/lib/libvirt/boot"
-_BOOT_FILE = re.compile(
-    rf"(/usr/share/(OVMF|ovmf|AAVMF|edk2|qemu|qemu-efi-\w+|seabios)|{KERNELS})"
-    r"(/\w[\w.+-]*)+"
-)
-_CHARACTER = "source target address alias"
-_CHILDREN = {
-    ".": "name uuid genid title description maxMemory memory currentMemory vcpu vcpus "
-    "iothreads iothreadids sysinfo os features cpu clock on_poweroff on_reboot "
-    "on_crash pm devices",
-    "os": "type firmware loader nvram boot bootmenu bios smbios kernel initrd cmdline",
-    "devices": "disk controller interface serial parallel console channel input tpm "
-    "graphics video sound watchdog memballoon rng panic hub iommu memory redirdev",
-    "devices/disk": "driver target serial wwn vendor product geometry blockio iotune "
-    "boot address alias readonly",
-    "devices/interface": "mac source model driver vlan virtualport port mtu link "
-    "bandwidth filterref boot rom acpi address alias",
-    "devices/tpm/backend": "active_pcr_banks",
-    "devices/rng": "rate backend driver address alias",
-    **{f"devices/{kind}": _CHARACTER for kind in (*identity.CHARACTERS, "redirdev")},
-}
-"""What may be inside these elements."""
-_OF_THE_HOST = (
-    "sysinfo[not(@type='smbios')]",
-    "devices/interface[not(@type='bridge' or @type='network' or @type='direct')]",
-    "devices/interface[source/@mode='passthrough']",
-    "devices/input[not(@type='mouse' or @type='tablet' or @type='keyboard')]",
-    "devices/tpm[backend[not(@type='emulator')]]",
-    "devices/memory[not(@model='dimm' or @model='virtio-mem')]",
-    "devices/redirdev[not(@type='spicevmc')]",
-    "devices/graphics[not(@type='vnc' or @type='spice')]",
-)
-_DISPENSABLE = (
-    "metadata | seclabel | resource | devices/emulator | devices/audio | "
-    "devices/sound/audio | devices/graphics/* | devices/video/driver | "
-    "devices/video/model/acceleration | devices/memory/source | devices/rng/backend | "
-    "os/nvram/* | os/loader/* | os/kernel/* | os/initrd/* | name/* | uuid/*"
-)
-_CHANNELS = ("spicevmc", "spiceport", "null")
-_NETWORK = {"bridge": "bridge", "network": "network", "direct": "dev"}
+_DISPENSABLE = re.compile(r"sysinfo|devices/(?!disk$)\w+")
+"""These are left out whole for a value that is not allowed. The rest is refused."""
+
+
+class _NotAllowed(Exception):
+    """A listed attribute has a value outside its pattern; the text shows both."""
 
 
 def localized(
@@ -72,22 +42,17 @@ def localized(
 
     ``networks`` has this site's name for each of the sender's. Raises AgentError.
     """
-    root = _checked(xml)
-    for element in at(root, _DISPENSABLE):
-        remove(element)
-    lacks = [*_without_disks(root, images), *_without_unlisted(root)]
-    for disk in root.iterfind("devices/disk"):
-        _fill(disk, images)
-    _boot_files(root, nvram)
-    for card in root.iterfind("devices/interface"):
-        _connect(card, networks or {})
-    _host_ends(root)
-    strip(root, "id")
-    for element in at(root, "vcpu | cpu/numa/cell"):
-        strip(element, "cpuset", "memAccess")
-    for processor in at(root, "cpu[@check='full']"):
-        processor.set("check", "partial")  # "full" is for a guest that arrives running
-    etree.cleanup_namespaces(root)
+    sent = _checked(xml)
+    logs = f"{LOGS}/{name_for(_text(at(sent, 'name')[0]))}-"
+    lacks = [*_without_disks(sent, images)]
+    lacks += host_ends.detach(sent, networks or {}, logs)
+    try:
+        root = _built(sent, "", lacks)
+    except _NotAllowed as error:
+        raise Refused(f"the replica's definition may not have {error}") from None
+    lacks += _add_images(root, images)
+    lacks += _add_firmware(root, nvram)
+    _add_ends(root, logs)
     return Renewed(identity.written(root), tuple(dict.fromkeys(lacks)))
 
 
@@ -121,17 +86,32 @@ def at_home(own: str, local: str, replicated: Mapping[str, str]) -> str:
 def _checked(xml: str) -> etree._Element:
     if "<!DOCTYPE" in xml:
         raise Refused("the replica's definition has a DOCTYPE")
-    root = identity.parsed(xml)
+    try:
+        root = identity.parsed(xml)
+    except etree.XMLSyntaxError:  # a DOCTYPE in another encoding
+        raise Refused("the replica's definition has entities") from None
     etree.strip_tags(root, etree.Comment, etree.ProcessingInstruction)
     if root.get("type") not in ("kvm", "qemu"):
         raise Refused("only guests of QEMU can run from a replica")
-    is_plain = len(at(root, "name | uuid")) == 2
-    has_name = re.fullmatch(r"[^/\x00-\x1f]+", root.findtext("name") or "")
-    if not (is_plain and has_name and canonical_uuid(root.findtext("uuid") or "")):
+    names = [_text(element) for element in at(root, "name")]
+    uuids = [canonical_uuid(_text(element)) for element in at(root, "uuid")]
+    if len(names) != 1 or len(uuids) != 1 or not (names[0].strip() and uuids[0]):
         raise Refused("the replica's definition has no valid name or UUID")
     if at(root, "devices/tpm/backend/encryption"):
         raise Refused("its TPM state is encrypted with a secret of the other site")
+    for path in map(_text, at(root, "os/loader | os/kernel | os/initrd")):
+        _require_boot_file(path.strip())
+    for variables in at(root, "os/nvram"):
+        _require_boot_file(variables.get("template", ""))
     return root
+
+
+def _require_boot_file(path: str) -> None:
+    if path and not re.fullmatch(vocabulary.BOOT_FILE, path):
+        raise Refused(
+            f"it boots from the host's file {path!r}: a replica may use only "
+            f"packaged firmware and files in {vocabulary.KERNELS}"
+        )
 
 
 def _without_disks(root: etree._Element, images: Images) -> Iterator[str]:
@@ -141,92 +121,114 @@ def _without_disks(root: etree._Element, images: Images) -> Iterator[str]:
     for disk in disks:
         if (name := _target(disk)) in images:
             continue
+        if not re.fullmatch(WORD, name):
+            name = repr(name[:40])
         if disk.get("device") not in identity.MEDIA:
             remove(disk)
             yield f"disk {name}"
-        elif at(disk, "source[@file or @dev or @name or @volume]"):
+        elif at(disk, "source[@file or @dev or @name or @volume or @dir]"):
             yield f"the medium in {name}"
 
 
-def _without_unlisted(root: etree._Element) -> Iterator[str]:
-    for element in at(root, " | ".join(_OF_THE_HOST)):
-        remove(element)
-        yield f"a <{element.tag}> that depends on its host"
-    for path, tags in _CHILDREN.items():
-        for child in at(root, f"{path}/*"):
-            if child.tag not in tags.split():
-                remove(child)
-                if "/" not in path:
-                    yield f"<{etree.QName(child).localname}>"
+def _built(sent: etree._Element, path: str, lacks: list[str]) -> etree._Element:
+    """Return a new element with the listed parts; ``lacks`` gets the others."""
+    element, listed = etree.Element(str(sent.tag)), vocabulary.elements()[path].split()
+    for name in listed:
+        value = _value(sent, path, name)
+        if name == TEXT:
+            element.text = value
+        elif value is not None:
+            element.set(name, value)
+    for name in map(str, sent.keys()):
+        if name not in listed:
+            lacks.append(f"the attribute {_shown(name)} of {_tags(path)}")
+    for child in sent:
+        below = f"{path}/{child.tag}".removeprefix("/")
+        if below not in vocabulary.elements():
+            inside = "" if path in ("", "devices") else f" in {_tags(path)}"
+            lacks.append(f"<{_shown(str(child.tag))}>{inside}")
+            continue
+        of_child: list[str] = []
+        try:
+            element.append(_built(child, below, of_child))
+        except _NotAllowed as error:
+            if not _DISPENSABLE.fullmatch(below):
+                raise
+            of_child = [f"the whole <{child.tag}> that has {error}"]
+        lacks += of_child
+    return element
 
 
-def _fill(disk: etree._Element, images: Images) -> None:
-    path, kind = images.get(_target(disk), ("", "raw"))
-    is_device = re.match("/dev/(?!shm/)", path)
-    strip(disk, "rawio", "sgio")
-    disk.set("type", "block" if is_device else "file")
-    for driver in disk.findall("driver") or [etree.SubElement(disk, "driver")]:
-        driver.attrib.update({"name": "qemu", "type": kind})
-    if path:
+def _value(sent: etree._Element, path: str, name: str) -> str | None:
+    """Return an attribute or the text, None if it is absent; raises _NotAllowed."""
+    key = f"{path}@{name}"
+    if name != TEXT:
+        value = sent.get(name, "" if key in vocabulary.kinds() else None)
+    elif not (value := _text(sent)).strip():
+        return None
+    if value is None:
+        return None
+    for form in (value, value.strip()):
+        if re.fullmatch(vocabulary.values().get(key, WORD), form):
+            return form
+    if name == TEXT:
+        raise _NotAllowed(f"{value[:60]!r} in <{sent.tag}>")
+    raise _NotAllowed(f"<{sent.tag} {name}={value[:60]!r}>")
+
+
+def _add_images(root: etree._Element, images: Images) -> Iterator[str]:
+    for disk in root.iterfind("devices/disk"):
+        path, kind = images.get(_target(disk), ("", "raw"))
+        is_device = re.match("/dev/(?!shm/)", path)
+        disk.set("type", "block" if is_device else "file")
+        for driver in disk.findall("driver") or [etree.SubElement(disk, "driver")]:
+            driver.attrib.update({"name": "qemu", "type": kind})
+        if not path:
+            continue
+        if (device := disk.get("device", "disk")) != "disk":
+            yield f"the device type {device} of disk {_target(disk)}"
         disk.set("device", "disk")
         etree.SubElement(disk, "source", {"dev" if is_device else "file": path})
 
 
-def _boot_files(root: etree._Element, nvram: str) -> None:
-    paths = [file.text for file in at(root, "os/loader | os/kernel | os/initrd")]
-    paths += [variables.get("template") for variables in at(root, "os/nvram")]
-    for path in filter(None, paths):
-        if not _BOOT_FILE.fullmatch(path):
-            raise Refused(
-                f"it boots from the host's file {path!r}: a replica may use only "
-                f"packaged firmware and files in {KERNELS}"
-            )
-    for loader in at(root, "os/loader[text()]"):
+def _add_firmware(root: etree._Element, nvram: str) -> Iterator[str]:
+    for loader in at(root, "os/loader[text() or @readonly]"):
+        if loader.get("readonly") == "no":
+            yield "write access to its firmware"
         loader.set("readonly", "yes")
-    for system in at(root, "os[not(nvram)]") if nvram else ():
-        if at(system, "self::*[@firmware='efi'] | loader[@type='pflash']"):
-            etree.SubElement(system, "nvram")
+    if not nvram:
+        return
+    uefi = "@firmware='efi' or loader/@type='pflash'"
+    for system in at(root, f"os[({uefi}) and not(nvram or loader/@stateless='yes')]"):
+        etree.SubElement(system, "nvram")
     for variables in at(root, "os/nvram"):
-        strip(variables, "type")
-        variables.text = nvram or None
+        variables.text = nvram
 
 
-def _connect(card: etree._Element, networks: Mapping[str, str]) -> None:
-    sources = at(card, "source")
-    given = {str(k): str(v) for k, v in sources[0].items()} if sources else {}
-    if "network" in given:  # a running guest shows the bridge of its network
-        card.set("type", "network")
-    key = _NETWORK[str(card.get("type"))]
-    name, detail = str(given.get(key, "")), "mode" if key == "dev" else "portgroup"
-    etree.strip_elements(card, "source")
-    source = etree.SubElement(card, "source", {key: networks.get(name, name)})
-    if detail in given:
-        source.set(detail, given[detail])
-
-
-def _host_ends(root: etree._Element) -> None:
-    """Give ports, displays and random numbers an end that libvirt makes itself."""
-    name = name_for(str(root.findtext("name")))
-    for kind in identity.CHARACTERS:
-        for number, port in enumerate(root.iterfind(f"devices/{kind}")):
-            if port.get("type") in _CHANNELS:
-                continue
-            strip(port, "tty")
-            etree.strip_elements(port, "source")
+def _add_ends(root: etree._Element, logs: str) -> None:
+    for tag in vocabulary.PORTS:
+        for number, port in enumerate(root.iterfind(f"devices/{tag}")):
             if port.get("type") == "file":
-                path = f"{LOGS}/{name}-{kind}{number}.log"
+                path = f"{logs}{tag}{number}.log"
                 etree.SubElement(port, "source", path=path, append="on")
-            else:
-                port.set("type", "unix" if kind == "channel" else "pty")
-    for display in root.iterfind("devices/graphics"):
-        strip(display, *{*map(str, display.attrib)} - {"type", "passwd", "keymap"})
+    for display in at(root, "devices/graphics[not(listen)]"):
         display.set("autoport", "yes")
-    for generator in root.iterfind("devices/rng"):
-        etree.SubElement(generator, "backend", model="random").text = "/dev/urandom"
     for backend in root.iterfind("devices/tpm/backend"):
         backend.set("persistent_state", "yes")
-    for rom in root.iter("rom"):
-        strip(rom, "file")
+
+
+def _text(element: etree._Element) -> str:
+    return str(element.xpath("string()"))
+
+
+def _shown(name: str) -> str:
+    """Return the name of an element or attribute without its namespace."""
+    return name.rpartition("}")[2][:40]
+
+
+def _tags(path: str) -> str:
+    tags = path.removeprefix("devices/") or "domain"
+    return "".join(f"<{tag}>" for tag in tags.split("/"))
 
 
 def _target(disk: etree._Element) -> str:
