@@ -35,6 +35,7 @@ from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import Files, Machine
 from vmha.heartbeat.guests.create.place import Folder, Mirrored, is_mirrored
 from vmha.heartbeat.guests.create.source import Offer, Source
+from vmha.heartbeat.guests.foreign import owners
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
@@ -76,12 +77,16 @@ class Design(NamedTuple):
 
 
 class CreatePlan(NamedTuple):
-    """The guest, where it comes from, and the change of the configuration."""
+    """The guest, where it comes from, and the change of the configuration.
+
+    The source is read on ``node``.
+    """
 
     design: Design
     offer: Offer
     remarks: tuple[str, ...]
     proposal: Proposal | None
+    node: str
 
 
 class Created(NamedTuple):
@@ -128,7 +133,7 @@ class Create(Operation[CreatePlan, Created]):
         self.options = self.options._replace(host_group=group)
         offer = self.source.offer(name)
         machine = choices.adjusted(offer, self.options)
-        design = self._designed(context, view, machine, None)
+        design = self._designed(context, view, machine, offer, None)
         of_place = design.place.plan(machine, design.platform, offer.needed_bytes)
         remarks = (*offer.remarks, *_remarks(context, design, of_place))
         adding = registration.adding(
@@ -138,7 +143,9 @@ class Create(Operation[CreatePlan, Created]):
         refusals = [*_refusals(view, name), *change.refusals]
         facts = {**change.facts, **described(design), "origin": offer.origin}
         facts.update(remarks=list(remarks), definition=design.xml)
-        details = CreatePlan(design, offer, remarks, change.details)
+        node = context.nodes.own
+        facts["reads"] = [{"node": node, "path": path} for path in offer.reads]
+        details = CreatePlan(design, offer, remarks, change.details, node)
         return Plan(details, f"Make {name}?", None, refusals, facts)
 
     def look_again(self, context: Context, plan: Plan[CreatePlan]) -> Sequence[Refusal]:
@@ -186,6 +193,7 @@ class Create(Operation[CreatePlan, Created]):
         context: Context,
         view: ClusterView,
         machine: Machine,
+        offer: Offer,
         place: Folder | None,
     ) -> Design:
         context.progress("asking every node what it can give the guest")
@@ -194,6 +202,7 @@ class Create(Operation[CreatePlan, Created]):
             raise Refused("this node has not joined the cluster: try again later")
         known = census.take(context, view.cib, nodes)
         choices.require_new(machine, known)
+        owners.require_none(offer.unconfirmed, view.cib, known)
         place = place or self._place(context, view, known)
         group = host_groups.within(view.cib, self.options.host_group, nodes)
         asked = hosts.ask(
@@ -209,28 +218,32 @@ class Create(Operation[CreatePlan, Created]):
             card._replace(network=choices.network(card.network, networks, known))
             for card in machine.cards
         )
-        files = place.files
-        paths = [files.definition, *[f"{TPM_FOLDER}/"] * machine.has_tpm]
+        return Design(
+            machine._replace(cards=cards),
+            hosts.platform(context, asked, machine),
+            place,
+            self._guest(view, machine, place),
+            nodes,
+            [name for name in view.state.nodes if name not in nodes],
+            group,
+        )
+
+    def _guest(self, view: ClusterView, machine: Machine, place: Folder) -> Guest:
+        paths = [place.files.definition]
+        if machine.has_tpm:
+            paths.append(f"{TPM_FOLDER}/")
         guest = Guest(
             machine.name,
             machine.cpu,
             machine.memory_mib,
-            config=files.definition,
+            config=place.files.definition,
             guest_class=self.options.guest_class,
             after=storage(view.cib, [*paths, *map(os.path.realpath, paths)]),
             host_group=self.options.host_group,
             options=add.SSH,
             mirror=place.mirror or None,
         )
-        return Design(
-            machine._replace(cards=cards),
-            hosts.platform(context, asked, machine),
-            place,
-            single.routed(view.cib, guest),
-            nodes,
-            [name for name in view.state.nodes if name not in nodes],
-            group,
-        )
+        return single.routed(view.cib, guest)
 
     def _write(
         self, context: Context, plan: CreatePlan, attempt: staging.Staging
@@ -244,7 +257,7 @@ class Create(Operation[CreatePlan, Created]):
             make(staged.disk(number), disk.size_bytes)
         view = context.view()
         self._stop_for(context, list(_refusals(view, machine.name)))
-        design = self._designed(context, view, machine, plan.design.place)
+        design = self._designed(context, view, machine, plan.offer, plan.design.place)
         design.place.publish(attempt, design.machine, design.platform)
         return design
 

@@ -46,7 +46,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     source.add_argument("--from", dest="foreign", metavar="FILE", help=text)
     text = "with --from: copy the disks as they are, without virt-v2v"
     parser.add_argument("--no-convert", action="store_true", help=text)
-    text = "with --from: where a disk or a Proxmox storage is, or none; can be repeated"
+    text = "with --from: where a disk, file or Proxmox storage is, or none; repeatable"
     parser.add_argument(
         "--map", type=_place, metavar="NAME=PATH", action="append", help=text
     )
@@ -182,6 +182,9 @@ def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
         )
     for card in machine.cards:
         streams.line(f"  card: {card.mac}, {card.model}, {card.network}")
+    for path in plan.offer.reads:
+        shown = path if path.isprintable() else repr(path)
+        streams.line(f"  reads: {shown} on {plan.node}")
     for remark in filter(None, plan.remarks):
         streams.line(f"  note: {remark}")
     streams.line(plan.design.xml if is_verbose else "")

@@ -1,8 +1,11 @@
 """``vmha create --from`` as a whole: identity, networks, and what a failure leaves."""
 
+import json
+import os
 import struct
 
 import pytest
+from lab.commands import run
 from lab.images import foreign
 from lab.operations.create import NODES, Site
 from lxml import etree
@@ -99,3 +102,61 @@ def test_a_guest_is_not_brought_in_twice_at_once(site, monkeypatch):
 
     assert site.guests() == ["wiki"]
     assert "another vmha create" in said[0]
+
+
+def test_the_plan_names_each_file_that_is_read(site):
+    (old := site.folder / "old").mkdir()
+    words = ("--storage", str(site.storage), "--no-convert", "--dry-run")
+    for path, names in (
+        (foreign.ovf(site.image, old), ("wiki.ovf", "wiki.mf", "disk1.vmdk")),
+        (foreign.vmx(site.image, old), ("wiki.vmx", "wiki.vmdk", "wiki-flat.vmdk")),
+    ):
+        create = ("create", "wiki", "--from", str(path), *words)
+
+        plan = site.context.vmha(*create)[1]
+        facts = json.loads(site.context.vmha(*create, "--json")[1])
+
+        assert facts["reads"] == [{"node": "n1", "path": str(old / n)} for n in names]
+        assert all(f"{old / name} on n1" in plan for name in names)
+
+
+@pytest.mark.parametrize("name", ["db-disk0.qcow2", "db.xml", "base.raw", "link.qcow2"])
+def test_a_file_of_a_guest_of_the_cluster_needs_map(site, name):
+    assert site.context.vmha(*site.words("db"))[0] == 0
+    disk, base = site.storage / "db-disk0.qcow2", site.storage / "base.raw"
+    base.write_bytes(site.image.read_bytes())
+    if name == "base.raw":
+        run(["qemu-img", "rebase", "-u", "-F", "raw", "-b", base.name, str(disk)], 60)
+    os.link(disk, site.storage / "link.qcow2")
+    (site.storage / "1.conf").write_text(f"scsi0: local:{name}\n")
+    words = ("create", "new", "--from", str(site.storage / "1.conf"), "--yes")
+    before = site.files()
+
+    code, _, err = site.context.vmha(*words)
+
+    assert (code, site.files()) == (2, before)
+    assert "guest db" in err
+    remedy = err.strip().rpartition("--map ")[2]
+    assert site.context.vmha(*words, "--map", remedy, "--dry-run")[0] == 0
+
+
+def test_values_that_libvirt_would_not_take_are_left_out_with_a_word(site):
+    more = "scsi0: local:vm-100-disk-0.qcow2,serial=a%2Cb\nsmbios1: sku=YQBi,base64=1\n"
+    path = foreign.proxmox(site.image, site.folder, foreign.PROXMOX + more)
+
+    code, said = create(site, "mail", path)
+
+    assert code == 0, said
+    assert (
+        etree.parse(str(site.storage / "mail.xml")).xpath("//disk/serial | //entry")
+        == []
+    )
+    assert "serial number 'a,b' of scsi0" in said
+    assert "the sku" in said
+
+
+@pytest.mark.parametrize("line", ["cores: 999999999999", "memory: 999999999999"])
+def test_a_size_that_no_node_has_is_refused(site, line):
+    path = foreign.proxmox(site.image, site.folder, foreign.PROXMOX + line)
+
+    assert (create(site, "mail", path)[0] != 0, site.files()) == (True, [])

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import gzip
 import os
+import shlex
 import shutil
+import struct
 import subprocess
 import tarfile
 
@@ -189,6 +191,8 @@ def test_a_qcow2_that_reads_another_file(image, old, refusal, option, word):
         (foreign.vmx, 'checkpoint.vmState = "a.vmss"', "suspended"),
         (foreign.vmx, 'scsi0:0.fileName = "../a.vmdk"', "--map scsi0:0="),
         (foreign.vmx, 'uuid.bios = "42 1f', "line 15"),
+        (foreign.proxmox, "net1: model=e1000-a", "no known model"),
+        (foreign.proxmox, "net1: virtio,bridge=a\x1b[2J", "no name of a network"),
         (foreign.proxmox, "lock: backup", "locked"),
         (foreign.proxmox, "vmstate: local:a", "hibernated"),
         (foreign.proxmox, "rootfs: local:a", "container"),
@@ -250,3 +254,99 @@ def test_a_source_that_changes_during_the_copy(image, old, tmp_path):
 
     with pytest.raises(CannotDo, match="has changed"):
         source.fill(source.offer("a").machine, files, lambda _: os.utime(path, (1, 1)))
+
+
+def advised(text):
+    """Return the --map that a refusal ends with."""
+    name, _, path = shlex.split(text.rpartition("--map ")[2])[0].partition("=")
+    return {name: path}
+
+
+def naming(kind, name, image, old):
+    """Return a source that names this file, which exists."""
+    (file := old / name).parent.mkdir(exist_ok=True)
+    shutil.copy(image, file)
+    if kind == "conf":
+        return foreign.proxmox(image, old, f"{PROXMOX}scsi1: local:{name}\n")
+    if kind == "ovf":
+        text = OVF.replace("disk1.vmdk", name).replace("2^30", "2^21")
+        return foreign.ovf(image, old, text)
+    if kind == "parent":
+        path = foreign.proxmox(image, old)
+        disk = str(old / "vm-100-disk-0.qcow2")
+        run(["qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", name, disk], 60)
+        return path
+    foreign.vmx(image, old)
+    if kind == "link":
+        (old / "wiki-flat.vmdk").unlink()
+        (old / "wiki-flat.vmdk").symlink_to(name)
+    else:
+        replace(old / "wiki.vmdk", "wiki-flat.vmdk", name)
+    return old / "wiki.vmdk"
+
+
+@pytest.mark.parametrize("kind", ["conf", "ovf", "parent", "extent", "link"])
+@pytest.mark.parametrize(
+    "name", [".ssh/id.raw", ".key.raw", "my mail/a.raw", "1/a.raw"]
+)
+def test_a_hidden_file_or_a_subfolder_needs_map(image, old, refusal, kind, name):
+    path = naming(kind, name, image, old)
+
+    mapped = advised(refusal(path))
+
+    assert (
+        str(old / name)
+        in Foreign(Context({}), str(path), mapped, False).offer("a").reads
+    )
+
+
+def test_a_map_allows_only_the_file_that_it_names(image, old, refusal):
+    path = naming("extent", ".ssh/id", image, old)
+
+    assert "hidden" in refusal(path, **{".ssh/id": str(image)})
+
+
+def test_a_differencing_vhd(image, old, refusal):
+    disk = old / "a.vhd"
+    run(["qemu-img", "convert", "-O", "vpc", str(image), str(disk)], 60)
+    data = bytearray(disk.read_bytes())
+    data[60:68] = struct.pack(">II", 4, 0)  # the disk type, and the checksum
+    data[64:68] = struct.pack(">I", ~sum(data[:512]) & 0xFFFFFFFF)
+    data[-512:] = data[:512]
+    disk.write_bytes(data)
+
+    assert "merge" in refusal(disk)
+
+
+def test_a_differencing_vhdx(image, old, refusal):
+    data = bytearray(foreign.convert(image, old / "a.vhdx").read_bytes())
+    table = data.index(b"metadata")  # its first entry has the file's parameters
+    (offset,) = struct.unpack_from("<I", data, table + 48)
+    data[table + offset + 4] |= 2  # HasParent
+    (old / "a.vhdx").write_bytes(data)
+
+    assert "unsupported" in refusal(old / "a.vhdx")
+
+
+@pytest.mark.parametrize("subformat", ["monolithicFlat", "monolithicSparse"])
+@pytest.mark.parametrize(
+    ("text", "instead"),
+    [
+        ("parentCID=ffffffff", "parentCID=1a2b3c4d"),
+        ("# The Disk Data Base\n#DDB\n", '\nddb.uuid.parent="00c0ff"\n'),
+    ],
+    ids=["vmware", "virtualbox"],
+)
+def test_a_vmdk_that_does_not_name_its_parent(
+    image, old, refusal, subformat, text, instead
+):
+    replace(foreign.convert(image, old / "a.vmdk", subformat), text, instead)
+
+    assert "merge" in refusal(old / "a.vmdk")
+
+
+@pytest.mark.parametrize("name", ["a.avhdx", "a.avhd", "a.vdi"])
+def test_another_format_is_not_taken_for_raw(image, old, refusal, name):
+    shutil.copy(image, old / name)
+
+    assert "merge" in refusal(foreign.proxmox(image, old), scsi0=old / name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
 from vmha.heartbeat.guests.create.machine import Files, Machine
@@ -14,6 +15,9 @@ class Offer(NamedTuple):
     ``origin`` ends the sentence "made from ...". ``needed_bytes`` is the most room that
     ``fill`` takes. ``remarks`` are sentences for the plan, such as what is left behind.
     If it ``is_blank``, its disks are empty, and may have any size.
+
+    ``reads`` has all files of this node that a source of several consists of. Those
+    that the administrator has not named are ``unconfirmed``, with the option for that.
     """
 
     machine: Machine
@@ -21,6 +25,8 @@ class Offer(NamedTuple):
     needed_bytes: int = 0
     remarks: tuple[str, ...] = ()
     is_blank: bool = False
+    reads: tuple[str, ...] = ()
+    unconfirmed: Mapping[str, str] = {}
 
 
 class Source(Protocol):

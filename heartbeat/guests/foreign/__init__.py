@@ -7,5 +7,6 @@
 - ``ovf``         reads the descriptor of a ``package``, an OVA
 - ``vmware``      what these two share: identity, firmware, devices
 - ``images``      checks disk images; ``files`` checks paths and locks
+- ``owners``      keeps the files of the cluster's guests out
 - ``conversion``  runs virt-v2v
 """

@@ -1,14 +1,16 @@
 """The files of a foreign guest, which are only ever read.
 
-Somebody else wrote the names in them, and root reads what they name. So a name must
-stay in its folder, or a file of this node would end up in the guest's disk.
+Somebody else wrote the names in them, and root reads what they name. The folder
+may hold more than the source: a home folder has keys. So the ``Finder`` takes only
+visible files beside the source, and lists them for the plan.
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable
+import shlex
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from vmha.heartbeat.operation.errors import CannotDo
@@ -16,18 +18,69 @@ from vmha.heartbeat.storage.images import has_writer
 from vmha.heartbeat.text.sizes import MIB, size
 
 LONGEST_TEXT_BYTES = 8 * MIB
+_PROXMOX_VOLUME = re.compile(r"(images/[0-9]+/|[0-9]+/(vm|base)-[0-9]+-)[^/]+")
 
 
-def inside(name: str, named_by: Path, folder: Path | None = None) -> Path:
-    """Return the file that ``named_by`` names; it must be in its folder, or in this."""
-    folder, path = folder or named_by.parent, named_by.parent / name
-    # To QEMU, what stands before a colon is a protocol.
-    is_plain = name.isprintable() and ":" not in name
-    if not is_plain or folder.resolve() not in Path(os.path.realpath(path)).parents:
-        raise CannotDo(f"{named_by.name} names {name!r}, which is outside its folder")
-    if not path.is_file():
-        raise CannotDo(f"{named_by.name} needs the file {name!r}, which is missing")
-    return path
+class Finder:
+    """Finds the files that a source names; ``mapped`` is --map.
+
+    ``unconfirmed`` has the files that only the source has named so far, each with the
+    option by which the administrator would name it.
+    """
+
+    def __init__(self, mapped: Mapping[str, str]) -> None:
+        self.mapped = mapped
+        self.found: list[Path] = []
+        self.unconfirmed: dict[Path, str] = {}
+        self._known: set[str] = set()
+
+    def expect(self, names: Iterable[str]) -> None:
+        """Add the drives or storages that --map may name."""
+        self._known.update(names)
+
+    def file(
+        self, name: str, named_by: Path, storage: Path | None = None, drive: str = ""
+    ) -> Path:
+        """Return the file that ``named_by`` names, for a ``drive`` if it is a disk.
+
+        It must be beside ``named_by``, or a volume of the Proxmox ``storage``.
+        """
+        path, folder = named_by.parent / name, (storage or named_by.parent).resolve()
+        names = f"{named_by.name} names {name!r}, which is"
+        remedy = f": name the disk with --map {drive}=PATH" if drive else ""
+        # To QEMU, what stands before a colon is a protocol.
+        is_plain = name.isprintable() and ":" not in name
+        if not is_plain or folder not in (real := _real(path)).parents:
+            raise CannotDo(f"{names} outside its folder{remedy}")
+        if not path.is_file():
+            raise CannotDo(
+                f"{named_by.name} needs the file {name!r}, which is missing{remedy}"
+            )
+        self.found.append(path)
+        if name in self.mapped and _real(Path(self.mapped[name])) == real:
+            self._known.add(name)
+            return path
+        option = f"--map {shlex.quote(f'{drive or name}={path}')}"
+        below = real.relative_to(folder)
+        is_volume = storage and _PROXMOX_VOLUME.fullmatch(str(below))
+        remedy = f"if it belongs to the guest, add {option}"
+        if any(part.startswith(".") for part in below.parts):
+            raise CannotDo(f"{names} hidden: {remedy}", "--map")
+        if real.parent != named_by.parent.resolve() and not is_volume:
+            raise CannotDo(f"{names} in another folder: {remedy}", "--map")
+        self.unconfirmed[real] = option
+        return path
+
+    def require_known(self) -> None:
+        """Refuse a --map that has had no effect."""
+        if unknown := sorted({*self.mapped} - self._known):
+            names = ", ".join(sorted(self._known)) or "nothing to map"
+            text = f"--map names {unknown[0]}, but the source has {names}"
+            raise CannotDo(text, "--map")
+
+
+def _real(path: Path) -> Path:
+    return Path(os.path.realpath(path))
 
 
 def head(path: Path, length: int) -> bytes:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
@@ -13,7 +13,6 @@ from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.heartbeat.guests.create.machine import Card, Disk, Machine, mac
 from vmha.heartbeat.guests.foreign.images import Image
 from vmha.heartbeat.guests.foreign.package import Package
-from vmha.heartbeat.operation.errors import CannotDo
 
 LEAVE_OUT = "none"  # as the path of --map
 
@@ -36,12 +35,14 @@ class PackedDisk(NamedTuple):
 class ForeignGuest:
     """``volumes`` has the content of each disk, ``parts`` every file that is read.
 
+    ``unconfirmed`` has the parts that the administrator has not named: see ``Finder``.
     ``left_behind`` lists what is not carried over, ``remarks`` has whole sentences.
     """
 
     machine: Machine
     volumes: list[Image | PackedDisk] = field(default_factory=list)
     parts: list[Path] = field(default_factory=list)
+    unconfirmed: Mapping[Path, str] = field(default_factory=dict)
     left_behind: list[str] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
     uefi_variables: bytes = b""
@@ -78,6 +79,8 @@ class ForeignGuest:
             )
         if not re.fullmatch(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", address):
             raise BadValue(f"has {card.mac!r}, which is no MAC address of a card")
+        if not card.network.isprintable():
+            raise BadValue(f"has {card.network[:60]!r}, which is no name of a network")
         self.machine = self.machine._replace(cards=(*cards, card._replace(mac=address)))
 
 
@@ -104,10 +107,3 @@ def printable(text: str) -> str:
 def natural(name: str) -> tuple[str, list[int]]:
     """Return the key that sorts scsi2 before scsi10."""
     return name.rstrip("0123456789:"), [int(n) for n in re.findall(r"\d+", name)]
-
-
-def require_known(mapped: Mapping[str, str], known: Collection[str]) -> None:
-    """Refuse a --map that would have no effect."""
-    for name in sorted(set(mapped) - set(known)):
-        names = ", ".join(sorted(known)) or "nothing to map"
-        raise CannotDo(f"--map names {name}, but the source has {names}", "--map")

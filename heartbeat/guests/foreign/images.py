@@ -1,24 +1,29 @@
 """A foreign disk image: the files that it consists of, and whether it is whole.
 
-QEMU opens whatever an image names, and reads the missing end of a truncated one as
-zeros. Both are checked here before a copy. The format is never probed: a guest can
-write any header into a raw disk. Sources: QEMU's block/vmdk.c and qcow2 specification.
+QEMU opens whatever an image names. It reads zeros for the missing end of a truncated
+one, and for a parent that it does not know of. All this is checked here before a copy.
+The format is never probed: a guest can write any header into a raw disk. Sources:
+QEMU's block/vmdk.c, vpc.c and vhdx.c, and its qcow2 specification.
 """
 
 from __future__ import annotations
 
 import json
 import re
+import struct
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.guests.foreign import files
+from vmha.heartbeat.guests.foreign.files import Finder
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.storage.images import is_truncated
+from vmha.heartbeat.text.sizes import MIB
 
 FORMATS = {".vmdk": "vmdk", ".vhdx": "vhdx", ".vhd": "vpc", ".qcow2": "qcow2"}
 SECTOR_BYTES = 512
@@ -26,10 +31,19 @@ LONGEST_CHAIN = 255
 LOOKS_S = 1800.0  # all tables of a large image, over a network
 USABLE = (0, 3, 63)  # qemu-img check: whole, only leaks, a format without checks
 _SPARSE_VMDK, _QCOW2_V3, _HAS_DATA_FILE = b"KDMV", b"QFI\xfb\0\0\0\3", 4
+_OTHER_FORMATS = (".vdi", ".qed", ".qcow", ".hdd", ".hds")  # none of them is raw
+_WHOLE_VHD = (b"\0\0\0\2", b"\0\0\0\3")  # the disk types fixed and dynamic
+_NO_CID = (0, 0xFFFFFFFF)
+_DESCRIPTOR = struct.Struct(
+    "<28xQQ"
+)  # its offset and length in a sparse VMDK, in sectors
+_VIRTUALBOX_PARENT = re.compile(rb'(?m)^ddb\.uuid\.parent *= *"[0-]*[1-9a-fA-F]')
 _SETTING = re.compile(r"|#.*|[\w.-]+\s*=.*")
 _EXTENT = re.compile(
     r'RW +(\d{1,20}) +(FLAT|VMFS|(?:VMFS|SE)?SPARSE) +"([^"]{1,255})"(?: +(\d{1,20}))?'
 )
+
+_Find = Callable[[str, Path], Path]
 
 
 class Image(NamedTuple):
@@ -42,12 +56,19 @@ class Image(NamedTuple):
     parts: tuple[Path, ...]
 
 
-def checked(path: Path, folder: Path) -> Image:
-    """Return an image whose parts all are in ``folder``, whole and unused."""
+def checked(path: Path, finder: Finder, storage: Path | None = None) -> Image:
+    """Return an image whose parts the ``finder`` allows, and are whole and unused."""
     if not (path.is_file() or path.is_block_device()):
         raise CannotDo(f"there is no file or block device {path}")
+    if path.suffix.lower() in (".avhd", ".avhdx"):
+        raise _needs_merge(path)
+    if path.suffix.lower() in _OTHER_FORMATS:
+        raise CannotDo(
+            f"{path.name} has an unsupported format: merge its snapshots, and convert "
+            "it with qemu-img convert -O qcow2"
+        )
     form = FORMATS.get(path.suffix.lower(), "raw")
-    parts = tuple(_chain(path, form, folder))
+    parts = tuple(_chain(path, form, partial(finder.file, storage=storage)))
     size_bytes = _ask("info", path, form)["virtual-size"]
     used_bytes = _ask("measure", path, form, "-O", "qcow2")["required"]
     return Image(path, form, size_bytes, used_bytes, parts)
@@ -61,29 +82,55 @@ def head(image: Image, length: int) -> bytes:
         return copy.read(length)
 
 
-def _chain(path: Path, form: str, folder: Path, *children: Path) -> Iterator[Path]:
+def _chain(path: Path, form: str, find: _Find, *children: Path) -> Iterator[Path]:
     if len(children) > LONGEST_CHAIN or any(map(path.samefile, children)):
         raise CannotDo(f"{path.name} is damaged: its chain of parents has no end")
-    for part in (path, *_extents(path, form, folder)):
+    for part in (path, *_extents(path, form, find)):
         files.require_unused(part)
         yield part
     info = _ask("info", path, form)  # it does not open the parent
     if info.get("encrypted"):
         raise CannotDo(f"{path.name} is encrypted: decrypt it first")
     if name := info.get("backing-filename"):
-        parent = files.inside(name, path, folder)
+        parent = find(name, path)
         is_qcow2 = files.head(parent, 4) == _QCOW2_V3[:4]
         stated = info.get("backing-filename-format", "qcow2" if is_qcow2 else "")
         if stated not in ("raw", *FORMATS.values()):
             raise CannotDo(f"{path.name} has a parent of unknown format, {name!r}")
-        yield from _chain(parent, stated, folder, path, *children)
+        yield from _chain(parent, stated, find, path, *children)
+    elif _has_parent(path, form, info):
+        raise _needs_merge(path)
     _ask("check", path, form)
     has_clusters = form == "qcow2" or (form == "vmdk" and _is_sparse(path))
     if has_clusters and is_truncated(path, _ask("map", path, form)):
         raise CannotDo(f"{path.name} is truncated: copy it again")
 
 
-def _extents(path: Path, form: str, folder: Path) -> Iterator[Path]:
+def _has_parent(path: Path, form: str, info: Any) -> bool:
+    """Return whether it has a parent that QEMU ignores; it refuses such a VHDX."""
+    if form == "vpc":  # QEMU takes a footer at the end only from a fixed disk
+        footer = files.head(path, 64)
+        return footer.startswith(b"conectix") and footer[60:] not in _WHOLE_VHD
+    if form != "vmdk":
+        return False
+    if info["format-specific"]["data"]["parent-cid"] not in _NO_CID:
+        return True
+    length = 2 * MIB
+    if _is_sparse(path):  # the guest's data follows the descriptor
+        length = min(
+            length, SECTOR_BYTES * sum(_DESCRIPTOR.unpack(files.head(path, 44)))
+        )
+    return bool(_VIRTUALBOX_PARENT.search(files.head(path, length)))
+
+
+def _needs_merge(path: Path) -> CannotDo:
+    return CannotDo(
+        f"{path.name} holds only the changes to a parent disk: merge the two first "
+        "(Hyper-V: delete the checkpoints, or Merge-VHD)"
+    )
+
+
+def _extents(path: Path, form: str, find: _Find) -> Iterator[Path]:
     header = files.head(path, 80).ljust(80, b"\0")
     if form == "qcow2" and header.startswith(_QCOW2_V3) and header[79] & _HAS_DATA_FILE:
         raise CannotDo(f"{path.name} has an external data file, which is not supported")
@@ -105,7 +152,7 @@ def _extents(path: Path, form: str, folder: Path) -> Iterator[Path]:
         if not match or line.encode() not in path.read_bytes():
             raise CannotDo(f"{path.name} has the unsupported line {line[:80]!r}")
         sectors, kind, name, offset = match.groups("0")
-        extent = files.inside(name, path, folder)
+        extent = find(name, path)
         if kind.endswith("SPARSE"):
             _is_sparse(extent)
         elif extent.stat().st_size < (int(offset) + int(sectors)) * SECTOR_BYTES:

@@ -15,6 +15,7 @@ from lxml import etree
 
 from vmha.heartbeat.guests.create.machine import Card
 from vmha.heartbeat.guests.foreign import images, vmware
+from vmha.heartbeat.guests.foreign.files import Finder
 from vmha.heartbeat.guests.foreign.guest import (
     BadValue,
     ForeignGuest,
@@ -22,7 +23,6 @@ from vmha.heartbeat.guests.foreign.guest import (
     count,
     natural,
     printable,
-    require_known,
 )
 from vmha.heartbeat.guests.foreign.package import Package
 from vmha.heartbeat.text.sizes import GIB, KIB, MIB, TIB, size
@@ -37,10 +37,9 @@ _UNITS = {"byte": 1, "kilobyte": KIB, "megabyte": MIB, "gigabyte": GIB}
 Item = dict[str, str]
 
 
-def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
+def read(path: Path, finder: Finder) -> ForeignGuest:
     """Return the guest of an .ova or .ovf file."""
-    require_known(mapped, ())
-    package = Package(path)
+    package = Package(path, finder)
     root = _parsed(package)
     hardware = root.find(".//VirtualSystem/VirtualHardwareSection")
     if (systems := len(root.findall(".//VirtualSystem"))) > 1:
@@ -193,7 +192,6 @@ def _packed(
         return PackedDisk(package, "", "empty.qcow2", size_bytes, 0)
     href = _text(root, "References/File[@id=$key]/@href", file)
     members = package.members(href)
-    guest.parts += [member.path for member in members]
     if not all(map(package.has_checksum, members)):
         guest.remarks.append(f"{href} has no checksum, so damage may go unnoticed")
     packed_bytes = sum(member.size_bytes for member in members)

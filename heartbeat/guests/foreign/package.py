@@ -39,8 +39,8 @@ class Member(NamedTuple):
 class Package:
     """The package of an .ova or .ovf file; raises CannotDo if it is damaged."""
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
+    def __init__(self, path: Path, finder: files.Finder) -> None:
+        self.path, self._finder = path, finder
         self.is_archive = path.suffix.lower() == ".ova"
         self._archived = self._listed() if self.is_archive else {}
         self._checksums: dict[str, tuple[str, str]] = {}
@@ -150,7 +150,7 @@ class Package:
         if self.is_archive:
             entry = self._archived[key]
             return Member(key, self.path, entry.offset_data, entry.size)
-        path = files.inside(name, self.path)
+        path = self._finder.file(name, self.path)
         return Member(key, path, 0, path.stat().st_size)
 
     def _content(self, name: str) -> bytes:

@@ -24,7 +24,6 @@ from vmha.heartbeat.guests.foreign.guest import (
     count,
     natural,
     printable,
-    require_known,
 )
 from vmha.heartbeat.text import sizes
 
@@ -43,14 +42,18 @@ TPM_VOLUME_BYTES = 4 * sizes.MIB
 _WITHOUT_EFFECT = ("name", "meta", "digest", "parent", "agent", "tablet", "hotplug")
 _DRIVE = re.compile(r"(ide|sata|scsi|virtio)\d+")
 _VOLUME = re.compile(rf"{_DRIVE.pattern}|efidisk0|tpmstate0")
-_MODEL = re.compile(r"virtio|e1000[\w-]*|rtl8139|vmxnet3|pcnet|ne2k_\w+|i8255\w+")
+_MODEL = re.compile(
+    r"virtio|e1000(e|-82540em|-82544gc|-82545em)?|rtl8139|vmxnet3|pcnet|ne2k_(pci|isa)"
+    r"|i8255(1|7b|9er)"
+)
+_SERIAL = re.compile(r"[A-Za-z0-9_.+ -]*")  # libvirt starts no guest with another one
 _ON = ("1", "on", "yes", "true")
 
 Settings = dict[str, str]
 
 
-def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
-    """Return the guest; ``mapped`` has files for drives, and folders for storages."""
+def read(path: Path, finder: files.Finder) -> ForeignGuest:
+    """Return the guest; --map has files for drives, and folders for storages."""
     config, sections = _parsed(files.text(path))
     _require_usable(config)
     drives = {
@@ -58,15 +61,15 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
         for key in sorted(filter(_VOLUME.fullmatch, config), key=natural)
     }
     storages = [drive.get("file", "").rpartition(":")[0] for drive in drives.values()]
-    require_known(mapped, {*drives, *filter(None, storages)})
-    guest, volumes = _guest(config), _Volumes(path, mapped)
+    finder.expect({*drives, *filter(None, storages)})
+    guest, volumes = _guest(config), _Volumes(path, finder)
     for key, drive in list(drives.items()):
         volume = drive.get("file", "")
         if re.search(r"vm-\d+-cloudinit", volume):
             guest.remarks.append(
                 "the cloud-init drive stays behind: disable cloud-init first"
             )
-        elif drive.get("media") != "cdrom" and mapped.get(key) != LEAVE_OUT:
+        elif drive.get("media") != "cdrom" and finder.mapped.get(key) != LEAVE_OUT:
             continue
         guest.left_behind += [f"{key} ({volume})"] * (volume != "none")
         del drives[key]
@@ -147,13 +150,16 @@ def _guest(config: Settings) -> ForeignGuest:
         guest.left_behind.append(f"the machine version {machine}")
     if config.get("numa") == "0":
         del config["numa"]
+    system = {key: _string(smbios, key) for key in SMBIOS_STRINGS if key in smbios}
+    for key in [key for key in system if not system[key].isprintable()]:
+        guest.left_behind.append(f"the {key} {system.pop(key)[:60]!r} of smbios1")
     guest.machine = guest.machine._replace(
         chipset=Q35 if Q35 in machine else PC,
         is_windows=is_windows,
         clock="localtime" if is_local else "utc",
         scsi_model=SCSI_MODELS[controller],
         genid="" if genid in ("0", "1") else checked_uuid(genid),
-        system={key: _string(smbios, key) for key in SMBIOS_STRINGS if key in smbios},
+        system=system,
         description=printable(unquote(config.pop("description"))),
     )
     return guest
@@ -161,9 +167,9 @@ def _guest(config: Settings) -> ForeignGuest:
 
 def _string(smbios: Settings, key: str) -> str:
     if smbios.get("base64") not in _ON:
-        return printable(smbios[key])
+        return smbios[key]
     try:
-        return printable(base64.b64decode(f"{smbios[key]}==").decode())
+        return base64.b64decode(f"{smbios[key]}==").decode()
     except ValueError:
         raise BadValue(f"has a {key} in smbios1 that is no text in base64") from None
 
@@ -171,16 +177,15 @@ def _string(smbios: Settings, key: str) -> str:
 class _Volumes:
     """Finds the file of a drive: by --map, or beside the configuration."""
 
-    def __init__(self, config: Path, mapped: Mapping[str, str]) -> None:
-        self._config, self._mapped = config, mapped
+    def __init__(self, config: Path, finder: files.Finder) -> None:
+        self._config, self._finder = config, finder
 
     def image(self, key: str, drive: Settings) -> images.Image:
-        volume = drive.pop("file", "")
-        if key in self._mapped:
-            path = Path(self._mapped[key])
-            return images.checked(path, path.parent)
+        volume, mapped = drive.pop("file", ""), self._finder.mapped
+        if key in mapped:
+            return images.checked(Path(mapped[key]), self._finder)
         storage, _, name = ("" if volume.startswith("/") else volume).partition(":")
-        folder = Path(self._mapped.get(storage, self._config.parent))
+        folder = Path(mapped.get(storage, self._config.parent))
         # A linked clone's name begins with that of its template.
         own, base = "/".join(name.split("/")[-2:]), name.rpartition("/")[2]
         names = {f"images/{own}", own, base, f"{base}.raw", f"{base}.qcow2"}
@@ -192,8 +197,8 @@ class _Volumes:
                 f"{'several files' if existing else 'no file'} for it: name it with "
                 f"--map {key}=PATH"
             )
-        path = files.inside(existing[0], folder / self._config.name)
-        return images.checked(path, folder)
+        path = self._finder.file(existing[0], folder / self._config.name, folder, key)
+        return images.checked(path, self._finder, folder)
 
 
 def _add_disks(
@@ -221,7 +226,10 @@ def _add_disks(
         # This serial number keeps a SCSI disk's name in /dev/disk/by-id.
         serial = unquote(drive.pop("serial", f"drive-{key}" if bus == "scsi" else ""))
         boots = key in order and number >= keys.index(order[0])
-        guest.add_disk(image, bus, boots, printable(serial))
+        if not _SERIAL.fullmatch(serial):
+            guest.left_behind.append(f"the serial number {serial[:60]!r} of {key}")
+            serial = ""
+        guest.add_disk(image, bus, boots, serial)
         _leave(guest, key, drive, "format", "media", "discard")
 
 

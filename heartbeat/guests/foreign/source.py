@@ -15,14 +15,13 @@ from vmha.heartbeat.guests.create.machine import BIOS, UEFI, Card, Files, Machin
 from vmha.heartbeat.guests.create.media import WINDOWS
 from vmha.heartbeat.guests.create.source import Offer
 from vmha.heartbeat.guests.foreign import conversion, images, ovf, proxmox, vmx
-from vmha.heartbeat.guests.foreign.files import require_unused, stamps
+from vmha.heartbeat.guests.foreign.files import Finder, require_unused, stamps
 from vmha.heartbeat.guests.foreign.guest import (
     LEAVE_OUT,
     BadValue,
     ForeignGuest,
     PackedDisk,
     printable,
-    require_known,
 )
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
@@ -60,7 +59,7 @@ class Foreign:
             is_windows = self._system == WINDOWS
             clock = "localtime" if is_windows else "utc"
             guest.machine = guest.machine._replace(is_windows=is_windows, clock=clock)
-        return guest, stamps([self._path, *guest.parts])
+        return guest, stamps(guest.parts)
 
     def offer(self, name: str) -> Offer:
         """Read and check the source; a package's checksums are left to ``fill``."""
@@ -87,6 +86,8 @@ class Foreign:
             str(self._path),
             sum(volume.used_bytes for volume in guest.volumes),
             tuple(map(printable, remarks)),
+            reads=tuple(map(str, guest.parts)),
+            unconfirmed={str(path): how for path, how in guest.unconfirmed.items()},
         )
 
     def fill(self, machine: Machine, files: Files, say: Say) -> Machine:
@@ -142,6 +143,7 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
         ".conf": proxmox.read,
     }
     readers.update(dict.fromkeys((".vmdk", ".vhdx", ".vhd"), _of_disk))
+    finder = Finder(mapped)
     try:
         if not path.is_file():
             raise CannotDo(f"there is no file {path}", "--from")
@@ -155,7 +157,8 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
                 f"ends in none of {', '.join(readers)}; for raw and qcow2 use --image"
             )
         require_unused(path)
-        guest = readers[path.suffix.lower()](path, mapped)
+        guest = readers[path.suffix.lower()](path, finder)
+        finder.require_known()
         if not guest.volumes:
             raise BadValue("describes no guest with a disk")
     except BadValue as error:
@@ -164,12 +167,15 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
         raise CannotDo(
             f"{error.filename or path} cannot be read: {error.strerror}"
         ) from None
+    links = [part for part in finder.found if part.is_symlink()]
+    targets = [link.resolve() for link in links]
+    guest.parts = list(dict.fromkeys([path, *guest.parts, *finder.found, *targets]))
+    guest.unconfirmed = finder.unconfirmed
     return guest
 
 
-def _of_disk(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
-    require_known(mapped, ())
-    image = images.checked(path, path.parent)
+def _of_disk(path: Path, finder: Finder) -> ForeignGuest:
+    image = images.checked(path, finder)
     stem = re.escape(re.sub(r"-\d{6}$", "", path.stem))
     snapshot = re.compile(rf"(?i){stem}(-\d{{6}}\.vmdk|_[0-9a-f-]{{36}}\.avhdx?)")
     for other in sorted(set(path.parent.iterdir()) - set(image.parts)):
@@ -199,7 +205,7 @@ def _unpacked(disk: PackedDisk, work: str, say: Say) -> images.Image:
         disk.package.unpack(disk.href, path, with_tables, reserve)
     else:
         copies.create(str(path), disk.size_bytes)
-    image = images.checked(path, folder)
+    image = images.checked(path, Finder({}))
     if image.size_bytes > disk.size_bytes + MIB:  # a capacity may be rounded
         raise disk.package.damaged(f"{disk.href!r} is larger than its disk")
     if image.format == "raw" and image.size_bytes < disk.size_bytes:

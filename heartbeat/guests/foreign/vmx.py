@@ -20,9 +20,7 @@ from vmha.heartbeat.guests.foreign.guest import (
     count,
     natural,
     printable,
-    require_known,
 )
-from vmha.heartbeat.operation.errors import CannotDo
 
 BUSES = ("scsi", "sata", "nvme", "ide")
 # Devices that are carried over, or of which each guest here has its own.
@@ -31,8 +29,8 @@ _REPLACED = re.compile(
 )
 
 
-def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
-    """Return the guest; ``mapped`` has paths for disks such as scsi0:1."""
+def read(path: Path, finder: files.Finder) -> ForeignGuest:
+    """Return the guest; --map has paths for disks such as scsi0:1."""
     vmx = dict(_settings(files.text(path)))
     _require_usable(vmx)
     version = count(vmx.get("virtualhw.version", "4"), "virtualHW.version")
@@ -55,18 +53,18 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
     cards = [_card(vmx, name) for name in devices if re.fullmatch(r"ethernet\d+", name)]
     vmware.add_cards(guest, cards)
     drives = [d for bus in BUSES for d in devices if re.fullmatch(rf"{bus}\d+:\d+", d)]
-    require_known(mapped, drives)
+    finder.expect(drives)
     first = vmx.get("bios.hddorder", "").lower().split(",")[0]
     for drive in drives:
         name = vmx.get(f"{drive}.filename", "")
-        if mapped.get(drive) == LEAVE_OUT or not name.lower().endswith(".vmdk"):
+        if finder.mapped.get(drive) == LEAVE_OUT or not name.lower().endswith(".vmdk"):
             guest.left_behind.append(f"{drive} ({name or 'empty'})")
             continue
         if vmx.get(f"{drive}.sharing") == "multi-writer":
             guest.left_behind.append(f"the sharing of {drive} with other guests")
-        file = Path(mapped[drive]) if drive in mapped else _file(path, drive, name)
+        file = Path(finder.mapped.get(drive) or finder.file(name, path, drive=drive))
         boots = first == drive or first not in drives
-        guest.add_disk(images.checked(file, file.parent), natural(drive)[0], boots)
+        guest.add_disk(images.checked(file, finder), natural(drive)[0], boots)
     vmware.use_plain_buses(guest)
     guest.left_behind += [name for name in devices if not _REPLACED.fullmatch(name)]
     guest.left_behind += _lost_settings(vmx)
@@ -125,13 +123,6 @@ def _card(vmx: Mapping[str, str], name: str) -> Card:
         first("dvs.portgroupid", "networkname", "vnet", "connectiontype") or "bridged",
         _is_on(vmx, f"{name}.startconnected", True),
     )
-
-
-def _file(path: Path, drive: str, name: str) -> Path:
-    try:
-        return files.inside(name, path)
-    except CannotDo as error:
-        raise CannotDo(f"{error}: name the disk with --map {drive}=PATH") from None
 
 
 def _lost_settings(vmx: Mapping[str, str]) -> Iterator[str]:
