@@ -7,6 +7,7 @@ docs/decisions/0049 shows why it holds.
 - ``state``      what the kernel says about it
 - ``drbd``       the commands that change it; ``netlink`` sends the one with the secret
 - ``published``  the node attributes
+- ``coverage``   does it have all disks that its guest writes to?
 - ``marks``      what the processes of one node tell each other
 - ``exchange``   what the two nodes ask of each other
 - ``agreement``  does the peer know that a resync has ended?

@@ -19,6 +19,7 @@ from vmha.agents.protocol.agent import (
     execute,
 )
 from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.log import Log
 from vmha.agents.protocol.parameters import INTEGER, Parameter
 
@@ -27,7 +28,8 @@ SHORTDESC = "Brings up the DRBD mirrors of guests and publishes their state"
 LONGDESC = """\
 Attaches and connects each mirror that vmha has made on this node, and sets two node
 attributes for it. vmha-data-NAME is "current" where its guest may run. vmha-mirror-NAME
-is its condition. A mirror that fails is no failure of this resource.
+is its condition. A mirror that fails is no failure of this resource. A third attribute,
+vmha-unmirrored-NAME, exists while the guest has a written disk outside the mirror.
 
 The guest's resource owns the role: see the parameter mirror of VirtualMachine. If the
 other node has lost the connection and asks for it, this agent marks the local copy as
@@ -50,6 +52,7 @@ PARAMETERS = (
 KEEP = "keep"
 HANDLERS = ("fence-peer", "resume", "split-brain")
 SILENT_S = 60.0  # no step of the keeper takes this long
+COMPARED, COMPARE_EVERY_S = "compared", 45.0  # a mark of the monitor
 
 
 def main() -> int:
@@ -107,9 +110,31 @@ def _monitor(operation: Operation) -> Outcome:
     pid = daemon.holder(marks.FOLDER)
     if not pid:
         return Outcome(exitcodes.NOT_RUNNING, "the mirrors' process does not run here")
-    if operation.is_probe or marks.has(marks.KEEPER, marks.ALIVE, SILENT_S):
-        return Outcome(exitcodes.OK, "the mirrors' process runs")
-    return Outcome(exitcodes.GENERIC, f"the mirrors' process {pid} does not work")
+    if not operation.is_probe:
+        if not marks.has(marks.KEEPER, marks.ALIVE, SILENT_S):
+            text = f"the mirrors' process {pid} does not work"
+            return Outcome(exitcodes.GENERIC, text)
+        _compare_definitions(operation)
+    return Outcome(exitcodes.OK, "the mirrors' process runs")
+
+
+def _compare_definitions(operation: Operation) -> None:
+    """Publish the disks outside a mirror; that never fails the monitor.
+
+    The keeper must answer its peer in time, so it does not read definitions.
+    """
+    if marks.has(marks.KEEPER, COMPARED, COMPARE_EVERY_S):
+        return
+    from vmha.agents.mirror import coverage
+    from vmha.agents.pacemaker import Cluster
+
+    cluster = Cluster(operation.environ)
+    limit = operation.deadline.part(operation.deadline.remaining_s() / 3)
+    try:
+        marks.put(marks.KEEPER, COMPARED)
+        coverage.publish(cluster, operation.node or cluster.node_name(limit), limit)
+    except (AgentError, OSError) as error:
+        operation.log.warning(f"the guests' disks are not checked: {error}")
 
 
 def _validate(operation: Operation) -> Outcome:

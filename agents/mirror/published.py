@@ -20,6 +20,8 @@ DATA = "vmha-data-"
 CURRENT, STALE = "current", "stale"
 CONDITION = "vmha-mirror-"
 """With a mirror's name: a ``Condition``."""
+UNMIRRORED = "vmha-unmirrored-"
+"""With a mirror's name, in the CIB: which disks of its guest it lacks, if any."""
 REPORTS = "vmha-mirrors"
 
 

@@ -60,8 +60,10 @@ def add(
     changed, nodes = with_guest(draft, guest), file.hosts_of(guest)
     problems = [] if context.is_saved else ask_nodes(context, nodes, guest, deadline)
     refusals = [Refusal("cannot-run", problem, "--force") for problem in problems]
+    refusals += mirror.objections(guest, deadline)
     if standing := runner.standing(context, refusals, consent):
-        plan: ChangePlan = Plan(None, "", None, standing, {"objections": problems})
+        facts = {"objections": [refusal.text for refusal in refusals]}
+        plan: ChangePlan = Plan(None, "", None, standing, facts)
         return Outcome(runner.REFUSED, plan, standing)
     _report_locks(guest, context, deadline)
     size = f"processors: {guest.cpu}, memory: {of_mib(guest.memory_mib)}"

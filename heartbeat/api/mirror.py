@@ -38,7 +38,13 @@ def show(context: Context, guests: Sequence[str] = ()) -> list[Copies]:
     replies = steps.look(context, cib.members) if names else {}
     fences = mirrors.has_fencing(cib)
     return [
-        Copies(guest, name, {n: r.side(name) for n, r in replies.items()}, fences)
+        Copies(
+            guest,
+            name,
+            {node: reply.side(name) for node, reply in replies.items()},
+            fences,
+            mirrors.gap(cib, guest, name, is_live=not context.is_saved),
+        )
         for guest, name in names.items()
         if guest in (guests or names)
     ]

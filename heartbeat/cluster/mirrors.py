@@ -1,7 +1,8 @@
 """Whether its mirror protects a guest: the one judgement that every command shows.
 
 It rests on what ``ocf:vmha:Mirror`` publishes. A mirror is in sync only if two nodes of
-the cluster both say so. A cluster without mirrors is asked nothing.
+the cluster both say so, and it protects only a guest that has no disk outside it. A
+cluster without mirrors is asked nothing.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration, is_false
-from vmha.agents.mirror import published
+from vmha.agents.mirror import coverage, published
 from vmha.agents.mirror.published import Condition, Report
 from vmha.agents.pacemaker import Cluster
 from vmha.agents.protocol.deadline import Deadline
@@ -22,9 +23,10 @@ from vmha.heartbeat.text.sizes import size
 IN_SYNC, RESYNC, DEGRADED, UNKNOWN = "in-sync", "resync", "degraded", "unknown"
 SPLIT_BRAIN, FROZEN, NO_DATA = "split-brain", "frozen", "no-current-copy"
 DISK_FAILED, DIFFERS, UNFENCED = "disk-failed", "differs", "no-fencing"
-EQUAL = (IN_SYNC, UNFENCED)
+UNMIRRORED = "unmirrored-disk"
+EQUAL = (IN_SYNC, UNFENCED, UNMIRRORED)
 URGENT = (SPLIT_BRAIN, FROZEN, NO_DATA, DISK_FAILED, DIFFERS)
-STATES = (IN_SYNC, RESYNC, DEGRADED, *URGENT, UNFENCED, UNKNOWN)
+STATES = (IN_SYNC, RESYNC, DEGRADED, *URGENT, UNFENCED, UNMIRRORED, UNKNOWN)
 ANSWERS_S = 10.0
 WITHOUT_PEER = (
     "warning: a mirrored guest stays down if the missing node may have newer data: "
@@ -45,11 +47,13 @@ _REASONS = {
     DISK_FAILED: "a disk under the mirror has failed ({sides})",
     DIFFERS: "a verification has found that the copies differ",
     UNFENCED: "fencing is off, so its mirror stops all writes if either node fails",
+    UNMIRRORED: "{gap}",
     UNKNOWN: "the state of the mirror is unknown ({sides})",
 }
 _REMEDIES = {
     DEGRADED: ". Bring both nodes into service, or repair the link",
     UNFENCED: ". Set stonith-enabled=true",
+    UNMIRRORED: ". vmha check says what to do",
     UNKNOWN: ". Check that Pacemaker runs vmha-mirror on both nodes",
     **dict.fromkeys(
         (SPLIT_BRAIN, NO_DATA, DISK_FAILED, DIFFERS), ". vmha mirror shows the way out"
@@ -58,12 +62,16 @@ _REMEDIES = {
 
 
 class GuestMirror(NamedTuple):
-    """A guest's mirror; ``reports`` has None for a node that is away or silent."""
+    """A guest's mirror; ``reports`` has None for a node that is away or silent.
+
+    ``gap`` says which of the guest's disks the mirror lacks, "" for none.
+    """
 
     guest: str
     name: str
     reports: Mapping[str, Report | None]
     has_fencing: bool = True
+    gap: str = ""
 
     def nodes(self, *conditions: Condition) -> list[str]:
         """Return the nodes that report one of these conditions."""
@@ -73,7 +81,7 @@ class GuestMirror(NamedTuple):
     def state(self) -> str:
         """The first of STATES that applies, the gravest first."""
         seen = {report.condition for report in self.reports.values() if report}
-        equal = IN_SYNC if self.has_fencing else UNFENCED
+        is_equal = len(self.nodes(Condition.IN_SYNC)) == 2
         ranked = (
             (Condition.SPLIT_BRAIN in seen, SPLIT_BRAIN),
             (Condition.FROZEN in seen, FROZEN),
@@ -81,7 +89,9 @@ class GuestMirror(NamedTuple):
             (Condition.DIFFERS in seen, DIFFERS),
             (Condition.ALONE in seen, DEGRADED),
             (seen & {Condition.SYNC_SOURCE, Condition.SYNC_TARGET}, RESYNC),
-            (len(self.nodes(Condition.IN_SYNC)) == 2, equal),
+            (is_equal and not self.has_fencing, UNFENCED),
+            (is_equal and self.gap, UNMIRRORED),
+            (is_equal, IN_SYNC),
             (seen & _BEHIND and Condition.IN_SYNC not in seen, NO_DATA),
         )
         return next((state for applies, state in ranked if applies), UNKNOWN)
@@ -103,8 +113,8 @@ class GuestMirror(NamedTuple):
         return node in self.reports and not is_spare
 
     def survives(self, node: str) -> bool:
-        """Return whether the mirror still works after this node has failed."""
-        return self.has_fencing and not self.needs(node)
+        """Return whether the guest has all its data after this node has failed."""
+        return self.has_fencing and not self.gap and not self.needs(node)
 
     @property
     def resync(self) -> Report | None:
@@ -128,7 +138,7 @@ class GuestMirror(NamedTuple):
                 f"({resync.percent}% done, {size(resync.out_of_sync_kib * 1024)} left)"
             )
         sides = ", ".join(f"{node}: {word}" for node, word in self.sides.items())
-        return _REASONS[self.state].format(progress=progress, sides=sides)
+        return _REASONS[self.state].format(progress=progress, sides=sides, gap=self.gap)
 
     @property
     def why(self) -> str:
@@ -165,10 +175,7 @@ class GuestMirror(NamedTuple):
 
 def configured(cib: Configuration) -> dict[str, str]:
     """Return the name of each mirrored guest's mirror."""
-    if cib.root.find("configuration/resources//nvpair[@name='mirror']") is None:
-        return {}
-    guests = sorted(cib.guests("vmha", "VirtualMachine"))
-    return {g: name for g in guests for name in cib.every_value(g, "mirror")}
+    return coverage.configured(cib)
 
 
 def has_fencing(cib: Configuration) -> bool:
@@ -199,21 +206,40 @@ def look(cib: Configuration, tools: Cluster | None) -> tuple[GuestMirror, ...]:
             name,
             {n: known.get(n, {}).get(name) for n in cib.members},
             has_fencing(cib),
+            gap(cib, guest, name, is_live=tools is not None),
         )
         for guest, name in names.items()
     )
 
 
+def gap(cib: Configuration, guest: str, name: str, is_live: bool) -> str:
+    """Say which disks of a guest its mirror lacks on any node, "" for none.
+
+    The nodes publish that within a minute. In a running cluster this node's definition
+    is also read now, if this user may.
+    """
+    for node in _present(cib):
+        if text := cib.attributes(node).get(published.UNMIRRORED + name):
+            return f"on {node}, {text}"
+    if is_live:
+        limit = Deadline(coverage.ONE_GUEST_S)
+        with suppress(AgentError):
+            return coverage.gap(coverage.definition_of(cib, guest, limit), name, limit)
+    return ""
+
+
 def unprotected(mirrors: Iterable[GuestMirror]) -> list[GuestMirror]:
-    """Return those that are not known to be in sync."""
+    """Return those that are not known to protect their guest."""
     return [mirror for mirror in mirrors if not mirror.is_protected]
 
 
 def caveat(mirrors: Iterable[GuestMirror]) -> str:
-    """Return why a forecast promises nothing, "" if all mirrors are in sync."""
+    """Return why a forecast promises nothing, "" if all guests are protected."""
     exposed = unprotected(mirrors)
     if not all(mirror.has_fencing for mirror in exposed):
         return "mirrors need fencing, which is off"
+    if partial := [mirror.guest for mirror in exposed if mirror.state == UNMIRRORED]:
+        return f"the mirror of {partial[0]} may lack one of its disks"
     guests = [mirror.guest for mirror in exposed]
     more = f" and of {len(guests) - 1} more" if guests[1:] else ""
     return f"the mirror of {guests[0]}{more} is not in sync" if guests else ""

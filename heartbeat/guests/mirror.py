@@ -7,12 +7,16 @@ from pathlib import Path
 
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml.document import Document, parse
-from vmha.agents.mirror import resource
+from vmha.agents.mirror import coverage, resource
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.guests.census import Definition
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.render.mirror import configured
+from vmha.heartbeat.render.model import Guest
 from vmha.heartbeat.storage import half
 
 
@@ -31,6 +35,21 @@ def of_definition(context: Context, xml: Document) -> str | None:
                 pair.in_sync(stocks)
             return name
     return None
+
+
+def objections(guest: Guest, deadline: Deadline) -> list[Refusal]:
+    """Return the objection to a mirrored guest that also writes to another disk."""
+    if not guest.mirror or not guest.config:
+        return []
+    definition = parse(read_text(guest.config, deadline), guest.config)
+    gap = coverage.gap(definition, guest.mirror, deadline)
+    if not gap:
+        return []
+    text = (
+        f"{guest.name} would not be protected, because {gap}: remove the disk from "
+        "the definition, and add a mirrored one later with vmha resize"
+    )
+    return [Refusal("unmirrored-disk", text, "--force")]
 
 
 def _require_owner(name: str, xml: Document) -> None:

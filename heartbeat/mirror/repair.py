@@ -24,12 +24,13 @@ class Copies(NamedTuple):
     name: str
     sides: Mapping[str, Side]
     has_fencing: bool = True
+    gap: str = ""
 
     @property
     def judged(self) -> GuestMirror:
         """The judgement of these answers."""
         reports = {node: side.report for node, side in self.sides.items()}
-        return GuestMirror(self.guest, self.name, reports, self.has_fencing)
+        return GuestMirror(self.guest, self.name, reports, self.has_fencing, self.gap)
 
     @property
     def verified_s(self) -> float:

@@ -7,6 +7,7 @@ import pytest
 from lab.clusters.examples import MIRRORED
 from lxml import etree
 
+from vmha.agents.mirror import published
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
@@ -17,7 +18,7 @@ from vmha.heartbeat.forecast import state
 def saved(tmp_path):
     """Return what saves a cluster whose guests run on n1, and runs commands on it."""
 
-    def save(first, second, data="current"):
+    def save(first, second, data="current", gap=""):
         file = parse(MIRRORED, "")
         cib = state.with_state(state.of_file(file), {g.name: "n1" for g in file.guests})
         cib = state.in_sync(
@@ -27,6 +28,10 @@ def saved(tmp_path):
         for node, new in zip(cib.iter("node_state"), words):
             for pair in node.iter("nvpair"):
                 pair.set("value", new.get(pair.get("value"), pair.get("value")))
+        if gap:
+            pairs = cib.find("status/*[@uname='n2']/*/instance_attributes")
+            name = published.UNMIRRORED + file.guests[0].mirror
+            etree.SubElement(pairs, "nvpair", id="gap", name=name, value=gap)
         (tmp_path / "cib.xml").write_bytes(etree.tostring(cib))
         return run
 
@@ -55,3 +60,15 @@ def test_nothing_is_promised_where_only_pacemaker_sees_no_obstacle(saved):
     vmha = saved("diskless", "peer-diskless")
     assert json.loads(vmha("status", "--json")[1])["margin"]["tolerates"] == 0
     assert vmha("whatif", "--kill", "n2")[0] == 1
+
+
+def test_a_disk_outside_the_mirror_on_either_node_ends_the_protection(saved):
+    vmha = saved("in-sync", "in-sync", gap="/data.raw is not on its mirror")
+    for words in (["status"], ["list"], ["plan"], ["explain", "db1"]):
+        assert "not protected" in vmha(*words)[1].lower()
+    code, said = vmha("status", "--json")
+    status = json.loads(said)
+    assert (code, status["margin"]["tolerates"]) == (1, 0)
+    assert status["mirrors"][0]["state"] == "unmirrored-disk"
+    assert "on n2, /data.raw" in vmha("check")[1]
+    assert vmha("whatif", "--kill", "n1")[0] == 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from vmha.agents.mirror import coverage
 from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.doctor.check import (
     CIB,
@@ -83,8 +84,8 @@ def mirror_disks(evidence: Evidence) -> Iterator[CheckResult]:
     devices = {(g, node): side.texts("devices") for g, node, side in _sides(evidence)}
     for guest, node, facts in evidence.hosted():
         if own := devices.get((guest, node)):
-            safe = {*own, *facts.texts("shared_disks")}
-            for path in {*facts.texts("written_disks")} - safe:
+            written, shared = facts.texts("written_disks"), facts.texts("shared_disks")
+            for path in coverage.outside(written, own, shared):
                 yield Finding(f"guest {guest}", f"{path} is not on its mirror")
 
 

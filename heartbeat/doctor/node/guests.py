@@ -20,6 +20,7 @@ from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import domains, hosting, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection, connect
 from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.mirror import coverage
 from vmha.agents.protocol import files, parameters, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
@@ -187,7 +188,7 @@ def _described(text: str, parsed: Document) -> dict[str, object]:
         "has_host_cpu": Features(parsed).is_host_cpu,
         "machine": needs.of(parsed).machine[2],
         "display_ports": [str(port) for port in display_ports(parsed)],
-        "written_disks": [d.path for d in disks(parsed) if d.path and d.is_written],
+        "written_disks": coverage.written(parsed),
         "passes_errors": passing_errors(parsed),
     }
 
