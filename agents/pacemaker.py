@@ -87,6 +87,10 @@ def _nodes(deadline: Deadline) -> list[tuple[str, bool]]:
             f"Pacemaker does not report which nodes are online: {error}"
         ) from error
     hosts = [n for n in nodes if not n.get("id_as_resource")]
+    members = [n for n in hosts if n.get("type") == "member"]
+    if members and not any(n.get("online") == "true" for n in members):
+        # On a remote host, a crm_mon before 2.1.7 misreads the status of a newer DC.
+        raise Unreachable("crm_mon shows no member as online: it may be too old")
     return [(str(n.get("name")), n.get("online") == "true") for n in hosts]
 
 

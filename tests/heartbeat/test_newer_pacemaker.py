@@ -1,6 +1,7 @@
 """The status as a DC writes it since Pacemaker 2.1.7, read by this machine's tools."""
 
 import json
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -8,7 +9,8 @@ from lab.clusters.commanded import Vmha
 from lab.clusters.examples import deadline
 from lxml import etree
 
-from vmha.agents.protocol.errors import Refused
+from vmha.agents import pacemaker
+from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster import dialect, observed
 
 SAVED = Path(__file__).resolve().parents[1] / "data/forecast/remote-hosts.xml"
@@ -66,9 +68,20 @@ def test_only_the_copy_is_translated():
     assert etree.tostring(cib) == before
 
 
+def test_an_agent_takes_no_member_for_offline_that_is_online(tmp_path, monkeypatch):
+    """It would abort a migration to that member. Unknown is the answer of 2.1.5."""
+    environ = {"CIB_file": str(saved(newer(cluster()), tmp_path).cib)}
+    real = pacemaker.answer
+    monkeypatch.setattr(pacemaker, "answer", lambda w, d, _: real(w, d, environ))
+    with suppress(Unreachable):
+        assert pacemaker.offline_nodes(deadline()) == []
+    saved(cluster(lost="node2"), tmp_path)
+    assert pacemaker.offline_nodes(deadline()) == ["node2"]
+
+
 def test_a_saved_cib_with_an_unknown_schema_is_named_as_newer(tmp_path):
     cib = cluster()
-    dialect.require_known_file(str(saved(cib, tmp_path).cib))
     cib.set("validate-with", "pacemaker-99.0")
-    with pytest.raises(Refused, match=r"newer Pacemaker \(schema pacemaker-99.0\)"):
-        dialect.require_known_file(str(saved(cib, tmp_path).cib))
+    vmha = saved(cib, tmp_path)
+    assert vmha("status") != 0
+    assert "newer Pacemaker (schema pacemaker-99.0)" in vmha.said
