@@ -127,7 +127,7 @@ class Overview(NamedTuple):
     replicas: tuple[Lag, ...] = ()
     guest_nodes: tuple[GuestNodeRow, ...] = ()
     lockstep: tuple[GuestPair, ...] = ()
-    forgotten: Mapping[str, Sequence[str]] = {}  # offline hosts, and what they may run
+    forgotten: Mapping[str, list[str]] = {}  # offline hosts, and what they may run
 
     @property
     def lacks_backups(self) -> bool:
