@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from lab import Lab
     from lab.embedded.node import Node
 
-RELEASE = "2b4736ed"
+RELEASE = "0566b87a"
 SNAPSHOT = "before-upgrade"
 
 
@@ -170,8 +170,6 @@ def test_nothing_is_lost_and_both_versions_work_meanwhile(
         for guest in HOMES:
             watch.wait_tick(guest, 0.0, COMMAND_S)
         vmha(old, f"backup create {GUEST}")
-        # Else the release dates the next one ahead, which today's reader corrects.
-        time.sleep(1)
         assert vmha(old, f"backup create {GUEST}")["copies"][0]["parent"]
         vmha(old, f"snapshot create {GUEST} {SNAPSHOT} --yes")
         before = past(old)

@@ -145,6 +145,8 @@ def test_what_only_reads_answers_from_the_records_of_this_node(
     code, said = run(words, CIB_file=str(applied.cib))
     assert code == 0, said
     assert ("drill" if "--list" in words else "web1") in said
+    if words == ["metrics"]:
+        assert 'vmha_guest_paused{guest="web3"} 0' in said
 
 
 def test_a_watched_status_writes_each_round_at_once(applied):

@@ -34,9 +34,9 @@ def any_release(request, tmp_path):
     return UpgradedNode(request.param, tmp_path)
 
 
-@pytest.fixture
-def node(tmp_path):
-    return UpgradedNode("2b4736ed", tmp_path)
+@pytest.fixture(params=["2b4736ed", "0566b87a"])
+def node(request, tmp_path):
+    return UpgradedNode(request.param, tmp_path)
 
 
 def cib_with(node, attribute):
@@ -50,7 +50,9 @@ def cib_with(node, attribute):
 
 @pytest.mark.parametrize("file", ["vmha.yaml", "imported.yaml"])
 def test_its_cluster_files_remove_nothing_and_move_no_guest(any_release, file):
-    diff = any_release.vmha(f"diff /shared/{file}", 1)
+    done = any_release.run(f"diff /shared/{file} --json")
+    diff = json.loads(done.stdout)
+    assert done.returncode == bool(diff["changes"])
     assert (diff["actions"], diff["conflicts"]) == ([], [])
     assert {change["kind"] for change in diff["changes"]} <= {"added", "changed"}
 
@@ -75,9 +77,10 @@ def test_its_applies_are_undone_down_to_the_empty_cluster(any_release):
 
 def test_its_guest_record_identifies_the_running_guest(any_release):
     uuid = etree.fromstring(any_release.text(CONFIG[1:])).findtext("uuid")
-    (claim,) = RecordStore(str(any_release.root / "run/vmha/guests")).claims()
-    assert claim.resource == "data1"
-    assert claim.record == Record("data1", uuid, "qemu", URI, CONFIG)
+    folder = any_release.root / "run/vmha/guests"
+    records = {c.resource: c.record for c in RecordStore(str(folder)).claims()}
+    assert records.keys() == {file.stem for file in folder.glob("*.guest")}
+    assert records["data1"] == Record("data1", uuid, "qemu", URI, CONFIG)
 
 
 def test_its_facts_are_checked_and_what_they_lack_is_unknown(any_release):
@@ -86,7 +89,9 @@ def test_its_facts_are_checked_and_what_they_lack_is_unknown(any_release):
     assert report["unasked"] == {}
     assert "single-ring" in {finding["check"] for finding in report["findings"]}
     unknown = {gap["check"] for gap in report["unknown"]}
-    assert unknown - {"alerts-unsent", "health-unwatched"} == {"guest-firmware"}
+    # Only a running cluster shows the copies of the cluster's file.
+    expected = "file-copies" if any_release.name == "0566b87a" else "guest-firmware"
+    assert unknown - {"alerts-unsent", "health-unwatched"} == {expected}
 
 
 @pytest.mark.parametrize(
@@ -102,7 +107,14 @@ def test_its_facts_are_checked_and_what_they_lack_is_unknown(any_release):
     ],
 )
 def test_a_command_prints_the_values_that_the_release_printed(node, command, code):
-    assert_has_all(node.vmha(command, code), node.json(f"printed/{command}"))
+    released = node.json(f"printed/{command}")
+    if (node.name, command) == ("0566b87a", "status"):
+        # Which senders of alerts run is known only to the running attrd.
+        (sentence,) = released.pop("alerts")
+        for problem in released["problems"]:
+            if problem["text"] == sentence:
+                del problem["text"]
+    assert_has_all(node.vmha(command, code), released)
 
 
 def test_its_events_on_all_nodes_give_the_same_incidents(node):

@@ -139,6 +139,7 @@ class UpgradedNode:
 
     def __init__(self, name, root):
         samples = json.loads((FOLDER / f"{name}.json").read_text())
+        self.name = name
         self.host = name.partition(".")[2] or "node1"
         self.root, self.at_s, self._peer = root, samples["at_s"], []
         for path, content in samples["files"].items():

@@ -4,12 +4,14 @@
 upgrades it. The packages are built from git's history.
 """
 
+import fcntl
 import json
 import os
 import shlex
 import shutil
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +22,7 @@ from lab.commands import run
 from lab.embedded.readme import share_keys
 from lab.hosts.guests import as_root
 from lab.images.guest import Image, image
+from lab.waiting import until
 
 FILE, COPIES = "/shared/vmha.yaml", "/shared/copies"
 GUEST, DISK, SECRET = "data1", "/shared/data1.qcow2", "/etc/pacemaker/bmc.secret"
@@ -59,6 +62,7 @@ classes:
 alerts: {{command: /usr/bin/true}}
 """,
 }
+SETTINGS["0566b87a"] = SETTINGS["2b4736ed"]
 
 
 def packages(commit, folder):
@@ -124,6 +128,19 @@ def move(lab, guest, node):
         lab.wait_idle()
         lab.cluster.run(["crm_resource", "-r", guest, "--clear"])
         lab.wait_idle()
+
+
+def resize_journal(node, options):
+    """Return the journal of a resize, which waits for a lock meanwhile."""
+    query = ["crm_attribute", "--node", node.name, "--name", "vmha-resize", "-Gq"]
+    with ThreadPoolExecutor() as pool:
+        with node.path("/run/vmha/size.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            resize = pool.submit(vmha, node, f"resize {GUEST} {options} --yes")
+            until(120, lambda: node.run(query, check=False).code == 0, "no journal")
+            journal = node.run(query).stdout.strip()
+        resize.result()
+    return journal
 
 
 def send_alerts(node):

@@ -1,6 +1,6 @@
 """Runs a release in a lab, and writes what it has stored to tests/data/stored.
 
-As root, with restic installed; it takes five minutes:
+As root, with restic installed; it takes ten minutes:
 
     PYTHONPATH=tests/path:tests python3 -m lab.releases.stored_recorder COMMIT
 
@@ -8,7 +8,6 @@ As root, with restic installed; it takes five minutes:
 one needs its ``SETTINGS`` in ``stored_cluster``, and a step here for each new format.
 """
 
-import fcntl
 import json
 import os
 import shutil
@@ -16,12 +15,11 @@ import subprocess
 import sys
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lab.controllers.ipmi.simulator import Simulator
 from lab.controllers.ipmi.system import open_inside
-from lab.releases import stored
+from lab.releases import stored, stored_unfinished
 from lab.releases.stored_cluster import (
     COMMAND_S,
     COPIES,
@@ -29,10 +27,10 @@ from lab.releases.stored_cluster import (
     keep_ledger,
     lose_node3,
     released,
+    resize_journal,
     send_alerts,
     vmha,
 )
-from lab.waiting import until
 
 FILES = (
     *("var/lib/vmha/**/*", "var/log/vmha/**/*", "run/vmha/**/*"),
@@ -58,16 +56,29 @@ ASLEEP = """\
 from vmha.heartbeat.cluster.sleepers import ASLEEP, Rest, text
 print(text(Rest(ASLEEP, 1798000000, 1798086400)))
 """
-UNPROVEN = """\
+UNPROVEN = {
+    "2b4736ed": """\
 import os
 from vmha.heartbeat.setup.steps import WARN
 os.system(WARN.format("node2"))
-"""
-REQUEST = f"""\
+""",
+    "0566b87a": """\
+import os
+from vmha.heartbeat.records.unproven import FOLDER
+os.system(f"mkdir -p {FOLDER}; touch {FOLDER}/node2")
+""",
+}
+REQUEST = {
+    "2b4736ed": f"""\
 import json
 from vmha.heartbeat.operations.hardware.asking import Request
 print(json.dumps(Request(**{LOOK})._asdict()))
-"""
+""",
+    "0566b87a": f"""\
+from vmha.heartbeat.guests.resize.calls import REQUEST, Request
+print(REQUEST.text(Request(**{LOOK})))
+""",
+}
 
 
 def _python(node, program):
@@ -101,19 +112,6 @@ def _protect(node):
     node.run(["umount", COPIES])
 
 
-def _resize(node):
-    """Return the journal of a resize, which waits for a lock meanwhile."""
-    query = ["crm_attribute", "--node", node.name, "--name", "vmha-resize", "-Gq"]
-    with ThreadPoolExecutor() as pool:
-        with node.path("/run/vmha/size.lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            resize = pool.submit(vmha, node, "resize data1 --cpu 2 --yes")
-            until(120, lambda: node.run(query, check=False).code == 0, "no journal")
-            journal = node.run(query).stdout.strip()
-        resize.result()
-    return journal
-
-
 def _measure(lab):
     """Run the timers of balance and power; only the DC keeps their rounds."""
     dc = lab.node(lab.cluster.dc())
@@ -141,7 +139,7 @@ def _answers(nodes, command, stdin=""):
     }
 
 
-def _operate(lab, tree):
+def _operate(lab, commit, tree):
     """Use all that came after the first release; return the samples besides files."""
     first = lab.nodes[0]
     send_alerts(first)
@@ -150,9 +148,9 @@ def _operate(lab, tree):
     lab.cluster.run(["crm_resource", "--cleanup"])
     _protect(first)
     texts = {
-        "attributes/vmha-resize": _resize(first),
+        "attributes/vmha-resize": resize_journal(first, "--cpu 2"),
         "attributes/vmha-power": _python(first, ASLEEP),
-        "requests/node-hardware": _python(first, REQUEST),
+        "requests/node-hardware": _python(first, REQUEST[commit]),
     }
     lab.wait_idle()
     _measure(lab)
@@ -166,24 +164,19 @@ def _operate(lab, tree):
     texts |= _answers(lab.nodes[1:2], "node-ledger")
     for command in READINGS:
         texts[f"printed/{command}"] = json.dumps(vmha(first, command, (0, 1)))
-    _python(first, UNPROVEN)
+    _python(first, UNPROVEN[commit])
     return texts
 
 
 def _record(lab, commit, tree):
     first = lab.nodes[0]
-    texts = {} if commit == "88e13462" else _operate(lab, tree)
+    texts = {} if commit == "88e13462" else _operate(lab, commit, tree)
     _apply(first, "rules:", "policy: {migration_limit: 5}\nrules:")
     first.run(["vmha", "import", "-o", "/shared/imported.yaml"], COMMAND_S)
     texts |= _answers(lab.nodes, "node-facts --json")
     texts["cib.xml"] = _cib(first)
     first.run(["virsh", "suspend", "data1"])  # its image is copied
-    root = first.path("/")
-    paths = [path for pattern in FILES for path in root.glob(pattern) if path.is_file()]
-    files = {str(path.relative_to(root)): path.read_bytes() for path in paths}
-    files |= {name: text.encode() for name, text in texts.items()}
-    boot = Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()  # the machine's
-    files = {name: data.replace(boot, b"recorded") for name, data in files.items()}
+    files = stored.collected(first.path("/"), FILES, texts)
     stored.save(commit, files, time.time())
 
 
@@ -191,6 +184,8 @@ def main(commit):
     """Record one release."""
     with tempfile.TemporaryDirectory() as work, released(commit, Path(work)) as lab:
         _record(lab, commit, Path(work))
+        if commit not in ("88e13462", "2b4736ed"):
+            stored_unfinished.record(lab, commit)
 
 
 if __name__ == "__main__":
