@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from vmha.agents.cib import Configuration
 from vmha.agents.health.node import published
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster import connections, fence_keys, migrations, mirrors, pauses
@@ -67,7 +68,7 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
     ledger, deadline, now_s = Ledger(), context.deadline(ANSWERS_S), context.now_s()
     try:
         cib = context.tools.read(deadline.part(OF_CIB_S))
-        seen = recorder.see(cib, context.tools.node_name(deadline.part(OF_CIB_S)))
+        seen = recorder.see(cib, _own_name(context, deadline))
     except AgentError as silence:
         is_silent = isinstance(silence, Unreachable)
         state = SILENT if is_silent else DOWN
@@ -108,6 +109,12 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
         replicas=_lags(cib, is_kept),
         lockstep=_in_lockstep(cib),
     )
+
+
+def _own_name(context: Context, deadline: Deadline) -> str:
+    if context.is_saved:  # crm_node would ask the running cluster
+        return os.uname().nodename
+    return context.tools.node_name(deadline.part(OF_CIB_S))
 
 
 def _lags(cib: Configuration, is_kept: bool) -> tuple[lags.Lag, ...]:
