@@ -7,6 +7,7 @@ from lxml import etree
 from lab.clusters.context import FakeContext
 from lab.operations import Case
 from lab.operations.drill import RECORDED
+from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.switch import agents
 
 GUEST = "configuration/resources//primitive[@id='web1']"
@@ -30,6 +31,7 @@ def _switch(tmp_path, monkeypatch):
     cib.find(GUEST).attrib.update({"provider": "heartbeat", "type": "VirtualDomain"})
     cib.find(f"{GUEST}//nvpair[@name='config']").set("value", path)
     cib.write(path)
+    context.cluster = Cluster({"CIB_file": path})
     monkeypatch.setattr(agents, "tool", tool)
     return Case(context, ["switch", "web1"], is_done, [["switch", "--undo"]])
 
