@@ -21,7 +21,7 @@ from vmha.heartbeat.api.site import admission
 from vmha.heartbeat.api.site.admission import Incoming
 from vmha.heartbeat.backup.replica import arrival, departure, entry, store, takeover
 from vmha.heartbeat.backup.replica.owners import Owners
-from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
@@ -242,7 +242,8 @@ class SiteFailover(Operation[FailoverPlan, Report]):
                 except AgentError as error:
                     incoming.refuse("busy", error)
             if taken := [i for i in guests if i.proof and not i.problems]:
-                self._take(context, paired, taken)
+                with transition.at_once(transition.Urgent.FAILOVER):
+                    self._take(context, paired, taken)
             ready, waited_s = [i for i in guests if not i.problems], math.inf
             for incoming in ready:
                 try:

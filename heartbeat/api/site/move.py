@@ -8,7 +8,7 @@ started with the administrator's own ssh, since the key of the line can do neith
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -21,7 +21,7 @@ from vmha.heartbeat.api.lifecycle import FORCE, StopGuest
 from vmha.heartbeat.api.site import admission, failover, send
 from vmha.heartbeat.api.site.failover import GuestReport, Problem, Report
 from vmha.heartbeat.backup.downtime import STOPS_S, Downtime
-from vmha.heartbeat.backup.replica import arrival, departure, entry
+from vmha.heartbeat.backup.replica import arrival, departure, entry, paths
 from vmha.heartbeat.backup.replica.line import destination
 from vmha.heartbeat.backup.replica.owners import RUNNING, Owners
 from vmha.heartbeat.cluster import ownership
@@ -40,12 +40,16 @@ from vmha.heartbeat.text.record import Record
 
 
 class MovePlan(NamedTuple):
-    """``leaving`` are guests in start order; the ``gone`` were given up before."""
+    """``leaving`` are guests in start order; the ``gone`` were given up before.
+
+    ``replicas`` are each guest's images that will take the other site's changes.
+    """
 
     paired: Pairing
     leaving: list[str]
     gone: list[str]
     warnings: list[str]
+    replicas: Mapping[str, list[str]] = {}
 
 
 class MoveResult(NamedTuple):
@@ -88,6 +92,11 @@ def _unknown_host(cib: Configuration, guest: str) -> str:
     return ""
 
 
+def _images(paired: Pairing, cib: Configuration, guest: str) -> list[str]:
+    own = departure.own_definition(paired, cib, guest)
+    return [disk.source for disk in paths.writable(own)] if own else []
+
+
 def _of_guest_clusters(cib: Configuration, plan: MovePlan) -> Iterator[str]:
     """The other site warns too, unless it cannot be asked or has an older vmha."""
     for guest in plan.leaving:
@@ -121,7 +130,8 @@ class SiteMove(Operation[MovePlan, MoveResult]):
             refusals += self._against_start(context, plan)
         cib = Owners(context, plan.paired).cib()
         warnings = [*plan.warnings, *_of_guest_clusters(cib, plan)]
-        plan = plan._replace(warnings=list(dict.fromkeys(warnings)))
+        replicas = {guest: _images(plan.paired, cib, guest) for guest in plan.leaving}
+        plan = plan._replace(warnings=list(dict.fromkeys(warnings)), replicas=replicas)
         names = ", ".join([*plan.gone, *plan.leaving])
         return Plan(
             plan,
@@ -133,6 +143,7 @@ class SiteMove(Operation[MovePlan, MoveResult]):
                 "stops": plan.leaving[::-1],
                 "starts": [*plan.gone, *plan.leaving],
                 "warnings": plan.warnings,
+                "become_replicas": replicas,
             },
         )
 
@@ -216,7 +227,7 @@ class SiteMove(Operation[MovePlan, MoveResult]):
 
     def execute(self, context: Context, plan: Plan[MovePlan]) -> MoveResult:
         """Hand the guests over, and start them there."""
-        paired, leaving, gone, _ = plan.details
+        paired, leaving, gone, *_ = plan.details
         with ExitStack() as locks:
             for guest in leaving:
                 locks.enter_context(departure.alone(paired, guest))

@@ -7,9 +7,11 @@ ticket records that, because a cluster loses its tickets with its last node.
 
 from __future__ import annotations
 
+from functools import partial
+
 from vmha.agents.cib import Configuration, tickets
 from vmha.heartbeat.backup.replica import booth
-from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.cluster.ownership import HEARD, Ownership, Standing
 from vmha.heartbeat.operation.context import Context
 
@@ -26,9 +28,9 @@ def note_answer(
     promised = {guest: record.stop_s for guest, record in standing.guests.items()}
     is_current = bool(relied_on) and relied_on.items() <= promised.items()
     if is_current and HEARD + peer not in tickets.granted(cib):
-        context.cluster.amend(
-            lambda live: ownership.with_ticket(live, HEARD + peer), context.deadline()
-        )
+        noted = partial(ownership.with_ticket, ticket=HEARD + peer)
+        with transition.at_once(transition.Urgent.OWNERSHIP):
+            context.cluster.amend(noted, context.deadline())
 
 
 def against_proof(context: Context, cib: Configuration, record: Ownership) -> str:

@@ -23,7 +23,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.definition import definition_of
 from vmha.heartbeat.backup.replica import agreement
-from vmha.heartbeat.cluster import answers, locks, ownership
+from vmha.heartbeat.cluster import answers, locks, ownership, transition
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, Standing
 from vmha.heartbeat.operation.context import Context
@@ -205,7 +205,7 @@ class Owners:
             self._quorate(Configuration(live))
             return ownership.with_hosts(live, self._peer, hosts)
 
-        self._context.cluster.amend(made, self._context.deadline())
+        self._amended(made)
 
     def amend(
         self, guests: Collection[str], decide: Callable[[Ownership], Holding]
@@ -237,9 +237,14 @@ class Owners:
 
         if self._paired.is_single:
             return self._change_server(made)
-        return Configuration(
-            self._context.cluster.amend(made, self._context.deadline())
-        )
+        return self._amended(made)
+
+    def _amended(
+        self, make: Callable[[etree._Element], etree._Element]
+    ) -> Configuration:
+        deadline = self._context.deadline()
+        with transition.at_once(transition.Urgent.OWNERSHIP):
+            return Configuration(self._context.cluster.amend(make, deadline))
 
     def _holding(self, cib: Configuration, guest: str) -> Holding:
         if not NAME.fullmatch(guest):

@@ -13,7 +13,7 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.backup.replica import agreement, booth, leases, takeover
 from vmha.heartbeat.backup.replica.owners import NAME, Owners, lacks_quorum
-from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, Standing
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.replicas import Pairing
@@ -45,7 +45,8 @@ def drop_stale_tickets(context: Context, paired: Pairing, cib: Configuration) ->
     names &= tickets.granted(cib)
     if names:
         paths = [f"/cib/{tickets.STATES}[@id='{name}']" for name in sorted(names)]
-        context.cluster.delete(paths, context.deadline())
+        with transition.at_once(transition.Urgent.OWNERSHIP):
+            context.cluster.delete(paths, context.deadline())
 
 
 def agree(context: Context, paired: Pairing) -> None:

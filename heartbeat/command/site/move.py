@@ -46,6 +46,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
                 f"{guest} is down while its disks are compared, and then starts at "
                 f"site {plan.details.paired.site}. Nothing is lost."
             )
+            if images := ", ".join(plan.details.replicas[guest]):
+                streams.line(f"Its changes there are then written into {images}.")
 
     context = terminal.context(arguments, streams, show)
     given = failover.guests(arguments), arguments.site, arguments.action == "failback"
