@@ -40,13 +40,6 @@ def online(cib: Configuration) -> list[str]:
     return sorted(inside.intersection(hosts(cib)))
 
 
-def unprobed(cib: Configuration, guest: str) -> list[str]:
-    """Return the hosts that may run a guest."""
-    from vmha.agents.cib.stopped import unproven_hosts
-
-    return sorted(unproven_hosts(cib, guest))
-
-
 def address(cib: Configuration, host: str) -> tuple[str, int]:
     """Return the server and the TCP port that members connect to."""
     given = cib.parameters(host) or {}

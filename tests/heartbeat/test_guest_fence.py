@@ -18,7 +18,7 @@ from vmha.heartbeat.api.guest_fence import guest_fence, node_fence
 from vmha.heartbeat.apply.target import target
 from vmha.heartbeat.backup.clone import resource
 from vmha.heartbeat.backup.definition import disks_of_others
-from vmha.heartbeat.cluster import fence_keys, ownership
+from vmha.heartbeat.cluster import fence_keys, ownership, transition
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
@@ -117,6 +117,15 @@ def test_a_guest_that_may_run_at_the_other_site_is_never_off(
     hosts.save(root)
     answers = [hosts.ask(action, "db2") for action in ("status", "reboot", "off")]
     assert answers == expected
+
+
+def test_guest_fencing_waits_for_no_migration(tmp_path, monkeypatch):
+    hosts = Hosts(tmp_path)
+    moving = [transition.Migration("mx1", "n3", "n1")]
+    monkeypatch.setattr(transition, "under_way", lambda _: moving)
+    monkeypatch.setattr(transition, "WAITS_S", 0)
+    hosts.cluster._is_saved, hosts.cluster.is_idle = False, lambda _: False
+    assert [hosts.ask(action, "db2") for action in ("off", "on")] == ["done", "done"]
 
 
 def test_a_fenced_guest_ends_everywhere_and_only_a_start_revives_it(tmp_path):
