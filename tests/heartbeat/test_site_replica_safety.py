@@ -2,6 +2,7 @@
 
 import json
 import os
+import subprocess
 import uuid
 from pathlib import Path
 from types import SimpleNamespace
@@ -227,3 +228,16 @@ def test_a_replica_names_the_partners_in_its_guest_cluster(sites):
         sites.add(guest, **{"vmha-guest-cluster": "web"})
     entry = departure.stored(sites.south.paired)[0]["web2"].entry
     assert (entry["guest_cluster"], entry["partners"]) == ("web", ["web1"])
+
+
+def test_variables_left_by_an_earlier_failover_may_name_no_other_file(sites):
+    config, south = sites.folder / "db1.xml", sites.south
+    uefi = "<os firmware='efi'><type>hvm</type><nvram format='qcow2'/></os><vcpu>"
+    config.write_text(config.read_text().replace("<vcpu>", uefi))
+    sites.send(sites.north.context, "db1")
+    assert not survey.inventory(south.paired).replicas["db1"].problem
+    left = south.paired.place(replica_at(south).uuid) / "nvram.fd"
+    words = ["qemu-img", "create", "-qfqcow2", "-Fraw", "-b", config, left]
+    subprocess.run(words, check=True)
+    assert str(left) in survey.inventory(south.paired).replicas["db1"].problem
+    assert fail_over(south) == 1

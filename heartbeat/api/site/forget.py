@@ -171,13 +171,13 @@ def _losses(details: Forgotten) -> Iterator[str]:
     """Overlays and small files change with each cycle, so their folder is named."""
     where = f"on {os.uname().nodename}"
     if details.deleted:
-        yield f"The replica is deleted {where}: {', '.join(details.deleted)}."
+        yield f"This deletes the replica {where}: {', '.join(details.deleted)}."
     if details.merged:
-        yield f"The last changes are written {where} into {', '.join(details.merged)}."
+        yield f"This writes the last changes {where} into {', '.join(details.merged)}."
     if details.deleted or details.merged:
         yield (
-            "The record, the received definition and firmware files, and unfinished "
-            f"transfers are deleted in {', '.join(map(str, details.folders))}."
+            "It also deletes the record, the received definition and firmware files, "
+            f"and unfinished transfers in {', '.join(map(str, details.folders))}."
         )
 
 

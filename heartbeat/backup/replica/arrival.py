@@ -22,7 +22,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import disks, mirror
 from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.backup.replica import definition, paths, store
+from vmha.heartbeat.backup.replica import definition, paths, store, variables
 from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
 from vmha.heartbeat.backup.restore.hosts import Hosts, of_cluster
 from vmha.heartbeat.cluster.remote import Nodes
@@ -33,7 +33,6 @@ from vmha.heartbeat.records.replicas import CONFIG, FILES, Pairing, Replica
 from vmha.heartbeat.records.restores import Kind, Part, sync_folder
 from vmha.heartbeat.render.model import OtherSite
 from vmha.heartbeat.render.replica import sites
-from vmha.heartbeat.storage import images
 
 _TPM_FILE = re.compile(rf"{TPM}/(tpm2|tpm1\.2)/(tpm2?-00\.\w+)")
 
@@ -131,12 +130,13 @@ def _against_own(
 def _firmware(
     local: Document, place: Path, replica: Replica
 ) -> Iterator[tuple[str, Path]]:
+    if NVRAM not in replica.files:  # an earlier failover may have left them
+        variables.require_self_contained(local, place / NVRAM)
     for name in sorted({*replica.files} - {DEFINITION}):
         file, path = place / FILES / replica.files[name], ""
         if name == NVRAM and not mirror.nvram_device(local):
             path = firmware.nvram_path(local)
-            if "qcow2" in local.attributes("os/*", "format"):
-                images.measure(str(file), "qcow2")  # it may name no other file
+            variables.require_self_contained(local, file)
         elif (parts := _TPM_FILE.fullmatch(name)) and firmware.tpm_path(local):
             version = "" if firmware.tpm_source(local) else parts[1]
             path = str(Path(firmware.tpm_path(local), version, parts[2]))
