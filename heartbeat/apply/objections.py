@@ -9,12 +9,13 @@ from __future__ import annotations
 from contextlib import suppress
 
 from vmha.agents.cib import GUEST_AGENTS
+from vmha.agents.cib.stopped import forgotten_hosts
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.vm.presence import identity
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.render import mirror
-from vmha.heartbeat.render.marks import MAINTENANCE
+from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -80,6 +81,22 @@ def replicated_twins(
 def _source(cib: Configuration, guest: str) -> str:
     parameters = cib.parameters(guest) or {}
     return parameters.get("config") or parameters.get("domain", "")
+
+
+def abandoned(live: Configuration, then: Configuration) -> Iterator[str]:
+    """Yield why a guest must keep its resource: nothing else would remember that."""
+    dropped = [g for g in live.of_agents(GUEST_AGENTS) if g not in then.primitives]
+    for host, guests in forgotten_hosts(live, dropped).items():
+        yield (
+            f"{', '.join(guests)} would be removed, but may still run on {host}: bring "
+            "that host back, or run vmha unblock"
+        )
+    for guest in dropped:
+        if command := live.meta(guest).get(EXCHANGE):
+            yield (
+                f"{guest} would be removed while its disks are partly exchanged: to "
+                f"finish, run vmha {command}"
+            )
 
 
 def unmirrored(live: Configuration, then: Configuration) -> Iterator[str]:

@@ -145,6 +145,7 @@ def propose(
     reasons = [
         *objections.unfinished(now.cib),
         *objections.stopped(now.cib, then),
+        *objections.abandoned(now.cib, then.cib),
         *objections.unmirrored(now.cib, then.cib),
         *objections.unfenced(then.cib),
         *objections.overwriting(then.cib),
@@ -177,7 +178,9 @@ def proposed(
     expected = state.in_sync(after, new_mirrors)
     now, then = (Forecast(cib, Quorum(), deadline) for cib in (live, expected))
     unseen = tuple(_unsafe(now, then, deadline))
-    return Proposal(live, raised(after), found, unseen, (), _of_guests(now, then), ())
+    reasons = tuple(objections.abandoned(now.cib, then.cib))
+    guests = _of_guests(now, then)
+    return Proposal(live, raised(after), found, unseen, (), guests, reasons)
 
 
 def _unsafe(now: Forecast, then: Forecast, deadline: Deadline) -> list[Conflict]:

@@ -244,6 +244,21 @@ def test_status_names_the_host_and_why_the_guests_are_down(vmha):
     assert "may still run on the remote host r1" in problems["guest-down"]["text"]
 
 
+@pytest.mark.parametrize("obstacle", ["may still run on r1", "partly exchanged", ""])
+def test_apply_drops_no_guest_that_only_its_resource_keeps_safe(vmha, cib, obstacle):
+    if "r1" not in obstacle:
+        host(cib).set("node_fenced", "1798396751")
+    if "exchanged" in obstacle:
+        meta = cib.find(".//primitive[@id='web']/meta_attributes")
+        etree.SubElement(meta, "nvpair", id="x", name="vmha-exchange", value="revert")
+    vmha.cib.write_bytes(etree.tostring(cib))
+    vmha.file.write_text(FILE.partition("  web:")[0])
+    code = vmha.on_file("apply", "--remove", "--yes")
+    assert obstacle in " ".join(vmha.said.split())
+    is_kept = "web" in Configuration(vmha.configured()).primitives
+    assert (bool(code), is_kept) == (bool(obstacle), bool(obstacle)), vmha.said
+
+
 def test_unblock_asks_for_the_host_although_pacemaker_shows_it_as_offline(vmha):
     context = Context({"CIB_file": str(vmha.cib)})
     seen = context.state(context.deadline())
