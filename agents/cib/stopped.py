@@ -120,7 +120,10 @@ class _Site:
     def _by_membership(self, guest: str, host: str) -> str:
         """Judge a host whose history does not show the guest as active."""
         cib, state = self.cib, self.states.get(host)
-        if state is None or (host in cib.members and membership.is_lost(state)):
+        if state is None:  # also a disabled connection, after all members restarted
+            is_asleep = host in cib.remote_hosts and membership.has_left(cib, host)
+            return "" if is_asleep else UNCLEAN
+        if host in cib.members and membership.is_lost(state):
             return UNCLEAN
         if last_result(cib, guest, host) is not None:
             return ""

@@ -93,6 +93,12 @@ def test_a_host_that_was_never_seen_is_unclean(host):
     assert stopped.unproven_hosts(site(**{host: ""}), "db") == {host: UNCLEAN}
 
 
+@pytest.mark.parametrize(("power", "unproven"), [("", {"r": UNCLEAN}), ("asleep", {})])
+def test_a_disabled_connection_has_no_state_after_a_restart(power, unproven):
+    known = site(r="", connection="", meta=DISABLED, power=power)
+    assert stopped.unproven_hosts(known, "db") == unproven
+
+
 GONE = history("r", "start 1", "stop 0")
 
 
