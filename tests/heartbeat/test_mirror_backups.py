@@ -82,7 +82,7 @@ def test_a_lost_mirror_is_made_again_and_older_backups_still_fit(site):
 def test_a_clone_gets_its_own_mirror_and_a_failed_one_leaves_none(site):
     def without_pacemaker():
         clone.Clone.accepts_saved = True
-        offline.admitted = lambda _, __, environ: environ
+        offline.admitted = lambda _, __, environ, ___: environ
         clone.objections = lambda *_, **__: ()
         clone.guest_entry.copy = lambda *_: None
         sysprep.SYSPREP = "/bin/true"
