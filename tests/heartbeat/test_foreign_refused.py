@@ -306,16 +306,45 @@ def test_a_map_allows_only_the_file_that_it_names(image, old, refusal):
     assert "hidden" in refusal(path, **{".ssh/id": str(image)})
 
 
+def vhd(image, disk, options, offset, value):
+    """Write a VHD, and change a field of its footer and of that footer's copy."""
+    run(["qemu-img", "convert", "-O", "vpc", "-o", options, str(image), str(disk)], 60)
+    before = disk.read_bytes()[-512:]
+    footer = bytearray(before)
+    footer[offset : offset + len(value)] = value
+    footer[64:68] = bytes(4)  # the checksum
+    footer[64:68] = struct.pack(">I", ~sum(footer) & 0xFFFFFFFF)
+    disk.write_bytes(disk.read_bytes().replace(before, footer))
+    return disk
+
+
 def test_a_differencing_vhd(image, old, refusal):
-    disk = old / "a.vhd"
-    run(["qemu-img", "convert", "-O", "vpc", str(image), str(disk)], 60)
-    data = bytearray(disk.read_bytes())
-    data[60:68] = struct.pack(">II", 4, 0)  # the disk type, and the checksum
-    data[64:68] = struct.pack(">I", ~sum(data[:512]) & 0xFFFFFFFF)
-    data[-512:] = data[:512]
-    disk.write_bytes(data)
+    disk = vhd(image, old / "a.vhd", "subformat=dynamic", 60, struct.pack(">I", 4))
 
     assert "merge" in refusal(disk)
+
+
+@pytest.mark.parametrize("subformat", ["dynamic", "fixed"])
+def test_a_vhd_that_is_larger_than_its_geometry(image, old, refusal, subformat):
+    # From VirtualBox, with 60 cylinders, 4 heads and 17 sectors: 8 KiB too few.
+    fields = struct.pack(">4s8xQQHBB", b"vbox", 2 * MIB, 2 * MIB, 60, 4, 17)
+    options = f"subformat={subformat},force_size=on"
+    disk, new = vhd(image, old / "a, b.vhd", options, 28, fields), old / "new.vhdx"
+
+    remedy = refusal(disk).partition("the result of ")[2]
+
+    run([*shlex.split(remedy)[:-1], str(new)], 60)
+    run(["qemu-img", "compare", str(image), str(new)], 60)
+    assert Foreign(Context({}), str(new), {}, False).offer("a").machine.disks
+
+
+def test_a_vhd_of_virtual_pc_ends_with_its_geometry(image, old):
+    fields = struct.pack(">4s8xQQHBB", b"vpc ", 2 * MIB, 2 * MIB, 60, 4, 17)
+    disk = vhd(image, old / "a.vhd", "force_size=on", 28, fields)
+
+    offer = Foreign(Context({}), str(disk), {}, False).offer("a")
+
+    assert offer.machine.disks[0].size_bytes == 60 * 4 * 17 * 512
 
 
 def test_a_differencing_vhdx(image, old, refusal):

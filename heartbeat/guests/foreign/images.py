@@ -9,7 +9,9 @@ QEMU's block/vmdk.c, vpc.c and vhdx.c, and its qcow2 specification.
 from __future__ import annotations
 
 import json
+import os
 import re
+import shlex
 import struct
 import tempfile
 from collections.abc import Callable, Iterator
@@ -33,6 +35,7 @@ USABLE = (0, 3, 63)  # qemu-img check: whole, only leaks, a format without check
 _SPARSE_VMDK, _QCOW2_V3, _HAS_DATA_FILE = b"KDMV", b"QFI\xfb\0\0\0\3", 4
 _OTHER_FORMATS = (".vdi", ".qed", ".qcow", ".hdd", ".hds")  # none of them is raw
 _WHOLE_VHD = (b"\0\0\0\2", b"\0\0\0\3")  # the disk types fixed and dynamic
+_VHD_SIZE = struct.Struct(">28x4s16xQ")  # the creator and current size in its footer
 _NO_CID = (0, 0xFFFFFFFF)
 _DESCRIPTOR = struct.Struct(
     "<28xQQ"
@@ -100,6 +103,8 @@ def _chain(path: Path, form: str, find: _Find, *children: Path) -> Iterator[Path
         yield from _chain(parent, stated, find, path, *children)
     elif _has_parent(path, form, info):
         raise _needs_merge(path)
+    if form == "vpc":
+        _require_full_size(path, info["virtual-size"])
     _ask("check", path, form)
     has_clusters = form == "qcow2" or (form == "vmdk" and _is_sparse(path))
     if has_clusters and is_truncated(path, _ask("map", path, form)):
@@ -121,6 +126,28 @@ def _has_parent(path: Path, form: str, info: Any) -> bool:
             length, SECTOR_BYTES * sum(_DESCRIPTOR.unpack(files.head(path, 44)))
         )
     return bool(_VIRTUALBOX_PARENT.search(files.head(path, length)))
+
+
+def _require_full_size(path: Path, size_bytes: int) -> None:
+    """For a creator that it does not know, QEMU takes a VHD's size from its geometry.
+
+    That is right only for Virtual PC and QEMU itself; others lose the end of the disk.
+    """
+    footer = files.head(path, SECTOR_BYTES)
+    if not footer.startswith(b"conectix"):
+        with path.open("rb") as file:
+            file.seek(-SECTOR_BYTES, os.SEEK_END)
+            footer = file.read(SECTOR_BYTES)
+    creator, stated_bytes = _VHD_SIZE.unpack_from(footer)
+    if stated_bytes <= size_bytes or creator in (b"vpc ", b"qemu"):
+        return
+    name = str(path).replace(",", ",,")
+    options = f"driver=vpc,force_size_calc=current_size,file.filename={name}"
+    raise CannotDo(
+        f"QEMU would leave out the last {stated_bytes - size_bytes} bytes of "
+        f"{path.name}: bring in the result of qemu-img convert -O vhdx --image-opts "
+        f"{shlex.quote(options)} NEW.vhdx"
+    )
 
 
 def _needs_merge(path: Path) -> CannotDo:
