@@ -107,10 +107,17 @@ class _Site:
 
     def _by_history(self, guest: str, host: str) -> str:
         own = self.states[host].findall(f"lrm/*/*[@id='{guest}']/lrm_rsc_op")
-        if any((op.get("op-status"), op.get("interval")) == _PENDING for op in own):
+        pending = {
+            op.get("operation")
+            for op in own
+            if (op.get("op-status"), op.get("interval")) == _PENDING
+        }
+        if pending - {"monitor"}:
             return BUSY
         if last_result(self.cib, guest, host) not in (None, NO_AGENT, *ABSENT):
             return ACTIVE
+        if pending:  # a probe; if its host has gone, ``_by_membership`` says more
+            return self._by_membership(guest, host) or UNPROBED
         if not own or any(op.get("operation") == "migrate_from" for op in own):
             return ""
         # A migration has arrived, and the target has not reported it yet.

@@ -65,7 +65,7 @@ def site(b=None, r=None, connection=STARTED, meta="", power="", constraints=""):
         (UP, [history("db", "start 0", "stop 1")], ACTIVE),
         (UP, [history("db", "monitor 1")], ACTIVE),
         (UP, [history("db", "monitor 7", "start pending")], BUSY),
-        (UP, [history("db", "monitor pending")], BUSY),
+        (UP, [history("db", "monitor pending")], UNPROBED),
         (UP, [history("other", "monitor 7")], UNPROBED),
         ("in_ccm='1766000000' crmd='1766000001' expected='member'", [], UNPROBED),
         ("in_ccm='true' crmd='offline'", [], UNPROBED),  # only Corosync has started
@@ -118,6 +118,7 @@ GONE = history("r", "start 1", "stop 0")
             {"connection": GONE},
             FORGOTTEN,
         ),
+        (OFFLINE, [history("db", "monitor pending")], {"connection": GONE}, FORGOTTEN),
         # All members have restarted.
         (OFFLINE, [], {"connection": GONE}, FORGOTTEN),
         ("in_ccm='0'", [], {"connection": history("r", "start pending")}, FORGOTTEN),
