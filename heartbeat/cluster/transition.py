@@ -35,7 +35,8 @@ if TYPE_CHECKING:
 
     from vmha.agents.protocol.deadline import Deadline
 
-WAITS_S = 600.0
+WAITS_S = 4 * 3600.0
+"""Large guests migrate for an hour, and a clean-up that gives up leaves one down."""
 POLL_S = 1.0
 PENDING = "-1"  # the op-status of an action that runs
 WRITES = re.compile(

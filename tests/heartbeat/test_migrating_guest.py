@@ -108,7 +108,8 @@ def test_a_migration_that_begins_after_the_look_is_not_disturbed(busy):
     assert not busy.is_changed()
 
 
-def test_the_wait_ends_with_a_refusal(busy):
+def test_the_wait_ends_with_a_refusal(busy, monkeypatch):
+    monkeypatch.setattr(transition, "WAITS_S", 600)
     busy.ends_s = None
     with pytest.raises(Refused, match="web1 migrates"):
         busy.amend(marked, busy.context.deadline())
