@@ -70,7 +70,7 @@ class Colocation(NamedTuple):
 
 
 def locations(
-    cib: Configuration, ignored: Container[str] = PROMOTED
+    cib: Configuration, ignored: Container[str] = PROMOTED, ignores_opt_in: bool = False
 ) -> dict[str, list[Location]]:
     """Return the scores that location constraints give each primitive.
 
@@ -101,8 +101,9 @@ def locations(
                 is_exclusive = one.get("resource-discovery") == "exclusive"
                 if is_exclusive and (places or _matches_none(one, nodes)):
                     opened.setdefault(resource, set()).update(p[0] for p in places)
-    for resource in cib.primitives if is_opt_in(cib) or opened else ():
-        if is_opt_in(cib):
+    is_closed = is_opt_in(cib) and not ignores_opt_in
+    for resource in cib.primitives if is_closed or opened else ():
+        if is_closed:
             opened[resource] = {one.node for one in found.get(resource, ())}
         for node in nodes if resource in opened else ():
             if node not in opened[resource]:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import os
 from xml.etree.ElementTree import Element, SubElement
 
-from vmha.agents.cib import Configuration, parse, tickets
+from vmha.agents.cib import Configuration, is_false, parse, tickets
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -42,7 +42,9 @@ def read(
     for match in parse(query(["--xpath", _configured(guest, name)])).root:
         parents.get(match.tag, resources).append(match)
     cib = Configuration(root)
-    if root.find(".//*[@id-ref]") is not None:
+    # In an opt-in cluster, constraints of a group or a pattern may allow its hosts.
+    is_opt_in = is_false(cib.options.get("symmetric-cluster"))
+    if is_opt_in or root.find(".//*[@id-ref]") is not None:
         return parse(query([]))
     words = ["--no-children", "--xpath", _observed(guest)]
     _add_status(SubElement(root, "status"), parse(query(words)).root)

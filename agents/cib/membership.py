@@ -17,6 +17,7 @@ POWER = "vmha-power"
 """The attribute of a node that ``vmha power`` has put to sleep, or has woken."""
 OFF_ON_PURPOSE = ("asleep", "waking")
 _FENCING = ("stonith-enabled", "fencing-enabled", "startup-fencing")
+_INACTIVE = (("stop", "0"), ("monitor", "7"), ("monitor", "5"))  # 5: it has no agent
 _OFFLINE = ("offline", "0")
 
 
@@ -112,10 +113,10 @@ def has_left(cib: Configuration, host: str) -> bool:
     state = states(cib).get(host)
     if state is None or not is_false(state.get("in_ccm")):
         return False
-    history = state.findall("lrm/*/*/lrm_rsc_op")
-    if not history or any(op.get("op-status") == "-1" for op in history):
+    histories = state.findall("lrm/*/lrm_resource")
+    if not histories or not all(map(_is_inactive, histories)):
         return False
-    has_stopped = any(op.get("operation") == "stop" for op in history)
+    has_stopped = state.find("lrm/*/*/lrm_rsc_op[@operation='stop']") is not None
     return has_stopped or is_disabled(cib, host)
 
 
@@ -127,8 +128,18 @@ def _is_started(history: Element) -> bool:
     for operation in history.iterfind("lrm_rsc_op[@op-status='-1']"):  # pending
         if operation.get("operation") != "monitor":
             return True
+    name, code = _last_result(history)
+    return name != "stop" and code == "0"
+
+
+def _is_inactive(history: Element) -> bool:
+    is_pending = history.find("lrm_rsc_op[@op-status='-1']") is not None
+    return not is_pending and _last_result(history) in _INACTIVE
+
+
+def _last_result(history: Element) -> tuple[str, str]:
     calls = {number(operation.get("call-id", "")): operation for operation in history}
     if not calls:
-        return False
+        return "", ""
     last = calls[max(calls)]
-    return bool(last.get("operation") != "stop" and last.get("rc-code") == "0")
+    return last.get("operation"), last.get("rc-code")

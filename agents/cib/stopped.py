@@ -34,6 +34,9 @@ UNPROBED = "Pacemaker has not probed it there yet"
 UNCLEAN = "that host is lost and not proven off"
 FORGOTTEN = "that remote host is offline, but neither fenced nor confirmed off"
 """Unlike UNCLEAN, this does not keep Pacemaker from starting the guest elsewhere."""
+GONE = (UNCLEAN, FORGOTTEN)
+"""No probe or stop ends these, only the REMEDY."""
+REMEDY = "bring it back, or run vmha unblock"
 
 HELD_BACK = "unproven remote host:"
 """Begins the exit reason of a start that was refused because of a FORGOTTEN host."""
@@ -56,8 +59,8 @@ def why_unproven(cib: Configuration, guest: str) -> str:
         return ""
     host = next(iter(unproven))
     text = f"{guest} may still run on {host}: {unproven[host]}"
-    if unproven[host] in (UNCLEAN, FORGOTTEN):
-        return f"{text}; bring it back, or run vmha unblock"
+    if unproven[host] in GONE:
+        return f"{text}; {REMEDY}"
     return text
 
 
@@ -103,7 +106,7 @@ class _Site:
         if state is not None and (reason := self._by_history(guest, host)):
             return reason
         reason = self._by_membership(guest, host)
-        return reason if reason and self._may_be_probed(guest, host) else ""
+        return "" if reason and self._is_excused(guest, host, reason) else reason
 
     def _by_history(self, guest: str, host: str) -> str:
         own = self.states[host].findall(f"lrm/*/*[@id='{guest}']/lrm_rsc_op")
@@ -141,12 +144,19 @@ class _Site:
             return FORGOTTEN if host in self.unaccounted else ""
         return "" if is_false(cib.options.get("enable-startup-probes")) else UNPROBED
 
-    def _may_be_probed(self, guest: str, host: str) -> bool:
-        """Return False where the configuration rules out both a start and a probe."""
+    def _is_excused(self, guest: str, host: str, reason: str) -> bool:
+        """Return whether the configuration rules out both a start and a probe there.
+
+        A host that may run the guest but is never probed counts only when it is gone.
+        """
         if guest not in self.cib.primitives or host in self._guestless:
-            return False
-        places = self._locations.get(guest, ())
-        return not any(p.node == host and p.constraint in self._closing for p in places)
+            return True
+        return any(
+            place.node == host
+            and place.constraint in self._closing
+            and (place.is_ban or reason == UNPROBED)
+            for place in self._locations.get(guest, ())
+        )
 
     @cached_property
     def unaccounted(self) -> list[str]:
@@ -181,7 +191,8 @@ class _Site:
 
     @cached_property
     def _locations(self) -> dict[str, list[Location]]:
-        return locations(self.cib)
+        """Pacemaker also probes the hosts that an opt-in cluster does not allow."""
+        return locations(self.cib, ignores_opt_in=True)
 
     @cached_property
     def _closing(self) -> set[str]:

@@ -76,8 +76,9 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
     try:
         if is_kept and seen.is_dc and cib.remote_hosts:
             migrations.forget(context.cluster, deadline)
-            if held_starts.refused(cib) and context.cluster.is_idle(deadline):
-                held_starts.release(context, cib)
+        has_held = is_kept and seen.is_dc and held_starts.refused(cib)
+        if has_held and context.cluster.is_idle(deadline):
+            held_starts.release(context, cib)
     except AgentError as error:
         problems.append(str(error))
     try:

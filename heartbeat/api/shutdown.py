@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from vmha.agents.cib import stopped
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.cluster import shutdown as record
@@ -119,6 +120,12 @@ class ClusterShutdown(Operation[Schedule, None]):
                 "or repair what vmha status shows"
             )
             yield Refusal("would-not-stop", text, facts={"guests": stuck})
+        for host, there in stopped.forgotten_hosts(view.cib, view.guests).items():
+            text = (
+                f"{host} is offline and may still run {listed(there)}, which Pacemaker "
+                f"cannot stop there: {stopped.REMEDY}"
+            )
+            yield Refusal("unproven", text, FORCE, {"node": host})
         awake = {name for name, node in view.state.nodes.items() if not node.rest}
         away = sorted(awake - _online(view) - hosts.awaited(view.cib))
         if away and self.powers_off:

@@ -14,7 +14,7 @@ from typing import Callable
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
-from vmha.agents.cib.stopped import unproven_hosts, why_unproven
+from vmha.agents.cib.stopped import GONE, REMEDY, unproven_hosts, why_unproven
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import observed, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
@@ -103,6 +103,7 @@ class Downtime:
 
     def _stopped(self, is_whole: Callable[[], bool], command: str) -> Iterator[None]:
         self.check_free(command.split(maxsplit=1)[0])
+        self._require_provable()
         before = self._role_before()
         with uninterrupted(with_children=True):
             try:
@@ -119,7 +120,17 @@ class Downtime:
     def hold(self, command: str) -> None:
         """Stop the guest until ``lift``; the caller has the claim."""
         self.check_free(command.split(maxsplit=1)[0])
+        self._require_provable()
         self._stop(self._role_before(), command)
+
+    def _require_provable(self) -> None:
+        """Stop no guest in vain: a host that is gone would never confirm the stop."""
+        cib = Configuration(self._context.cluster.read(self._context.deadline()))
+        for host, reason in unproven_hosts(cib, self._guest).items():
+            if reason in GONE:
+                raise Refused(
+                    f"{self._guest} may still run on {host}: {reason}; {REMEDY}"
+                )
 
     def lift(self) -> None:
         """Give the guest its former role, and wait for no start."""

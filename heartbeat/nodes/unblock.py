@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.agents.cib import GUEST_AGENTS, Configuration, stopped
+from vmha.agents.cib import GUEST_AGENTS, Configuration, membership, stopped
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -81,9 +81,10 @@ def look(context: Context) -> Blocked:
     away = sorted(set(running.names(settings).values()) - set(present))
     found: tuple[Absent, ...] = ()
     if seen.has_quorum:
-        away = [n for n in away if n in seen.nodes and seen.nodes[n].is_unclean]
+        unproven = unproven_hosts(context, seen)
+        away = [name for name in away if name in unproven]
         # Members first: a healthy remote host is unclean for as long as its member is.
-        away = away or unproven_remote_hosts(context, seen)
+        away = away or [name for name in unproven if seen.nodes[name].is_remote]
     if away:
         cib = Configuration(context.cluster.read(deadline))
         if cib.remote_hosts and away[0] in cib.members:
@@ -100,17 +101,20 @@ def look(context: Context) -> Blocked:
     return Blocked(seen.has_quorum, settings.get(WAITS) == "1", present, found)
 
 
-def unproven_remote_hosts(context: Context, seen: Observed) -> list[str]:
-    """Return those that are unclean, and those that Pacemaker has forgotten."""
-    remote = {name: node for name, node in seen.nodes.items() if node.is_remote}
-    if not remote:
-        return []
+def unproven_hosts(context: Context, seen: Observed) -> list[str]:
+    """Return the unclean hosts, and the offline ones that were never proven off.
+
+    Those are forgotten remote hosts, and lost members of a cluster without fencing.
+    """
     cib = Configuration(context.cluster.read(context.deadline(ASKS_S)))
-    forgotten = stopped.forgotten_hosts(cib, cib.of_agents(GUEST_AGENTS))
+    gone = set(stopped.forgotten_hosts(cib, cib.of_agents(GUEST_AGENTS)))
+    states = membership.states(cib)
+    gone.update(host for host in cib.hosts if host not in states)
+    gone.update(n for n in states.keys() & cib.members if membership.is_lost(states[n]))
     return [
         name
-        for name, node in remote.items()
-        if node.is_unclean or (name in forgotten and not node.is_online)
+        for name, node in seen.nodes.items()
+        if node.is_unclean or (name in gone and not node.is_online)
     ]
 
 
@@ -225,16 +229,18 @@ def execute(context: Context, blocked: Blocked) -> bool:
         _run([running.CMAPCTL, *CANCEL] if blocked.waits else lower, deadline)
     if not deadline.until(lambda: context.state(deadline).has_quorum, PAUSE_S):
         raise Refused("Corosync does not give this node quorum")
-    remote = {n for n, node in context.state(deadline).nodes.items() if node.is_remote}
+    nodes = context.state(deadline).nodes
+    remote = {name for name, node in nodes.items() if node.is_remote}
+    cib = Configuration(context.cluster.read(deadline))
     for node in blocked.absent:
         # Pacemaker fences a member again by itself, but not a host that it forgot.
-        if node.power == UNKNOWN or node.name in remote:
+        is_fenced_anyway = node.name not in remote and membership.must_fence(cib)
+        if node.power == UNKNOWN or not is_fenced_anyway:
             _run([ADMIN, "--confirm", node.name], deadline)
 
     def is_fenced_or_back() -> bool:
         state = context.state(context.deadline(ASKS_S))
-        unproven = {name for name, node in state.nodes.items() if node.is_unclean}
-        unproven.update(unproven_remote_hosts(context, state))
+        unproven = set(unproven_hosts(context, state))
         return bool(state.dc) and unproven.isdisjoint(n.name for n in blocked.absent)
 
     if not context.deadline(FENCES_S).until(is_fenced_or_back, PAUSE_S):

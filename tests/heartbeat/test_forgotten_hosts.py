@@ -20,6 +20,8 @@ from vmha.agents.vm.peers import Answer
 from vmha.agents.vm.presence.claims import Claims
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.agents.vm.presence.states import Presence
+from vmha.heartbeat.api.shutdown import ClusterShutdown
+from vmha.heartbeat.backup.downtime import Downtime
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.nodes import held_starts, unblock
 from vmha.heartbeat.operation.context import Context
@@ -52,6 +54,12 @@ def fail_start(cib, resource, node, reason=""):
         etree.fromstring(CALL.format(resource, "last_failure", "start", 8, 1, reason)),
         etree.fromstring(CALL.format(resource, "last", "stop", 9, 0, "")),
     ]
+
+
+def set_option(cib, name, value):
+    options = cib.find(".//cluster_property_set")
+    options[:] = [pair for pair in options if pair.get("name") != name]
+    etree.SubElement(options, "nvpair", id=name, name=name, value=value)
 
 
 def host(cib):
@@ -118,6 +126,22 @@ def test_no_guest_starts_while_the_fencing_fails(start):
     with pytest.raises(Refused, match=f"^{stopped.HELD_BACK} r1 .*vmha unblock"):
         start.check()
     assert start.fencings == [["--reboot", "r1"]]
+
+
+@pytest.mark.parametrize(
+    "allowance",
+    [
+        '<rsc_location id="l" rsc-pattern="d.*" node="r1" score="0"/>',
+        '<rsc_location id="l" rsc="db"><rule id="r" score="0"><expression id="e" '
+        'attribute="rank" operation="gt" type="number" value="1"/></rule>'
+        "</rsc_location>",
+    ],
+)
+def test_an_opt_in_cluster_excuses_no_host(start, cib, allowance):
+    set_option(cib, "symmetric-cluster", "false")
+    cib.find(".//constraints").append(etree.fromstring(allowance))
+    with pytest.raises(Refused, match=stopped.HELD_BACK):
+        start.check()
 
 
 def test_a_guest_starts_once_the_host_is_fenced_and_the_next_fences_no_more(start):
@@ -263,4 +287,28 @@ def test_unblock_asks_for_the_host_although_pacemaker_shows_it_as_offline(vmha):
     context = Context({"CIB_file": str(vmha.cib)})
     seen = context.state(context.deadline())
     assert seen.nodes["r1"].word == "offline"
-    assert unblock.unproven_remote_hosts(context, seen) == ["r1"]
+    assert unblock.unproven_hosts(context, seen) == ["r1"]
+
+
+def test_unblock_asks_for_a_lost_member_of_a_cluster_without_fencing(vmha):
+    cib = with_state(rendered(FILE), {})
+    set_option(cib, "stonith-enabled", "false")
+    cib.find("status/*[@uname='n3']").attrib.update({"in_ccm": "false", "crmd": "0"})
+    vmha.cib.write_bytes(etree.tostring(cib))
+    context = Context({"CIB_file": str(vmha.cib)})
+    seen = context.state(context.deadline())
+    assert seen.nodes["n3"].word == "offline"
+    assert unblock.unproven_hosts(context, seen) == ["n3"]
+
+
+def test_a_restore_is_refused_before_it_stops_the_guest(vmha):
+    context, before = Context({"CIB_file": str(vmha.cib)}), vmha.cib.read_bytes()
+    with pytest.raises(Refused, match="db may still run on r1"):
+        Downtime(context, "db").hold("backup restore db")
+    assert vmha.cib.read_bytes() == before
+
+
+def test_a_shutdown_does_not_claim_to_stop_what_the_host_may_run(vmha):
+    context = Context({"CIB_file": str(vmha.cib)})
+    refusals = ClusterShutdown(False, 60).plan(context).refusals
+    assert [(one.code, one.facts) for one in refusals] == [("unproven", {"node": "r1"})]

@@ -119,6 +119,13 @@ GONE = history("r", "start 1", "stop 0")
             FORGOTTEN,
         ),
         (OFFLINE, [history("db", "monitor pending")], {"connection": GONE}, FORGOTTEN),
+        # It was lost, not emptied, and the guest's history was refreshed.
+        (
+            OFFLINE,
+            [history("x", "stop 0"), history("y", "start 0")],
+            {"connection": GONE},
+            FORGOTTEN,
+        ),
         # All members have restarted.
         (OFFLINE, [], {"connection": GONE}, FORGOTTEN),
         ("in_ccm='0'", [], {"connection": history("r", "start pending")}, FORGOTTEN),
@@ -142,12 +149,19 @@ def test_a_remote_host(words, histories, more, reason):
 
 
 @pytest.mark.parametrize(
-    ("discovery", "unproven"), [("never", {}), ("always", {"r": FORGOTTEN})]
+    ("discovery", "score", "words", "unproven"),
+    [
+        ("never", "-INFINITY", OFFLINE, {}),
+        ("always", "-INFINITY", OFFLINE, {"r": FORGOTTEN}),
+        ("never", "100", OFFLINE, {"r": FORGOTTEN}),
+        ("never", "100", CONNECTED, {}),
+    ],
 )
-def test_a_ban_excuses_a_host_only_if_it_is_never_probed(discovery, unproven):
-    words = f"rsc='db' node='r' score='-INFINITY' resource-discovery='{discovery}'"
-    ban = f"<rsc_location id='ban' {words}/>"
-    known = site(r=state("r", OFFLINE), connection=GONE, constraints=ban)
+def test_a_host_that_is_gone_is_excused_only_if_it_is_banned_and_never_probed(
+    discovery, score, words, unproven
+):
+    terms = f"rsc='db' node='r' score='{score}' resource-discovery='{discovery}'"
+    known = site(r=state("r", words), constraints=f"<rsc_location id='l' {terms}/>")
     assert stopped.unproven_hosts(known, "db") == unproven
 
 
