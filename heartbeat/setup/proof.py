@@ -3,6 +3,12 @@
 Called by ``vmha setup``, with consent for each node. The order goes through Pacemaker,
 as it does when a node is lost. The fence agent writes down that it has seen the node
 off, and by that a later run knows.
+
+A member stops its Pacemaker first. Otherwise the scheduler orders a fencing of its own
+when Corosync loses the node. The fencer merges that with ours only while ours runs, so
+a loss that is noticed just as ours ends costs a second power cycle. A node that is
+expected to be down is never fenced for its loss. Source: merge_duplicates in
+fenced_remote.c, and determine_online_status_fencing in unpack.c.
 """
 
 from __future__ import annotations
@@ -32,6 +38,7 @@ if TYPE_CHECKING:
 SEES = shlex.join([observed.CRM_MON, *observed.WORDS])
 SEES_S = 20.0
 FENCES_S = 300
+STOPS_S = 900
 NOTICED_S = 30.0
 PAUSE_S = 1.0
 # The agent's record says that some server was off, perhaps not this one. So the node's
@@ -43,6 +50,7 @@ life() {{
         'cat /proc/sys/kernel/random/boot_id; cut -d" " -f22 /proc/1/stat'
 }}
 before=$(life 15)
+{leave}
 mkdir -p {folder}
 echo "$before" >{folder}/{node}
 sync {folder}/{node} {folder}
@@ -50,10 +58,26 @@ ordered=$(date +%s.%N)
 echo "$ordered"
 stonith_admin --reboot {node} --timeout {timeout_s} >&2
 if [ "$(life 5 2>/dev/null)" = "$before" ]; then
-    echo "{node} still runs: its fence device has switched another server." \\
-        "Correct its address in the cluster file, and run vmha apply" >&2
+    echo "{node} still runs: {or_failed}its fence device has switched another" \\
+        "server. Correct its address in the cluster file, and run vmha apply" >&2
     exit 1
 fi
+trap - EXIT
+"""
+# Pacemaker counts the wait for a watchdog as a fencing.
+OR_FAILED = "its controller has failed (see vmha check), or "
+# A node that stays on must join again. Its timer is for a partner that was switched off
+# in its place, and ends with the reboot.
+LEAVE = """\
+there() {{
+    timeout "$1" ssh -n -o BatchMode=yes -o ConnectTimeout=15 -l root {node} "$2" >&2
+}}
+trap 'there 20 "systemctl start --no-block pacemaker" || :' EXIT
+there {stops_s} 'systemctl stop pacemaker &&
+    systemd-run --quiet --collect --on-active={again_s} systemctl start pacemaker' || {{
+    echo "{node} is not switched off: its Pacemaker does not stop; see vmha status" >&2
+    exit 1
+}}
 """
 # A fencing that has lasted as long as the wait for the watchdog may be its work.
 IF_QUICK = "[ $(($(date +%s) - ${{ordered%.*}})) -lt {} ] || exit 0\n"
@@ -71,7 +95,7 @@ RECORDS = "grep -h '\"fenced\"' /var/log/vmha/events 2>/dev/null || :"
 
 class Proven(NamedTuple):
     """A node was seen off after ``off_s``, and was back in the cluster ``back_s``
-    after the order.
+    after the proof began.
     """
 
     node: str
@@ -107,22 +131,22 @@ class Proof:
         """Switch a node off and on, and wait until it is back."""
         partner = next(name for name in self._names if name != node)
         self.check_spare(node)
-        waiting = Deadline(BOOT_S)
         tell(f"{partner} switches {node} off")
-        cib, names = (
-            cibs.parse(self._cib),
-            {"node": shlex.quote(node), "folder": FOLDER},
-        )
+        cib = cibs.parse(self._cib)
         has_watchdog = fencing.resets_itself(cib, node)
         wait_s = int(fencing.watchdog_wait_s(cib))
-        confirm = CONFIRM.format(keep=self._keeping(node), **names)
-        script = FENCE.format(timeout_s=FENCES_S, **names)
+        confirm = CONFIRM.format(
+            keep=self._keeping(node), node=shlex.quote(node), folder=FOLDER
+        )
+        script = _order(node, node in cib.remote_hosts, has_watchdog)
         script += (IF_QUICK.format(wait_s) if has_watchdog else "") + confirm
-        ordered = self._nodes.run(partner, script, Deadline(FENCES_S + 4 * SEES_S))
+        limit = Deadline(STOPS_S + FENCES_S + 5 * SEES_S)
+        ordered = self._nodes.run(partner, script, limit)
+        waiting = Deadline(BOOT_S)
         others = [name for name in self._names if name != node]
         records = [self._nodes.run(o, RECORDS, Deadline(SEES_S)) for o in others]
         off_s = seen_off_s(float(ordered), "\n".join(records), node)
-        if has_watchdog and waiting.elapsed_s() >= wait_s - 1:
+        if has_watchdog and limit.elapsed_s() >= wait_s - 1:
             if not off_s:  # the record is of an earlier fencing
                 raise Refused(f"the controller of {node} has failed: see vmha check")
             self._nodes.run(partner, confirm, Deadline(2 * SEES_S))
@@ -133,7 +157,7 @@ class Proof:
                 f"{node} was proven off, but is not back in the cluster after "
                 f"{duration(BOOT_S, exact=True)}: look at its console"
             )
-        return Proven(node, off_s, waiting.elapsed_s())
+        return Proven(node, off_s, limit.elapsed_s())
 
     def _keeping(self, node: str) -> str:
         """Return what records the proven address; Pacemaker may use any of two ways."""
@@ -165,6 +189,19 @@ class Proof:
 
     def _look(self, partner: str) -> Observed:
         return observed.parse(self._nodes.run(partner, SEES, Deadline(SEES_S)))
+
+
+def _order(node: str, is_remote: bool, has_watchdog: bool) -> str:
+    """Return the partner's script, up to where the node is known to have been off."""
+    name = shlex.quote(node)
+    leave = LEAVE.format(node=name, stops_s=STOPS_S, again_s=FENCES_S + round(SEES_S))
+    return FENCE.format(
+        node=name,
+        folder=FOLDER,
+        timeout_s=FENCES_S,
+        leave="" if is_remote else leave,
+        or_failed=OR_FAILED if has_watchdog else "",
+    )
 
 
 def is_member(state: NodeState) -> bool:

@@ -39,6 +39,7 @@ from lab.controllers.ipmi.driver import DRIVER, PYGHMI
 from lab.embedded.cluster import Cluster
 from lab.embedded.plan import BMC_OPERATOR, BMC_PASSWORD
 
+from vmha.heartbeat.records.revisions import PROPERTY
 from vmha.heartbeat.setup.detection import LENGTHEN
 from vmha.heartbeat.setup.machine import PACKAGES, QDEVICE, QNETD
 from vmha.heartbeat.setup.shells import LOCK
@@ -76,6 +77,7 @@ systemctl show -p UnitFileState corosync pacemaker pcsd libvirt-guests
 dpkg --audit
 for part in resources constraints nodes; do cibadmin --query --scope $part; done
 cibadmin --query --scope crm_config | grep -v priority-fencing-delay | sort
+vmha edit --print
 """
 
 
@@ -285,8 +287,11 @@ def complete(nodes: Sequence[Node], desk: Node) -> list[object]:
     assert asked(desk, SETUP)["unproven"] == []
     Cluster(nodes).wait_online()
     measured = r"(?<=tie_break_s: )\d+|,?\s*detection_ms: \d+"
-    file = re.sub(measured, "", typed(desk, "cat vmha.yaml"))
-    return [file, *(typed(node, STATE) for node in nodes), *map(users, nodes)]
+    # A revision has the time of its apply, so its text is compared, not its checksum.
+    dated = f'(?<=name="{PROPERTY}" value=")[0-9a-f]+'
+    texts = [typed(desk, "cat vmha.yaml"), *(typed(node, STATE) for node in nodes)]
+    stable = [re.sub(f"{measured}|{dated}", "", text) for text in texts]
+    return [*stable, *map(users, nodes)]
 
 
 def undo(nodes: Sequence[Node], desk: Node) -> None:

@@ -119,6 +119,39 @@ def test_the_node_itself_must_have_been_off(
     assert (tmp_path / "marked").exists() == is_proven
 
 
+def on_node(tmp_path, fences, stops="true"):
+    """Run the partner's script; return its exit code and what has happened to node2."""
+    cluster = Cluster(map(shown, (ON, OFF, ON)))
+    prove(cluster)
+    tools = f"""
+    timeout() {{
+        case "$*" in
+        *boot_id*) cat life ;;
+        *"systemctl stop pacemaker"*) {stops} && echo leaves >>log ;;
+        *"systemctl start"*) echo joins >>log ;;
+        esac
+    }}
+    stonith_admin() {{ echo fencing >>log; {fences}; }}
+    """
+    (tmp_path / "life").write_text("1")
+    script = tools + cluster.orders[0].replace(FOLDER, ".")
+    done = subprocess.run(["/bin/sh", "-c", script], cwd=tmp_path, check=False)
+    return done.returncode, (tmp_path / "log").read_text().split()
+
+
+def test_the_node_leaves_first_so_that_pacemaker_does_not_fence_it_again(tmp_path):
+    assert on_node(tmp_path, "echo 2 >life") == (0, ["leaves", "fencing"])
+
+
+@pytest.mark.parametrize("fences", ["false", ":"], ids=["fails", "another server"])
+def test_a_node_that_stays_on_joins_again(tmp_path, fences):
+    assert on_node(tmp_path, fences) == (1, ["leaves", "fencing", "joins"])
+
+
+def test_a_node_whose_pacemaker_does_not_stop_is_not_switched_off(tmp_path):
+    assert on_node(tmp_path, "echo 2 >life", stops="false") == (1, ["joins"])
+
+
 @pytest.mark.parametrize(("age_s", "is_proven"), [(0, True), (3600, False)])
 def test_a_reset_by_the_watchdog_does_not_prove_the_controller(
     tmp_path, monkeypatch, age_s, is_proven
