@@ -4,9 +4,11 @@ The cases are those of ``is_ups_critical`` in NUT 2.8.1's clients/upsmon.c.
 """
 
 import os
+from types import SimpleNamespace
 
 import pytest
 from lab.operations.shutdown import _pair
+from lab.waiting import ENDLESS_S
 
 from vmha.heartbeat.cluster import shutdown, transition
 from vmha.heartbeat.nodes.shutdown import hosts, nut, ups
@@ -22,13 +24,19 @@ def cluster(tmp_path, monkeypatch):
     monkeypatch.setattr(nut, "PATHS", [str(tmp_path / "upsmon.conf")])
     monkeypatch.setattr(nut, "LAST", str(tmp_path / "run/answers"))
     monkeypatch.setattr(nut, "_flags", lambda _: pair.status.split())
+    monkeypatch.setattr(nut, "FALSE_FSD_S", ENDLESS_S)
+    monkeypatch.setattr(nut, "FRESH_S", ENDLESS_S)
+    pair.commands = []
+    fake = SimpleNamespace(run=lambda words, _: pair.commands.append(words))
+    monkeypatch.setattr(nut, "process", fake)
     return pair
 
 
 def poll(cluster, *readings):
     for reading in readings:
         cluster.status = reading
-        nut.follow(nut.monitored())
+        supply = nut.follow(nut.monitored())
+    return supply
 
 
 def stops(cluster):
@@ -67,6 +75,45 @@ def test_a_upsd_that_is_back_with_mains_power_stops_nothing(cluster):
 def test_a_power_failure_stops_the_cluster(cluster, readings):
     poll(cluster, *readings)
     assert stops(cluster)
+
+
+@pytest.mark.parametrize("back", ["FSD OL BYPASS", "FSD OL"])
+def test_the_fsd_of_a_primary_with_a_false_alarm_stops_nothing(cluster, back):
+    supply = poll(cluster, "OL BYPASS", SILENT, back, back)
+    assert POLICY.phase(supply, 0) == ""
+    assert not stops(cluster)
+
+
+@pytest.mark.parametrize(
+    ("last", "back"), [("OL BYPASS", "FSD OB"), ("OL", "FSD OL")], ids=["OB", "plain"]
+)
+def test_another_fsd_after_a_silence_stops_the_cluster(cluster, last, back):
+    assert poll(cluster, last, SILENT, back) == shutdown.CRITICAL
+    assert stops(cluster)
+
+
+def test_an_fsd_that_nobody_takes_back_is_obeyed_even_if_upsd_restarts():
+    forced = {"ups": ["FSD", "OL", "BYPASS"]}
+    memory = nut.Memory({"ups": ["OL", "BYPASS"]}, {}).updated({"ups": []}, 0)
+    memory = memory.updated(forced, 1).updated({"ups": []}, 2)
+    assert memory.believed(forced, nut.FALSE_FSD_S - 1) != forced
+    assert memory.believed(forced, nut.FALSE_FSD_S) == forced
+
+
+@pytest.mark.parametrize(
+    ("readings", "restarts"),
+    [
+        (("OL", "OL CAL", "OB CAL", "OL", "OL"), 1),
+        (("OL CAL", SILENT, "OL"), 1),
+        (("OL CAL", SILENT), 0),
+        (("OB CAL", "FSD OB LB"), 0),
+    ],
+)
+def test_upsmon_is_made_to_forget_a_calibration_that_has_ended(
+    cluster, readings, restarts
+):
+    poll(cluster, *readings)
+    assert cluster.commands == [nut.FORGET_CALIBRATION] * restarts
 
 
 def test_the_reading_of_a_service_that_has_ended_excuses_nothing(cluster):

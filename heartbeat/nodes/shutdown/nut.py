@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused, Unreachable
+from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster.shutdown import (
     BATTERY,
@@ -37,8 +37,13 @@ PATHS = ("/etc/nut/upsmon.conf", "/etc/ups/upsmon.conf")  # Debian, RHEL
 ANSWERS_S = 5.0
 TROUBLES = {"BYPASS", "CAL", "OFF", "ALARM", "OVER"}
 LAST = "/run/vmha/ups-answers"
-"""The last flags that each UPS has reported; the service writes it after each poll."""
+"""The ``Memory``; the service writes it after each poll."""
 FRESH_S = 60.0
+FALSE_FSD_S = 40.0
+"""A primary sets FSD up to 20 s before it calls SHUTDOWNCMD, which takes a false one
+back. An FSD that lasts longer is obeyed: that primary will switch the UPS off."""
+# upsmon 2.8.1 never forgets a calibration, and takes each later silence for a failure.
+FORGET_CALIBRATION = ["systemctl", "--no-block", "try-restart", "nut-monitor"]
 Flags = dict[str, list[str]]
 """Those of each UPS; none if it is silent."""
 
@@ -49,6 +54,30 @@ class Monitored(NamedTuple):
     feeds: Mapping[str, int]
     needed: int = 1
     command: str = ""
+
+
+class Memory(NamedTuple):
+    """The last answer of each UPS, and until when (monotonic) its FSD may be false."""
+
+    flags: Flags
+    doubted_until_s: dict[str, float]
+
+    def updated(self, answers: Flags, now_s: float) -> Memory:
+        """Return it after a poll."""
+        flags = {name: answers[name] or self.flags.get(name, []) for name in answers}
+        doubted = dict(self.doubted_until_s)
+        for name, last in flags.items():
+            if not answers[name] and TROUBLES.intersection(last) and "FSD" not in last:
+                doubted[name] = now_s + FALSE_FSD_S
+        return Memory(flags, doubted)
+
+    def believed(self, flags: Flags, now_s: float) -> Flags:
+        """Return the flags without an FSD that a false alarm explains."""
+        kept = dict(flags)
+        for name, until_s in self.doubted_until_s.items():
+            if name in flags and now_s < until_s and "OB" not in flags[name]:
+                kept[name] = [flag for flag in flags[name] if flag != "FSD"]
+        return kept
 
 
 def monitored() -> Monitored:
@@ -84,12 +113,24 @@ def supply(devices: Monitored) -> str:
 
 
 def follow(devices: Monitored) -> str:
-    """Return the ``supply``, and keep the answers for ``is_false_alarm``."""
-    flags = _ask(devices)
+    """Return the ``supply`` on which the service acts, and remember the answers."""
+    flags, before = _ask(devices), _recalled()
+    now_s = time.monotonic()
+    memory = before.updated(flags, now_s)
     with suppress(OSError):  # then each alarm counts as a power failure
         os.makedirs(os.path.dirname(LAST), mode=0o700, exist_ok=True)
-        write_atomically(LAST, json.dumps(_or_last(flags)))
-    return _supply(devices, flags)
+        write_atomically(LAST, json.dumps(memory._asdict()))
+    if _has_calibrated(before.flags, memory.flags):
+        with suppress(AgentError):
+            process.run(FORGET_CALIBRATION, Deadline(ANSWERS_S))
+    return _supply(devices, memory.believed(flags, now_s))
+
+
+def _has_calibrated(before: Flags, now: Flags) -> bool:
+    """With FSD, upsmon may be running SHUTDOWNCMD, which a restart would kill."""
+    if any("FSD" in flags for flags in now.values()):
+        return False
+    return any("CAL" in before.get(name, []) and "CAL" not in now[name] for name in now)
 
 
 def is_false_alarm(devices: Monitored) -> bool:
@@ -99,20 +140,21 @@ def is_false_alarm(devices: Monitored) -> bool:
     before it fell silent, and the service has missed that.
     """
     flags = _ask(devices)
-    known = _or_last(flags)
+    now_s = time.monotonic()
+    memory = _recalled().updated(flags, now_s)
+    known = memory.believed(memory.flags, now_s)
     silent = [name for name in flags if not flags[name]]
     if silent and not any(TROUBLES.intersection(known[name]) for name in silent):
         return False
     return _supply(devices, known) in (MAINS, BYPASS, CHARGING, OFF)
 
 
-def _or_last(flags: Flags) -> Flags:
-    """Give each silent UPS its last flags, if the service has been polling since."""
-    last: Flags = {}
-    with suppress(OSError, ValueError):
+def _recalled() -> Memory:
+    """Return what the service remembers; nothing if it has stopped polling."""
+    with suppress(OSError, ValueError, TypeError):
         if abs(time.time() - os.stat(LAST).st_mtime) < FRESH_S:
-            last = json.loads(Path(LAST).read_bytes())
-    return {name: flags[name] or last.get(name, []) for name in flags}
+            return Memory(**json.loads(Path(LAST).read_bytes()))
+    return Memory({}, {})
 
 
 def _supply(devices: Monitored, flags: Flags) -> str:
