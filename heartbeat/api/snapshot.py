@@ -10,6 +10,7 @@ from functools import cache, partial
 from typing import NamedTuple
 
 from vmha.agents.domainxml.document import Document
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.api.backup.relay import (
     DiskOperation,
@@ -96,7 +97,8 @@ def snapshots(
 
 def _stored(definition: Document, others: OtherDisks) -> list[Snapshot]:
     if folders.is_container(definition):
-        return container.snapshots(folders.chosen(definition, others())[0])
+        own, _ = folders.chosen(definition, others())
+        return container.snapshots(own, declared_uuid(definition))
     return stored.snapshots(disks.chosen(definition)[0])
 
 
@@ -219,7 +221,10 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
         if folders.is_container(definition):
             taken, is_held = self._others(), downtime.is_held()
             own, left_out = folders.chosen(definition, taken)
-            self._reverting = container.Reverting(own, taken, stopped, is_held, say)
+            uuid = declared_uuid(definition)
+            self._reverting = container.Reverting(
+                own, uuid, taken, stopped, is_held, say
+            )
             if left_out and (self._is_reviewed or not route.node):
                 context.notice(f"warning: not reverted: {', '.join(left_out)}")
         else:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -237,6 +238,27 @@ def test_snapshots_expire_and_are_deleted(box: Box) -> None:
     (left,) = box.ask("snapshot list")["guests"][box.name]
     assert (left["name"], left["missing"]) == ("kept", [])
     box.ask("snapshot delete", "kept")
+    assert box.is_tidy()
+
+
+def test_a_new_container_in_the_same_folders_inherits_no_snapshot(box: Box) -> None:
+    box.ask("snapshot create", "ended")
+    for place in [*box.home.glob("*.vmha-snapshots/vmha:ended:*")]:
+        fields = place.name.split(":")
+        place.rename(place.with_name(":".join([*fields[:2], "1", *fields[3:]])))
+    kept = sorted(box.home.glob("*.vmha-snapshots/*"))
+    box.act("stop")
+    file = box.host.path(box.config)
+    own = file.read_text()
+    file.write_text(own.replace(box.uuid, str(uuid.uuid4())))
+    box.act("start")
+    vmha(box.host, "snapshot", "expire")
+    assert sorted(box.home.glob("*.vmha-snapshots/*")) == kept
+    box.act("stop")
+    assert "no snapshot" in box.refusal("snapshot revert", "ended", "--yes")
+    file.write_text(own)
+    box.act("start")
+    vmha(box.host, "snapshot", "expire")
     assert box.is_tidy()
 
 

@@ -2,6 +2,9 @@
 
     FOLDER.vmha-snapshots/TAG/tree
 
+The tag has the container's UUID, so a new container in the same folders inherits none.
+One without a UUID belongs to the container that has the folders.
+
 A snapshot appears and disappears by a rename. A revert first makes new trees, then
 moves all present ones into a snapshot, and only then puts the new ones in place. So
 while the folders do not belong together one is missing, and no node can start the
@@ -31,14 +34,26 @@ from vmha.heartbeat.storage.work import Work
 from vmha.heartbeat.text.times import stamp
 
 SHELF = ".vmha-snapshots"
+UUID_FIELD = "uuid="
 KEPT = "kept"
 """Marks on the first shelf that the open revert has kept all former trees."""
 
 
-def snapshots(folders: Sequence[Folder]) -> list[Snapshot]:
-    """Return the snapshots of a container's folders, the newest first."""
+def snapshots(folders: Sequence[Folder], uuid: str) -> list[Snapshot]:
+    """Return the snapshots of the container with a UUID, the newest first."""
     with _failing("the snapshots cannot be read"):
-        return snapshot.read({folder.target: _tags(folder) for folder in folders})
+        every = snapshot.read({folder.target: _tags(folder) for folder in folders})
+    return [kept for kept in every if _owner(kept) in ("", uuid)]
+
+
+def owned(new: Snapshot, uuid: str) -> Snapshot:
+    """Return a snapshot whose tag has the UUID in a container's definition, if any."""
+    return new._replace(further=(UUID_FIELD + uuid,)) if uuid else new
+
+
+def _owner(kept: Snapshot) -> str:
+    fields = (field for field in kept.further if field.startswith(UUID_FIELD))
+    return next(fields, "").removeprefix(UUID_FIELD)
 
 
 def _tags(folder: Folder) -> dict[str, int]:
@@ -78,12 +93,14 @@ class Reverting:
     def __init__(
         self,
         folders: Sequence[Folder],
+        uuid: str,
         taken: Mapping[str, str],
         stopped: Stopped,
         is_held: bool,
         say: Say,
     ) -> None:
         self._folders = folders
+        self._uuid = uuid
         self._taken = taken
         self._stopped = stopped
         self._is_held = is_held
@@ -132,9 +149,9 @@ class Reverting:
 
     def _kept(self, is_resumed: bool) -> Snapshot:
         """Move the present trees into a snapshot; a killed revert has begun one."""
-        known = snapshots(self._folders)
+        known = snapshots(self._folders, self._uuid)
         now_s = max([time.time(), *(other.made_s + 1 for other in known)])
-        before = snapshot.before_revert(now_s, now_s + KEPT_S)
+        before = owned(snapshot.before_revert(now_s, now_s + KEPT_S), self._uuid)
         rest = before._replace(name=f"interrupted-{stamp(now_s)}")
         if is_resumed:
             begun = (s for s in known if s.name.startswith(snapshot.BEFORE_REVERT))

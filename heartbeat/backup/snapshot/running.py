@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from typing import Any, Callable, NamedTuple
 
 from vmha.agents.domainxml import document
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.hypervisor.connection import connect
@@ -26,7 +27,7 @@ from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import clock, disks
 from vmha.heartbeat.backup.container import folders
 from vmha.heartbeat.backup.create.node import NotHere
-from vmha.heartbeat.backup.definition import OtherDisks, resolved
+from vmha.heartbeat.backup.definition import OtherDisks, definition_of, resolved
 from vmha.heartbeat.backup.freeze import Safeguard, Standstill
 from vmha.heartbeat.backup.snapshot import container, snapshot, stored
 from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
@@ -185,25 +186,34 @@ class RunningContainer:
         self.guest = guest
         self._record = record
         self._definition = document.parse(definition, guest)
+        self._uuid = declared_uuid(self._definition)
         self._others = others
         self._folders, _ = folders.chosen(self._definition, {})
 
     def snapshots(self) -> list[Snapshot]:
         """Return its snapshots, the newest first."""
-        return container.snapshots(self._folders)
+        return container.snapshots(self._folders, self._uuid)
 
     def folder(self) -> str:
         """Return a folder on the storage of its snapshots."""
         return os.path.dirname(self._folders[0].source)
 
     def create(
-        self, name: str, ends_s: float, _: object, __: object, say: Say
+        self,
+        name: str,
+        ends_s: float,
+        parameters: Mapping[str, str],
+        _: object,
+        say: Say,
     ) -> NewSnapshot:
         """Make a snapshot; raises Refused."""
         own, left_out = self.check(name)
         if left_out:
             say(f"warning: the snapshot lacks {', '.join(left_out)}")
         made = Snapshot(name, time.time(), ends_s)
+        # Without a UUID in the definition, libvirt makes another one at each start.
+        if declared_uuid(definition_of(self.guest, parameters)):
+            made = container.owned(made, self._uuid)
         standstill = Standstill(self.guest, self._record)
         container.create(own, made, standstill)
         return NewSnapshot(made, standstill.frozen_s, True)
