@@ -22,6 +22,7 @@ from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.storage.volumes import DATA
 
 CLAIM = Terms(3600.0)
 CONNECTS_S, PAUSE_S = 90.0, 1.0
@@ -114,9 +115,22 @@ class KeepCopy(Operation[Repair, list[Copies]]):
         is_off = is_off and handler.absence(view.cib, peer) is not None
         way = repair.keeping(copies, self.node, is_off)
         question = f"Keep the copy of {self.guest} on {self.node}?"
-        facts = {"guest": self.guest, "node": self.node, "mirrors": [copies.as_json()]}
         self._name = copies.name
+        paths = self._volumes(context) if way.steps else []
+        files = [{"path": path, "node": self.node, "action": "read"} for path in paths]
+        files += [{"path": path, "node": peer, "action": "replaced"} for path in paths]
+        facts = {
+            "guest": self.guest,
+            "node": self.node,
+            "mirrors": [copies.as_json()],
+            "files": files,
+        }
         return Plan(way, question, CLAIM, way.refusals, facts, loses=way.loses)
+
+    def _volumes(self, context: Context) -> list[str]:
+        """Return the logical volumes with the data; both nodes have the same paths."""
+        parts = steps.take(context, self.node, Request(steps.PARTS)).parts
+        return sorted(p.path for p in parts if (p.mirror, p.kind) == (self._name, DATA))
 
     def look_again(self, context: Context, plan: Plan[Repair]) -> Sequence[Refusal]:
         """The consent holds only for the loss that was shown."""

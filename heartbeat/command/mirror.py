@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import consent, terminal
+from vmha.heartbeat.command import consent, disks, terminal
 from vmha.heartbeat.text.sizes import size
 from vmha.heartbeat.text.times import moment
 
@@ -71,6 +71,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
     def show_plan(plan: Plan[object]) -> None:
         if plan.loses and (arguments.force or not plan.refusals):
+            disks.show_files(plan, streams)
             streams.line(plan.loses)
 
     context = terminal.context(arguments, streams, show_plan)

@@ -10,8 +10,12 @@ from lab.operations.guests import Cluster
 from vmha.agents.mirror.state import MirrorState, VolumeState
 from vmha.heartbeat.mirror import steps
 from vmha.heartbeat.storage.side import Side
+from vmha.heartbeat.storage.volumes import DATA, METADATA, LogicalVolume
 
 SIZE = 2**30
+PARTS = tuple(
+    LogicalVolume(kind, 0, name) for name in ("db", "web1") for kind in (DATA, METADATA)
+)
 
 
 def side(connection, disks, role="Secondary", kib=0, **more):
@@ -45,7 +49,7 @@ class Mirrored(Cluster):
     def answer(self, node, request):
         step, sides = request.step, self.sides
         if step in (steps.LOOK, steps.PARTS):
-            return steps.Reply({"web1": sides[node]})
+            return steps.Reply({"web1": sides[node]}, PARTS)
         self.context.effect((node, step))
         if step == steps.DISCARD:
             sides[node] = side("WFConnection", "Outdated/DUnknown")
