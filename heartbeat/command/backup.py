@@ -101,7 +101,10 @@ def add(parser: argparse.ArgumentParser) -> None:
         if name == RESTORE:
             new = "leave the guest alone, and make a new guest with this name"
             action.add_argument("--as", dest="new", metavar="NAME", help=new)
-            forces = "; without --as: give up an interrupted restore, and begin anew"
+            forces = (
+                "; without --as: give up an interrupted restore and begin anew, or "
+                "accept that the disks of another guest are unknown"
+            )
             clone.add_common(action.add_argument_group("with --as"), forces)
         if name in (RESTORE, FETCH):
             foreign = "use a backup of another guest or cluster with this name"

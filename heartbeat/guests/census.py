@@ -64,9 +64,15 @@ def of_each(
 
 
 def take(
-    context: Context, cib: Configuration, nodes: Iterable[str]
+    context: Context,
+    cib: Configuration,
+    nodes: Iterable[str],
+    needs_libvirt: bool = True,
 ) -> list[Definition]:
-    """Return all definitions but those that cannot be read; raises Refused."""
+    """Return all definitions but those that cannot be read; raises Refused.
+
+    Without ``needs_libvirt``, a libvirt that does not answer adds no definition.
+    """
     guests = {name: query(cib, name, False) for name in cib.of_agents(GUEST_AGENTS)}
     configs = {name: given.config for name, given in guests.items() if given.config}
     script = "".join(
@@ -74,7 +80,8 @@ def take(
         for path in configs.values()
     )
     uris = {SYSTEM, *(given.hypervisor or SYSTEM for given in guests.values())}
-    script += "".join(map(virsh.all_definitions, sorted(uris)))
+    for lines in map(virsh.all_definitions, sorted(uris)):
+        script += lines if needs_libvirt else f"(\n{lines}) || :\n"
     definitions, resources = [], dict(enumerate(configs))
     by_domain = [(name, g.domain) for name, g in guests.items() if g.domain]
     for node, said in of_each(

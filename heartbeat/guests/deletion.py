@@ -255,24 +255,7 @@ def _users(
         if config := query(cib, resource, False).config:
             everywhere[config] = resource
     paths = [path for path in plan.everything if os.path.isabs(path)]
-
-    def of_node(node: str) -> dict[str, str]:
-        used = {**needed[node], **everywhere}
-        users = {
-            (file.device, file.inode): used[file.path]
-            for file in node_files.find(context, node, used, follows_links=True)
-        }
-        return {
-            file.path: users[file.device, file.inode]
-            for file in node_files.find(context, node, paths, follows_links=True)
-            if (file.device, file.inode) in users
-        }
-
-    replies = census.of_each(context, nodes, of_node).values()
-    # The node that knows of the use may not see the file itself.
-    by_name = {p: user for used in needed.values() for p, user in used.items()}
-    users = {path: by_name[path] for path in paths if path in by_name}
-    return {**users, **{p: user for reply in replies for p, user in reply.items()}}
+    return usage.users(context, needed, everywhere, paths)
 
 
 def _why_kept(

@@ -1,7 +1,7 @@
 """What each node has at a path: nothing, or a certain file. Functions raise Refused.
 
-Called by ``deletion`` and ``usage``. A path counts as missing only if the node says so:
-a stale handle or a denied access is an error.
+Called by ``deletion``, ``usage`` and ``users``. A path counts as missing only if the
+node says so: a stale handle or a denied access is an error.
 """
 
 from __future__ import annotations
@@ -38,6 +38,19 @@ class NodeFile(NamedTuple):
     def is_regular(self) -> bool:
         """Whether it is a plain file, empty or not."""
         return self.kind.startswith("regular")
+
+    def may_be(self, other: NodeFile) -> bool:
+        """Return whether another path of this node may lead to the same file.
+
+        An NFS export that is mounted twice can have two device numbers.
+        """
+        if self.inode != other.inode:
+            return False
+        is_alike = (self.size_bytes, self.modified_s) == (
+            other.size_bytes,
+            other.modified_s,
+        )
+        return self.device == other.device or is_alike
 
 
 def find(

@@ -1,7 +1,7 @@
 """Which files some guests need, with the backing files of their images.
 
-Called by ``deletion``. Functions raise Refused, also if the answer is unknown: an image
-that no node can read may have any file as its base.
+Called by ``deletion`` and ``users``. Functions raise Refused. An image that no node can
+read may have any file as its base.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import os
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.domainxml import devices, firmware
@@ -43,12 +43,26 @@ class _NodeUsage(NamedTuple):
 
     paths: dict[str, str]
     images: list[tuple[_Image, bool]]
+    unreadable: list[str]
 
 
 def of_guests(
     context: Context, nodes: Sequence[str], guests: Sequence[Definition]
 ) -> dict[str, dict[str, str]]:
-    """Return for each node the paths that its guests need, each with one of them."""
+    """Return the paths of ``survey``; raises Refused if some are unknown."""
+    needed, unknown = survey(context, nodes, guests)
+    if unknown:
+        raise Refused(unknown[0])
+    return needed
+
+
+def survey(
+    context: Context, nodes: Sequence[str], guests: Sequence[Definition]
+) -> tuple[dict[str, dict[str, str]], list[str]]:
+    """Return for each node the paths that its guests need, each with one of them.
+
+    The list has a sentence for each image whose base is unknown.
+    """
     replies = census.of_each(context, nodes, lambda n: _of_node(context, n, guests))
     images = [pair for reply in replies.values() for pair in reply.images]
     known = {
@@ -57,14 +71,45 @@ def of_guests(
         for identity in (image.guest.uuid, image.guest.name)
         if is_known
     }
+    unknown = [
+        f"{node}: {why}" for node, reply in replies.items() for why in reply.unreadable
+    ]
     for image, _ in images:
         if (image.guest.uuid or image.guest.name, image.path) not in known:
-            raise Refused(
+            unknown.append(
                 f"no node can read {image.path}, an image of {_name(image.guest)}, so "
                 "it is unknown which files it is based on: make its storage available, "
                 "start that guest, or correct its definition"
             )
-    return {node: reply.paths for node, reply in replies.items()}
+    return {node: reply.paths for node, reply in replies.items()}, unknown
+
+
+def users(
+    context: Context,
+    needed: Mapping[str, Mapping[str, str]],
+    everywhere: Mapping[str, str],
+    paths: Sequence[str],
+) -> dict[str, str]:
+    """Return those of some paths that are needed, under whatever name, with a user.
+
+    ``needed`` is by node, as from ``survey``; ``everywhere`` adds to it on each node.
+    """
+
+    def of_node(node: str) -> dict[str, str]:
+        used = {**needed[node], **everywhere}
+        theirs = node_files.find(context, node, used, follows_links=True)
+        return {
+            file.path: used[other.path]
+            for file in node_files.find(context, node, paths, follows_links=True)
+            for other in theirs
+            if file.may_be(other)
+        }
+
+    replies = census.of_each(context, needed, of_node).values()
+    # The node that knows of the use may not see the file itself.
+    by_name = {p: user for used in needed.values() for p, user in used.items()}
+    named = {path: by_name[path] for path in paths if path in by_name}
+    return {**named, **{p: user for reply in replies for p, user in reply.items()}}
 
 
 def of_replicas(context: Context, guest: str) -> dict[str, str]:
@@ -99,14 +144,24 @@ def _of_node(context: Context, node: str, guests: Sequence[Definition]) -> _Node
                 images.append(_Image(guest, path, image_format, _has_whole_chain(disk)))
         paths.update(dict.fromkeys(filter(os.path.isabs, named), _name(guest)))
     chains = _chains(context, node, images)
+    unreadable = []
     for image, chain in zip(images, chains):
-        paths.update(dict.fromkeys(_parts(chain), _name(image.guest)))
+        if chain.startswith("!"):
+            unreadable.append(
+                f"{image.path}, an image of {_name(image.guest)}, cannot be read, so "
+                f"its base is unknown ({' '.join(chain[1:].split())})"
+            )
+        else:
+            paths.update(dict.fromkeys(_parts(chain), _name(image.guest)))
     known = [(i, i.is_declared or bool(chain)) for i, chain in zip(images, chains)]
-    return _NodeUsage(paths, known)
+    return _NodeUsage(paths, known, unreadable)
 
 
 def _chains(context: Context, node: str, images: Sequence[_Image]) -> list[str]:
-    """Return qemu-img's answer for each image, "" if the node does not see it."""
+    """Return qemu-img's answer for each image, "" if the node does not see it.
+
+    An error begins with "!".
+    """
     answers = {}
     for image_format in {image.format for image in images}:
         of_format = {i.path for i in images if i.format == image_format}
@@ -114,14 +169,7 @@ def _chains(context: Context, node: str, images: Sequence[_Image]) -> list[str]:
         command = _CHAIN.format(shlex.quote(image_format))
         for path, answer in zip(paths, node_files.each(context, node, command, paths)):
             answers[path, image_format] = answer
-    chains = [answers.get((image.path, image.format), "") for image in images]
-    for image, chain in zip(images, chains):
-        if chain.startswith("!"):
-            raise Refused(
-                f"{image.path}, an image of {_name(image.guest)}, cannot be read, so "
-                f"its base is unknown ({' '.join(chain[1:].split())})"
-            )
-    return chains
+    return [answers.get((image.path, image.format), "") for image in images]
 
 
 def _has_whole_chain(disk: Document) -> bool:

@@ -79,6 +79,13 @@ def test_a_lost_mirror_is_made_again_and_older_backups_still_fit(site):
     assert (site.volumes(NEW), site.volumes()) == (site.then, site.now)
 
 
+def test_a_lost_mirror_is_made_again_though_its_numbers_are_another_guests(site):
+    site.config.with_name("db2.xml").write_text(site.config.read_text())
+    site.change(minor={}, kept=[], node="", failed=True, others=["db2"])
+    done(site, *RESTORE)
+    assert (site.volumes(NEW), site.volumes()) == (site.then, site.now)
+
+
 def test_a_clone_gets_its_own_mirror_and_a_failed_one_leaves_none(site):
     def without_pacemaker():
         clone.Clone.accepts_saved = True

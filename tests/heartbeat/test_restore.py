@@ -332,6 +332,8 @@ def test_a_path_of_the_copy_that_is_another_guests_by_now_is_not_written(nodes):
     shutil.copy(nodes.config, nodes.config.with_name("db2.xml"))
     nodes.change(others=["db2"])
     lose(nodes, nodes.config)
+    assert "db2 uses" in refused(nodes, *RESTORE, "--foreign")
+    lose(nodes, *nodes.images.values())
     assert "is a disk of db2" in refused(nodes, *RESTORE, "--foreign")
 
 

@@ -6,10 +6,11 @@ command, and undone by ``revert``.
 
 from __future__ import annotations
 
+import os
 import time
 from abc import abstractmethod
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple
 
@@ -23,12 +24,16 @@ from vmha.heartbeat.api.backup.relay import (
 )
 from vmha.heartbeat.backup.definition import disks_of_others
 from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.backup.mirror import DEVICES
 from vmha.heartbeat.backup.restore import hosts, losses
 from vmha.heartbeat.backup.restore.losses import Losses
 from vmha.heartbeat.backup.restore.mirrored import MirroredRestoring
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.restoring import Restoring
 from vmha.heartbeat.backup.store import whose
+from vmha.heartbeat.cluster import connections
+from vmha.heartbeat.guests import users
+from vmha.heartbeat.guests.users import GuestFiles
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.operation.refusal import Refusal
@@ -57,7 +62,10 @@ def restore(
     consent: Consent,
     wants_json: bool = False,
 ) -> DiskOutcome[RestoreResult]:
-    """Give a guest the disks of a backup; --force gives up an interrupted restore."""
+    """Give a guest the disks of a backup.
+
+    --force gives up an interrupted restore, and accepts unknown users of the disks.
+    """
     return Restore(guest, consent, wants_json, wanted).run(context)
 
 
@@ -82,6 +90,8 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         self._store = selection.named_stores(context, [guest])[guest]
         others = partial(disks_of_others, selection.configuration(context), guest)
         downtime, nodes = Downtime(context, guest), hosts.of_cluster(context)
+        self._online = nodes.online
+        self._files = GuestFiles(guest, "", ())
         kind = MirroredRestoring if self._store.parameters.get(PARAMETER) else Restoring
         self._machine = kind(self._store, downtime, nodes, others, context.progress)
         return Route(other_node(context, guest), [*self.name.split(), guest, "--yes"])
@@ -91,6 +101,31 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         if route.node and not self._is_reviewed:
             return ""
         return route.node or context.nodes.own
+
+    def _in_use(self, context: Context, override: str = "") -> list[Refusal]:
+        """Object to each other user; ``override`` accepts only the unknown ones."""
+        cib = selection.configuration(context)
+        asked = {*self._online} & {*connections.hosts(cib)} | {context.nodes.own}
+        files = self._files
+        if self._store.parameters.get(PARAMETER):
+            # Only volumes of its own mirror are written. If that is lost, it gets new
+            # ones, and the old numbers may be another guest's.
+            disks = [path for path in files.disks if not path.startswith(DEVICES)]
+            files = files._replace(disks=disks)
+        by_path, unknown = users.of_files(context, cib, sorted(asked), files)
+        refusals = []
+        for path, user in by_path.items():
+            text = (
+                f"{user} uses {path} too, or builds on it: correct that guest's "
+                "definition, or remove it first"
+            )
+            refusals.append(Refusal("in-use", text, facts={"path": path}))
+        if unknown:
+            text = f"another guest may use the disks of {self.guest}, because {unknown}"
+            if override:
+                text += f"; {override} accepts that"
+            refusals.append(Refusal("unknown-users", text, override))
+        return refusals
 
     def _timed(
         self, action: Callable[[], tuple[str, ...]], copy: str | None = None
@@ -118,19 +153,30 @@ class _Ending(_RestoreOperation):
         if lost.of_snapshots:
             sentence = f"That deletes {lost.of_snapshots}."
             question, loses = f"{sentence}\n{question}", f"{loses} {sentence}"
-        return self._planned(route, question, loses, **lost.as_json())
+        uuid = self._store.owner.uuid or self._shown.uuid or ""
+        disks, firmware = self._needed(self._shown)
+        are_folders = any(p.kind is restores.Kind.FOLDER for p in self._shown.parts)
+        self._files = GuestFiles(self.guest, uuid, disks, firmware, are_folders)
+        plan = self._planned(route, question, loses, **lost.as_json())
+        return replace(plan, refusals=self._in_use(context))
+
+    @abstractmethod
+    def _needed(self, restore: restores.Restore) -> tuple[list[str], list[str]]:
+        """Return the disks and the firmware files that no other guest may need."""
 
     @abstractmethod
     def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
         """Return what it takes away."""
 
-    def look_again(self, context: Context, plan: Plan[Route]) -> tuple[()]:
+    def look_again(self, context: Context, plan: Plan[Route]) -> Sequence[Refusal]:
         """Raise Refused if a person has agreed to the end of another restore."""
-        if self._is_reviewed and self._machine.state() != self._shown:
+        if not self._is_reviewed:
+            return ()
+        if self._machine.state() != self._shown:
             raise Refused(
                 f"the restore of {self.guest} has changed meanwhile: try again"
             )
-        return ()
+        return self._in_use(context)
 
 
 class ConfirmRestore(_Ending):
@@ -148,6 +194,16 @@ class ConfirmRestore(_Ending):
         if restore.is_open:
             raise Refused(obstacle(self.guest, restore))
         return losses.of_confirm(context.nodes, node, restore)
+
+    def _needed(self, restore: restores.Restore) -> tuple[list[str], list[str]]:
+        paths = []
+        for part in restore.parts:
+            if part.has_former and part.kind is not restores.Kind.FIRMWARE:
+                paths.append(part.former)
+                # An overlay from before the restore needs the previous content.
+                if os.path.lexists(part.former):
+                    paths.append(part.path)
+        return paths, []
 
     def _work(self, context: Context) -> RestoreResult:
         return self._timed(self._machine.confirm)
@@ -172,6 +228,19 @@ class RevertRestore(_Ending):
     def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
         return losses.of_revert(context.nodes, node, restore)
 
+    def _needed(self, restore: restores.Restore) -> tuple[list[str], list[str]]:
+        if restore.is_open and not restore.may_have_run:
+            return [], []  # only the backup's data goes, and the guest waits for it
+        disks, firmware = [], []
+        for part in restore.parts:
+            if part.step is restores.Step.OLD:
+                continue
+            if part.kind is restores.Kind.FIRMWARE:
+                firmware.append(part.path)
+            else:
+                disks.append(part.path)
+        return disks, firmware
+
     def _work(self, context: Context) -> RestoreResult:
         return self._timed(self._machine.revert)
 
@@ -187,13 +256,8 @@ class Restore(_RestoreOperation):
         """Choose the backup. The other node gets its name, never the time."""
         selection.latest_s(self.wanted.at)
         route, guest = self._open(context), self.guest
-        self._is_forced = "--force" in self.consent.overrides
-        if self._is_forced and not self._machine.is_stuck():
-            raise BadUsage(
-                f"{guest} has no interrupted restore that --force could give up; for a "
-                "new guest add --as NAME",
-                "--as",
-            )
+        has_force = "--force" in self.consent.overrides
+        self._is_forced = has_force and self._machine.is_stuck()
         before = None if self._is_forced else self._machine.state()
         self._copy: Copy | None = None  # None: the interrupted restore is finished
         self._lost = Losses()
@@ -210,15 +274,40 @@ class Restore(_RestoreOperation):
                 self._lost = losses.of_restore(
                     context.nodes, node, self._store, self._copy
                 )
+                self._files = self._replaced(self._copy)
             self._name, question = self._copy.name, self._question(context, self._copy)
             if self._is_reviewed and not (route.node or self._is_forced):
                 for note in self._machine.plan(self._copy).notes:
                     context.notice(f"warning: {note}")
+        refusals = self._in_use(context, "--force")
+        is_checked = bool(self._node(context, route))
+        if has_force and is_checked and not (self._is_forced or refusals):
+            raise BadUsage(
+                f"{guest} has no interrupted restore that --force could give up; for a "
+                "new guest add --as NAME",
+                "--as",
+            )
         self._warn_of_stop(context, route.node)
-        flags = ["--foreign"] * self.wanted.is_foreign + ["--force"] * self._is_forced
+        flags = ["--foreign"] * self.wanted.is_foreign + ["--force"] * has_force
         route = route._replace(words=[*route.words, "--at", self._name, *flags])
         lost = self._lost.as_json()
-        return self._planned(route, question, self._loses(), copy=self._name, **lost)
+        plan = self._planned(route, question, self._loses(), copy=self._name, **lost)
+        return replace(plan, refusals=refusals)
+
+    def look_again(self, context: Context, plan: Plan[Route]) -> Sequence[Refusal]:
+        """Look for other users again if a person was asked."""
+        return self._in_use(context, "--force") if self._is_reviewed else ()
+
+    def _replaced(self, copy: Copy) -> GuestFiles:
+        uuid = self._store.owner.uuid
+        files = [file for file in self._lost.files if file.action == losses.REPLACED]
+        return GuestFiles(
+            self.guest,
+            copy.uuid if uuid is None else uuid,  # it gets the backup's definition
+            [file.path for file in files if file.node != losses.EVERY_NODE],
+            [file.path for file in files if file.node == losses.EVERY_NODE],
+            copy.is_container,
+        )
 
     def _loses(self) -> str:
         snapshots = self._lost.of_snapshots

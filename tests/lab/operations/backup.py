@@ -5,6 +5,7 @@ of files, are in tests/heartbeat/test_restore_interrupted.py and tests/libvirt.
 """
 
 import hashlib
+import os
 import subprocess
 from contextlib import nullcontext
 from types import SimpleNamespace
@@ -27,6 +28,12 @@ NAME, THEN, NOW = "2026-01-01T000000Z", 1, 2
 XML = """<domain type='qemu'><name>db1</name><uuid>{}</uuid><memory>65536</memory>
 <devices><disk type='file'><driver type='qcow2'/><source file='{}'/><target dev='vda'/>
 </disk></devices></domain>"""
+VIRSH = """#!/bin/sh
+shift 3
+case $1 in
+list) [ ! -d "$DOMAINS" ] || ls "$DOMAINS" ;;
+dumpxml) shift $(($# - 1)); cat "$DOMAINS/$1" ;;
+esac"""
 SNAPSHOT = Snapshot("update", 0.0, 2e9)
 
 
@@ -34,6 +41,7 @@ class Protected(FakeContext):
     """This is n1. The guest db1 runs on ``home``, and has a backup and a snapshot.
 
     ``calls`` are the command lines for other nodes, which give the ``answer``.
+    ``others`` are more guests. A node's libvirt has those in the folder of its name.
     """
 
     def __init__(self, folder, monkeypatch, cluster_name="vmha"):
@@ -43,6 +51,10 @@ class Protected(FakeContext):
         self.folder, self.image = folder, folder / "db1.img"
         self.meta, self.added = {"vmha-backup-folder": str(folder)}, None
         self.home, self.calls, self.answer = "n1", [], Result(0, "", "")
+        self.others = []
+        (folder / "bin").mkdir()
+        (folder / "bin/virsh").write_text(VIRSH)
+        (folder / "bin/virsh").chmod(0o755)
         monkeypatch.setattr(pacemaker, "answer", self._crm_resource)
         monkeypatch.setattr(RecordStore, "read", lambda *_: None)
         monkeypatch.setattr(sysprep, "SYSPREP", "")
@@ -69,7 +81,8 @@ class Protected(FakeContext):
         pair = '<nvpair id="db1-{0}" name="{0}" value="{1}"/>'
         guest = RESOURCE.replace("/srv/guests", str(self.folder))
         meta = "".join(pair.format(*item) for item in self.meta.items())
-        document = probed(live(2, guest.format("db1", meta)))
+        others = "".join(guest.format(name, "") for name in self.others)
+        document = probed(live(2, guest.format("db1", meta) + others))
         for name in document.findall(".//nvpair[@name='cluster-name']"):
             name.set("value", "vmha")
         return document if self.added is None else self.added
@@ -84,10 +97,12 @@ class Protected(FakeContext):
         if words[4] == "--set-parameter":
             self.meta[words[5]] = words[7]
 
-    def _run(self, _node, script, _deadline, stdin=""):
+    def _run(self, node, script, _deadline, stdin=""):
         """All nodes see the same files."""
         words = ["sh", "-c", script]
-        return subprocess.check_output(words, input=stdin, text=True)
+        path = f"{self.folder}/bin:{os.environ['PATH']}"
+        environ = {**os.environ, "PATH": path, "DOMAINS": str(self.folder / node)}
+        return subprocess.check_output(words, input=stdin, text=True, env=environ)
 
     def _call(self, node, words, _deadline, progress):
         self.calls.append((node, " ".join(words)))
