@@ -20,6 +20,7 @@ from vmha.heartbeat.api.diff import Scope
 from vmha.heartbeat.api.registration import SingleChange, has_file
 from vmha.heartbeat.apply import single
 from vmha.heartbeat.apply.proposal import Proposal
+from vmha.heartbeat.backup.store import stores
 from vmha.heartbeat.cluster import connections, lockstep, ownership
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.clusterfile.guesses import Guesser
@@ -33,6 +34,7 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.records.restores import RestoreRecord
 from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED
 from vmha.heartbeat.render.model import ClusterFile
 
@@ -131,6 +133,8 @@ class Delete(Operation[DeletionPlan, str]):
         if not refusals:
             context.progress("asking every node which files the guests use")
             files = deletion.planned(context, view.cib, self.guest)
+            left = _left_by_restore(view.cib, self.guest)
+            files = files._replace(kept={**files.kept, **left})
         change: ChangePlan = removal.plan(context) if removal else Plan(None, "", None)
         facts = {
             **change.facts,
@@ -196,6 +200,25 @@ class Delete(Operation[DeletionPlan, str]):
         if own and not own.is_managed:
             text = f"Pacemaker does not manage {self.guest} now, and would not stop it"
             yield Refusal("unmanaged", text)
+
+
+def _left_by_restore(cib: Configuration, guest: str) -> dict[str, str]:
+    """Return the files of an unconfirmed restore, each with the reason why it stays."""
+    store = stores(cib).get(guest)
+    if store is None:
+        return {}
+    record = RestoreRecord(store.folder, store.cluster)
+    try:
+        restore = record.read()
+    except AgentError as error:
+        return {str(record.folder): f"a restore may have left more files ({error})"}
+    if restore is None:
+        return {}
+    why = (
+        "it is from before a restore; to delete it, first run vmha backup confirm "
+        f"{guest}"
+    )
+    return {part.former: why for part in restore.parts if part.has_former}
 
 
 def _await_probes(context: Context, limits: Limits, guest: str) -> None:

@@ -12,7 +12,8 @@ from lxml import etree
 from vmha.agents.cib.tickets import PROPERTY
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Ownership
-from vmha.heartbeat.records import replicas
+from vmha.heartbeat.guests import node_files
+from vmha.heartbeat.records import replicas, restores
 from vmha.heartbeat.render.marks import EXCHANGE
 
 DELETE = ("remove", "db", "--delete-disks", "--yes")
@@ -278,3 +279,35 @@ def test_an_image_of_a_replica_stays_under_any_name_of_its_guest(site, monkeypat
     (paired.root / replicas.MARK).touch()
     assert [*answer(site, *DELETE)["keeps"]] == [disk]
     assert site.files() == ["db.raw"]
+
+
+def test_the_previous_disk_of_an_unconfirmed_restore_is_named_and_stays(site):
+    adopt(site)
+    meta = etree.SubElement(site.cib.find(".//*[@id='db']"), "meta_attributes", id="b")
+    folder = {"name": "vmha-backup-folder", "value": str(site.folder)}
+    etree.SubElement(meta, "nvpair", folder, id="b-f")
+    disk, former = site.storage / "db.raw", site.storage / "db.raw.vmha-former"
+    former.write_bytes(DISK)
+    part = restores.Part(restores.Kind.IMAGE, str(disk), "", str(former))
+    parts = (part._replace(step=restores.Step.NEW, has_former=True),)
+    (site.folder / "db").mkdir()
+    record = restores.RestoreRecord(site.folder / "db", "vmha")
+    record.write(restores.Restore("copy", restores.Phase.RESTORED, parts))
+    assert [*answer(site, *DELETE)["keeps"]] == [str(former)]
+    assert site.files() == [former.name]
+
+
+def test_a_disk_that_another_guest_has_by_a_second_mount_stays(site, monkeypatch):
+    def mounted_twice(*arguments, **options):
+        return [
+            file._replace(device=file.device + 1) if file.path == str(second) else file
+            for file in find(*arguments, **options)
+        ]
+
+    adopt(site)
+    second = site.folder / "second.raw"
+    os.link(site.storage / "db.raw", second)
+    site.adopt("test", drive(second, "raw"))
+    find = node_files.find
+    monkeypatch.setattr(node_files, "find", mounted_twice)
+    assert [*answer(site, *DELETE)["keeps"]] == [str(site.storage / "db.raw")]
