@@ -23,3 +23,12 @@ def granted(cib: Configuration) -> set[str]:
     """Return the tickets that are granted, also those in standby."""
     states = cib.root.iterfind(STATES)
     return {str(state.get("id")) for state in states if is_true(state.get("granted"))}
+
+
+def renamed(recorded: str) -> str:
+    """Say what is wrong with a resource of another name for a recorded guest."""
+    return (
+        f"it has the UUID of {recorded}, which is replicated, and could run at both "
+        f"sites: name the resource {recorded}; a rename needs vmha site forget "
+        f"{recorded} at both sites first"
+    )

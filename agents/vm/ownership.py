@@ -24,17 +24,17 @@ SITES = "/etc/vmha/sites"
 def require(cib: Configuration, guest: str, uuid: str = "") -> None:
     """Raise Refused for a guest of the other site, or one without its ticket.
 
-    A guest is its UUID, so the record of another name counts if it has this ``uuid``.
+    A guest is its UUID, and a ticket holds only the resource with the record's name. So
+    a resource of another name is refused at the owner too.
     """
     for name, text in cib.options.items():
         owned = name.removeprefix(tickets.PROPERTY)
         if owned == name:
             continue
         if owned == guest:
-            _require_record(cib, owned, text, f"{guest} is not started")
+            _require_record(cib, owned, text)
         elif uuid and uuid in text:  # also in a record that is damaged otherwise
-            refusal = f"{guest} has the UUID of {owned}, and is not started"
-            _require_record(cib, owned, text, refusal)
+            raise Refused(f"{guest} is not started: {tickets.renamed(owned)}")
 
 
 def require_defined(ours: Claims, guest: Identity, uuid: str) -> None:
@@ -49,9 +49,10 @@ def require_defined(ours: Claims, guest: Identity, uuid: str) -> None:
         require(cib, ours.resource, uuid)
 
 
-def _require_record(cib: Configuration, owned: str, text: str, refusal: str) -> None:
+def _require_record(cib: Configuration, owned: str, text: str) -> None:
     from vmha.agents.protocol.formats import KEY, Format
 
+    refusal = f"{owned} is not started"
     form, where = Format("ownership"), f"the property {tickets.PROPERTY}{owned}"
     record = form.parse(text, where)
     if not isinstance(record, dict) or not (record.get("site") and record.get("peer")):

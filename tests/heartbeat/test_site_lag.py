@@ -17,7 +17,7 @@ from vmha.agents.cib import Configuration, parse
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.api import metrics as timer
-from vmha.heartbeat.backup.replica import line, survey
+from vmha.heartbeat.backup.replica import identities, line, survey
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
@@ -162,6 +162,18 @@ def test_the_second_site_judges_its_replicas_alone(south, fault, states):
     code, out, _ = context.vmha("site", "status", "--json")
     assert [lag["state"] for lag in json.loads(out)["replicas"]] == states
     assert code == (states != [lags.CURRENT])
+
+
+def test_a_single_server_asks_its_own_libvirt_for_a_clash(south, monkeypatch):
+    arrive(south.place)
+    for script, is_clash in (
+        (f"echo {UUID} other", True),
+        ("false", True),  # the last answer holds
+        ("true", False),
+    ):
+        monkeypatch.setattr(identities, "listing", lambda script=script: script)
+        problem = survey.inventory(south.south).replicas[GUEST].problem
+        assert ("libvirt's guest other" in problem) == is_clash
 
 
 def test_the_replicas_are_shown_while_pacemaker_is_down(south):

@@ -180,11 +180,13 @@ def test_the_agent_on_a_remote_host_knows_a_guest_by_its_uuid(configured):
         environ = configured.context.environ
         return run(["cibadmin", "-Q", *words], 60, environ=environ).stdout
 
-    agent.require(excerpt.read(query, "web1", "web1"), "web1", UUID)
+    agent.require(excerpt.read(query, "db1", "db1"), "db1", UUID)
+    with pytest.raises(Refused, match="vmha site forget db1"):
+        agent.require(excerpt.read(query, "web1", "web1"), "web1", UUID)
     configured.owners.give_up("db1")
     cib = excerpt.read(query, "web1", "web1")
     agent.require(cib, "web1", UUID.replace("1", "9"))
-    with pytest.raises(Refused, match="web1 has the UUID of db1"):
+    with pytest.raises(Refused, match="vmha site forget db1"):
         agent.require(cib, "web1", UUID)
 
 

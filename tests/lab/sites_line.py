@@ -1,12 +1,13 @@
 """Two paired single servers in one folder, whose line leads to a real receiver.
 
-Only ssh is left out. The merge follows a commit in the background, as it really does.
+Only ssh and libvirt's list of guests are left out. The merge follows a commit in the
+background, as it really does.
 """
 
 import sys
 from pathlib import Path
 
-from vmha.heartbeat.backup.replica import line
+from vmha.heartbeat.backup.replica import identities, line
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing
 
@@ -17,6 +18,8 @@ if os.fork():  # as under sshd, it outlives the sender's ssh
     os._exit(0)
 os.environ["VMHA_SITES"] = {sites!r}
 from vmha.heartbeat.api.site.receive import Context, receive
+from vmha.heartbeat.backup.replica import identities
+identities.listing = lambda: "true"
 {prelude}
 receive(Context(os.environ), {site!r})
 """
@@ -32,6 +35,7 @@ class TwoSites:
         self.prelude = ""
         monkeypatch.setenv("VMHA_SITES", str(folder / "sites"))
         monkeypatch.setattr(line, "words", self.words)
+        monkeypatch.setattr(identities, "listing", lambda: "true")
         self.north = _paired("south", "north", folder)
         self.south = _paired("north", "south", folder)
 

@@ -9,7 +9,7 @@ from vmha.heartbeat.cluster.ownership import Holding, Ownership
 
 
 @pytest.mark.parametrize("is_defined", [False, True])
-def test_a_renamed_resource_starts_only_at_the_site_that_owns_its_uuid(
+def test_a_renamed_resource_starts_at_no_site_while_its_uuid_is_recorded(
     alpha, agent, fresh, tmp_path, is_defined
 ):
     guest, cib = fresh(), tmp_path / "cib.xml"
@@ -20,14 +20,15 @@ def test_a_renamed_resource_starts_only_at_the_site_that_owns_its_uuid(
         resource = resource.but(config=None, domain=guest.name)
 
     def start_if_owned_by(site):
-        record = Ownership(site, 2, "south", uuid=guest.uuid)
-        holdings = {"former-name": Holding(record, record.is_ours)}
+        record = site and Ownership(site, 2, "south", uuid=guest.uuid)
+        holdings = {"former-name": Holding(record, site == "north")}
         changed = ownership.changed(etree.fromstring(cib.read_bytes()), holdings)
         cib.write_bytes(etree.tostring(changed))
         return resource.call(alpha, "start")
 
-    refused = start_if_owned_by("south")
-    assert (refused.code, alpha.emulators(guest.uuid)) == (1, [])
-    assert "the UUID of former-name" in refused.reason
-    assert start_if_owned_by("north").code == 0
+    for site in ("south", "north"):
+        refused = start_if_owned_by(site)
+        assert (refused.code, alpha.emulators(guest.uuid)) == (1, [])
+        assert "the UUID of former-name" in refused.reason
+    assert start_if_owned_by(None).code == 0
     assert resource.call(alpha, "stop").code == 0

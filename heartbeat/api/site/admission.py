@@ -17,7 +17,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.add import SSH
 from vmha.heartbeat.api.lifecycle import FORCE, FORECAST_S, why_down
 from vmha.heartbeat.apply import host_groups, single
-from vmha.heartbeat.backup.replica import arrival
+from vmha.heartbeat.backup.replica import arrival, identities
 from vmha.heartbeat.backup.replica.arrival import Arrival
 from vmha.heartbeat.backup.replica.entry import Entry
 from vmha.heartbeat.backup.replica.takeover import Proof
@@ -204,8 +204,7 @@ def _added(
     live: etree._Element, paired: Pairing, incoming: Incoming, planned: Arrival
 ) -> etree._Element:
     name, entry, cib = incoming.guest, incoming.entry, Configuration(live)
-    if name in cib.hosts or live.xpath("configuration//*[@id=$name]", name=name):
-        raise Refused("this cluster uses that name already")
+    identities.require_free_id(name, identities.used_ids(cib))
     sent, config = entry.guest(name), planned.parameters["config"]
     guest = replace(
         sent,

@@ -19,7 +19,14 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.site import admission
 from vmha.heartbeat.api.site.admission import Incoming
-from vmha.heartbeat.backup.replica import arrival, departure, entry, store, takeover
+from vmha.heartbeat.backup.replica import (
+    arrival,
+    departure,
+    entry,
+    identities,
+    store,
+    takeover,
+)
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.guests import lifecycle
@@ -192,7 +199,7 @@ class SiteFailover(Operation[FailoverPlan, Report]):
             raise Refused(
                 f"site {paired.site} has sent no replica: see vmha site status"
             )
-        identities = arrival.identities(cib, hosts)
+        residents = identities.asked(cib, hosts)
         for incoming in guests:
             guest, incoming.delay_s = incoming.guest, order[incoming.guest]
             incoming.is_ours = guest in records and records[guest].is_ours
@@ -201,7 +208,7 @@ class SiteFailover(Operation[FailoverPlan, Report]):
                     context.progress(f"checking the replica of {guest}")
                     replica = _bootable(paired, cib, guest, stored)
                     planned = _look(paired, cib, incoming, replica)
-                    arrival.reserve(planned, identities)
+                    arrival.reserve(planned, residents)
                     admission.ask_hosts(context, hosts, incoming, planned.xml)
             except AgentError as error:
                 incoming.refuse("replica", error)
@@ -288,14 +295,15 @@ def _bootable(
     paired: Pairing, cib: Configuration, guest: str, stored: Mapping[str, Replica]
 ) -> Replica:
     record = ownership.of(cib, guest)
-    if guest in cib.primitives and not record:
-        raise Refused("this site has another guest of that name")
     has_run = record and record.has_unsent  # since any record of its images
     if has_run and (own := departure.own_definition(paired, cib, guest)):
-        return departure.as_replica(paired, guest, own, None)
-    if guest not in stored:
+        replica = departure.as_replica(paired, guest, own, None)
+    elif guest in stored:
+        replica = stored[guest]
+    else:
         raise Refused("it has no readable replica here")
-    return stored[guest]
+    identities.require_recorded(cib, replica)
+    return replica
 
 
 def _look(
@@ -326,7 +334,7 @@ def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
         store.adopt(place, replica)
     planned = _look(paired, cib, incoming, store.promote(place, context.progress))
     if planned.xml != shown.xml:
-        arrival.reserve(planned, arrival.identities(cib, hosts))
+        arrival.reserve(planned, identities.asked(cib, hosts))
     incoming.warnings += arrival.install(place, planned, hosts)
     if not paired.is_single:
         departure.release(context, paired, guest)

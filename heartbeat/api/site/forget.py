@@ -17,7 +17,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.definition import disks_of_others
-from vmha.heartbeat.backup.replica import pairing, store, takeover
+from vmha.heartbeat.backup.replica import identities, pairing, store, takeover
 from vmha.heartbeat.backup.replica.keys import Keys
 from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.operation import runner
@@ -234,3 +234,4 @@ class ForgetSite(Forgetting):
         with store.refusing(paired.root):
             (paired.root / replicas.MARK).unlink(missing_ok=True)
         shutil.rmtree(paired.root / pairing.NODES, ignore_errors=True)
+        shutil.rmtree(paired.root / identities.LISTS, ignore_errors=True)

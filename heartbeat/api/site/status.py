@@ -44,7 +44,7 @@ def status(context: Context, guests: Sequence[str] = ()) -> SiteStatus:
             raise
         cib = Configuration(etree.fromstring(survey.NO_CIB))
         problems.append(f"Only the replicas that are here can be shown: {error}")
-    notes = survey.look(cib)
+    notes = survey.ask(cib)
     every = lags.of(cib, notes)
     known = [lag.guest for lag in every]
     if strange := [guest for guest in guests if guest not in known]:

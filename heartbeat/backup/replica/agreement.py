@@ -5,7 +5,8 @@ Three invariants, which tests/lab/ownership/sites.pml checks:
 - A site gets a ticket only after the peer has answered that it neither owns, claims nor
   runs the guest, or after proof or a person's word that the peer is off. No answer
   makes a site the owner: only ``taken`` does.
-- A site yields only to an ownership that descends from its own.
+- A site yields only to an ownership that descends from its own. It must also be of the
+  same UUID, which the model leaves out.
 - A site keeps its lease while the peer may rely on it.
 """
 
@@ -34,7 +35,7 @@ def agreed(
 ) -> Holding:
     """Return a holding after the peer's answer.
 
-    ``is_active``: it may run there. ``is_unproven``: only because a host is not known.
+    ``is_active``: it may run there. ``is_unproven``: it is not seen running.
     """
     ours = held.record
     runs_there = is_active and not is_unproven
@@ -43,6 +44,8 @@ def agreed(
     if theirs is None:  # it may have taken the guest, and forgotten that
         return held._replace(record=ours._replace(is_contested=False))
     if theirs.is_ours:
+        if ours.uuid and theirs.uuid and ours.uuid != theirs.uuid:  # two guests
+            return held._replace(record=ours._replace(is_contested=True))
         if descends(theirs, ours):
             lost = Ownership(ours.peer, 0, ours.peer, has_unsent=True, uuid=ours.uuid)
             return Holding(_following(lost, theirs))

@@ -12,17 +12,24 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.cib import GUEST_AGENTS, Configuration
+from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import disks, mirror
 from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.backup.replica import definition, paths, store, variables
+from vmha.heartbeat.backup.replica import (
+    definition,
+    identities,
+    paths,
+    store,
+    variables,
+)
+from vmha.heartbeat.backup.replica.identities import Identity
 from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
 from vmha.heartbeat.backup.restore.hosts import Hosts, of_cluster
 from vmha.heartbeat.cluster.remote import Nodes
@@ -145,34 +152,11 @@ def _firmware(
         yield path, file
 
 
-def identities(cib: Configuration, hosts: Hosts) -> list[tuple[str, str, str]]:
-    """Return resource, name and UUID of this site's guests.
-
-    The resource is "" for what only libvirt knows.
-    """
-    known = []
-    for guest in cib.of_agents(GUEST_AGENTS):
-        with suppress(AgentError):  # it cannot start either
-            own = definition_of(guest, cib.parameters(guest) or {})
-            known.append((guest, own.child("name"), declared_uuid(own)))
-    managed = {uuid for _, _, uuid in known}
-    script = f"set -e\n{virsh.persistent(SYSTEM)}\n{virsh.active(SYSTEM)}"
-    for listed in hosts.ask(script).values():
-        known += [
-            ("", *row) for row in virsh.uuids(listed).items() if row[1] not in managed
-        ]
-    return known
-
-
-def reserve(arrival: Arrival, known: list[tuple[str, str, str]]) -> None:
-    """Add a guest to ``identities``; with another's UUID it would get its TPM state."""
+def reserve(arrival: Arrival, known: list[Identity]) -> None:
+    """Add a guest to those of this site; raises Refused if it clashes with one."""
     guest, uuid = arrival.replica.guest, arrival.replica.uuid
     name = document.parse(arrival.xml, guest).child("name")
-    for other, its_name, its_uuid in known:
-        if other != guest and (name == its_name or uuid == its_uuid):
-            whose = other or f"libvirt's guest {its_name}"
-            raise Refused(f"{whose} has the same name or UUID at this site")
-    known.append((guest, name, uuid))
+    identities.reserve(Identity(guest, name, uuid), known)
 
 
 def install(place: Path, arrival: Arrival, hosts: Hosts) -> list[str]:

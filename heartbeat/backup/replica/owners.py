@@ -16,13 +16,15 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.cib import Configuration, is_false, stopped, tickets
+from vmha.agents.cib.constraints import last_result
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import process
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.backup.replica import agreement
+from vmha.heartbeat.backup.replica import agreement, identities
 from vmha.heartbeat.cluster import answers, locks, ownership, transition
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, Standing
@@ -34,7 +36,9 @@ from vmha.heartbeat.text.record import Record
 FILE = "owners.json"
 NAME = re.compile(r"[^\W\d][\w.-]{0,200}")
 RUNNING = frozenset({stopped.ACTIVE, stopped.BUSY})
-"""The reasons for which a guest is seen on a host; with others, the host is unknown."""
+"""The reasons that come from a guest's operations; with others, the host is unknown."""
+DEFINITIONS_S = 10.0
+_RUNS = ("0", "8", "190", "191")  # OCF: running, promoted, and each of them degraded
 
 
 class ServerOwners(NamedTuple):
@@ -76,13 +80,22 @@ class Owners:
             return Standing(records, tuple(self.domains()), (self._site,))
         self._quorate(cib)
         granted, active, unproven = tickets.granted(cib), [], {}
+        # A resource of another name has no ticket, so it outlasts the loss of one.
+        leaving = {
+            guest: record
+            for guest, record in records.items()
+            if not record.is_ours and (record.is_unilateral or record.has_unsent)
+        }
+        twins = _twins(cib, leaving, self._context.deadline(DEFINITIONS_S))
         for guest in records:
             if tickets.TICKET + guest in granted:
                 active.append(guest)
-            elif reasons := {*stopped.unproven_hosts(cib, guest).values()}:
+                continue
+            names = [guest, *twins.get(guest, ())]
+            if doubtful := [n for n in names if stopped.unproven_hosts(cib, n)]:
                 active.append(guest)
-                if not reasons & RUNNING:
-                    unproven[guest] = stopped.why_unproven(cib, guest)
+                if not _is_seen_running(cib, guest):
+                    unproven[guest] = stopped.why_unproven(cib, doubtful[0])
         return Standing(records, tuple(active), tuple(sorted(cib.hosts)), unproven)
 
     def domains(self) -> dict[str, str]:
@@ -104,7 +117,12 @@ class Owners:
     def sending(self, guest: str) -> int:
         """Return the epoch for a cycle. The first one makes this site the owner."""
         first = Ownership(self._site, 1, self._peer)
-        uuid = self._uuid(self.cib(), guest)
+        cib = self.cib()
+        uuid = self.uuid(cib, guest)
+        for other in ownership.guests(cib):  # with two records, neither would start
+            known = ownership.readable(cib, other)
+            if uuid and known and known.uuid == uuid and other != guest:
+                raise Refused(f"{guest} is not sent: {tickets.renamed(other)}")
 
         def owned(_: str, held: Holding) -> Holding:
             record = held.record or first
@@ -122,7 +140,7 @@ class Owners:
         """Return the CIB, after the records of an older vmha have got their UUIDs."""
         cib = self.cib()
         lacking = [guest for guest, record in self.all(cib).items() if not record.uuid]
-        uuids = {guest: uuid for guest in lacking if (uuid := self._uuid(cib, guest))}
+        uuids = {guest: uuid for guest in lacking if (uuid := self.uuid(cib, guest))}
 
         def completed(guest: str, held: Holding) -> Holding:
             if held.record is None or held.record.uuid:
@@ -131,7 +149,17 @@ class Owners:
 
         return self.change(uuids, completed) if uuids else cib
 
-    def _uuid(self, cib: Configuration, guest: str) -> str:
+    def note_uuids(self, uuids: Mapping[str, str]) -> None:
+        """Record who these guests of this site are now."""
+
+        def noted(guest: str, held: Holding) -> Holding:
+            if held.record is None or not held.record.is_ours:
+                return held
+            return held._replace(record=held.record._replace(uuid=uuids[guest]))
+
+        self.change(uuids, noted)
+
+    def uuid(self, cib: Configuration, guest: str) -> str:
         """Return the UUID of a guest's resource, "" if this node cannot read it."""
         with suppress(AgentError):
             if parameters := cib.parameters(guest):
@@ -181,10 +209,9 @@ class Owners:
 
     def release(self, guest: str) -> None:
         """Drop a guest's record and ticket, unless it could then start here."""
-        is_resource = guest in self.cib().primitives
 
         def dropped(_: str, held: Holding) -> Holding:
-            if is_resource and (why := self.against_release(guest)):
+            if why := self.against_release(guest):
                 raise Refused(why)
             return Holding()
 
@@ -194,9 +221,17 @@ class Owners:
         """Say why a guest's record must stay; else ""."""
         cib = self.cib()
         why = ownership.problem(cib, guest, False) or ownership.why_held(cib, guest)
-        if not why or guest not in cib.primitives:
+        if not why:
             return ""
-        return f"{guest} would be free to start here, but {why}"
+        if guest in cib.primitives:
+            return f"{guest} would be free to start here, but {why}"
+        if twins := _twins(cib, self.all(cib)).get(guest):
+            return (
+                f"{twins[0]} has the UUID of {guest}, and would be free to start here "
+                f"although site {self._peer} may run it: remove that resource first, "
+                f"or name it {guest}"
+            )
+        return ""
 
     def note_hosts(self, hosts: tuple[str, ...]) -> None:
         """Remember the peer's hosts: proof by controllers must cover them all."""
@@ -291,6 +326,30 @@ class Owners:
         except OSError as error:
             raise Refused(f"{path} cannot be written: {error.strerror}") from error
         return after
+
+
+def _twins(
+    cib: Configuration, records: Mapping[str, Ownership], limit: Deadline | None = None
+) -> dict[str, list[str]]:
+    """Return for each guest the resources of other names that have its UUID."""
+    uuids = {guest: record.uuid for guest, record in records.items() if record.uuid}
+    known = identities.of_resources(cib, limit) if uuids else []
+    return {
+        guest: [i.resource for i in known if i.uuid == uuid and i.resource != guest]
+        for guest, uuid in uuids.items()
+    }
+
+
+def _is_seen_running(cib: Configuration, guest: str) -> bool:
+    """A failed probe or start, and the stop that follows it, show no running guest."""
+    for host, reason in stopped.unproven_hosts(cib, guest).items():
+        if reason in RUNNING and (result := last_result(cib, guest, host)):
+            operation, code = result
+            if operation == "stop" and code != "0":
+                return True
+            if operation != "stop" and code in _RUNS:
+                return True
+    return False
 
 
 def lacks_quorum(cib: Configuration) -> bool:

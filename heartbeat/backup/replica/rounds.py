@@ -60,6 +60,8 @@ def agree(context: Context, paired: Pairing) -> None:
     standing = takeover.ask(paired, cib)
     sent = {g for g, how in replica.replicated(cib).items() if how.site == paired.site}
     new = _newcomers(cib, paired, standing, sent)
+    if anew := _created_anew(owners, cib, standing):
+        owners.note_uuids(anew)  # the next round decides on these
 
     def decided(guest: str, held: Holding) -> Holding:
         if held.record != before.get(guest):  # the answer is older than that change
@@ -93,6 +95,20 @@ def agree(context: Context, paired: Pairing) -> None:
     _return_lease(context, paired, after, owners.all(after).values())
     if has_booth and not has_lease:
         booth.call(context, "grant", paired.own)
+
+
+def _created_anew(
+    owners: Owners, cib: Configuration, standing: Standing
+) -> dict[str, str]:
+    """Return the UUIDs that no cycle has recorded, of guests that both sites own."""
+    uuids = {}
+    for guest, ours in owners.all(cib).items():
+        theirs = standing.guests.get(guest)
+        if ours.is_ours and theirs and theirs.is_ours:
+            uuid = owners.uuid(cib, guest)
+            if uuid not in ("", ours.uuid):
+                uuids[guest] = uuid
+    return uuids
 
 
 def _newcomers(

@@ -1,7 +1,7 @@
 """Reads the folders of replicas at both sites, and writes this node's notes on them.
 
 Called each minute by vmha-ledger.timer, and by ``vmha site status``. The receiver
-answers with ``inventory``. It changes nothing in a folder, and nothing in the CIB.
+answers with ``inventory``. It changes no replica, and nothing in the CIB.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from pathlib import Path
+from typing import NamedTuple
 
 from lxml import etree
 
@@ -25,7 +26,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.backup.replica import arrival, entry, store
+from vmha.heartbeat.backup.replica import arrival, entry, identities, store
 from vmha.heartbeat.backup.replica.line import Line
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.parallel import together
@@ -36,11 +37,37 @@ from vmha.heartbeat.render import replica as settings
 from vmha.heartbeat.render.model import OtherSite
 
 FOLDER_S, PATIENCE_S, ALL_S = 10.0, 12.0, 45.0
+IDENTITIES_S = 3.0
 NO_CIB = "<cib><configuration/></cib>"
 FUTURE = "its time is in the future: check the clocks of the site that keeps it"
 
 
+class _Site(NamedTuple):
+    """What all replicas of an inventory are checked against; each is read once."""
+
+    networks: Callable[[], set[str]]
+    guests: Callable[[], list[identities.Identity]]
+    used_ids: Callable[[], set[str]]
+
+
 def look(cib: Configuration) -> Notes:
+    """Do the timer's work: leave this host's list of guests, then ``ask``."""
+    with suppress(AgentError):  # ``ask`` names a damaged pairing or folder
+        deadline = Deadline(FOLDER_S)
+        lists = {
+            site: partial(_note_guests, paired, cib, deadline)
+            for site, paired in replicas.pairings().items()
+        }
+        together(lists, deadline)
+    return ask(cib)
+
+
+def _note_guests(paired: Pairing, cib: Configuration, deadline: Deadline) -> None:
+    _require_answering(paired, deadline)
+    identities.note(cib, paired, deadline)
+
+
+def ask(cib: Configuration) -> Notes:
     """Return and note what both sites have; what cannot be read now stays as it was."""
     names = {lag.site for lag in lags.of(cib, {})}
     with suppress(AgentError):  # each site's own question names a damaged record
@@ -111,13 +138,14 @@ def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:
     Without a ``cib`` the site has no resources, like a single server.
     """
     cib = cib or Configuration(etree.fromstring(NO_CIB))
-    deadline, root = Deadline(FOLDER_S), str(paired.root)
-    probe = [*protection.once(root), copies.FIND, "-H", root, "-maxdepth", "2"]
-    probed = copies.ask(root, [*probe, "-false"], deadline)
-    if probed.exit_code and not probed.stderr:
-        raise Unreachable(f"an earlier look at {root} still hangs: check its mount")
+    deadline = Deadline(FOLDER_S)
+    _require_answering(paired, deadline)
     stored, unreadable = replicas.read(paired, deadline)
-    networks = cache(partial(_networks, deadline))
+    site = _Site(
+        cache(partial(_networks, deadline)),
+        cache(lambda: identities.noted(cib, paired, Deadline(IDENTITIES_S))),
+        cache(partial(identities.used_ids, cib)),
+    )
     notes = (paired.root / lags.FAILURES).glob("*.json")
     failures = list(filter(None, map(lags.FAILURE.cached, notes)))
     guests, unsent = {r.uuid: r.guest for r in stored}, dict[str, list[str]]()
@@ -125,7 +153,7 @@ def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:
         unsent.setdefault(guests.get(kept.parent.name, ""), []).append(str(kept))
     return Inventory(
         {
-            guest: _summary(paired, cib, replica, networks)
+            guest: _summary(paired, cib, replica, site)
             for guest, replica in replicas.by_guest(stored).items()
         },
         tuple(unreadable),
@@ -135,11 +163,16 @@ def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:
     )
 
 
+def _require_answering(paired: Pairing, deadline: Deadline) -> None:
+    root = str(paired.root)
+    probe = [*protection.once(root), copies.FIND, "-H", root, "-maxdepth", "2"]
+    probed = copies.ask(root, [*probe, "-false"], deadline)
+    if probed.exit_code and not probed.stderr:
+        raise Unreachable(f"an earlier look at {root} still hangs: check its mount")
+
+
 def _summary(
-    paired: Pairing,
-    cib: Configuration,
-    replica: Replica,
-    networks: Callable[[], set[str]],
+    paired: Pairing, cib: Configuration, replica: Replica, site: _Site
 ) -> Summary:
     """What a failover would refuse protects nothing, so its own check is called."""
     place = paired.place(replica.uuid)
@@ -161,14 +194,13 @@ def _summary(
         for image in replica.images:
             for path in (image.path, *image.deltas):
                 os.stat(path)
-        mapped = entry.FORMAT.of(replica.entry, replica.guest).networks
-        planned = arrival.planned(paired, cib, replica, mapped)
+        planned = _admitted(paired, cib, replica, site)
         if arrival.is_visitor(paired, planned.parameters):
-            lacks = _lacks(document.parse(planned.xml, replica.guest), networks)
+            lacks = _lacks(document.parse(planned.xml, replica.guest), site.networks)
             summary = summary._replace(lacks=tuple(sorted({*lacks})))
     except (AgentError, OSError) as error:
         if (newer := store.load(place)) and newer != replica:  # a commit came between
-            return _summary(paired, cib, newer, networks)
+            return _summary(paired, cib, newer, site)
         why = str(error)
         if isinstance(error, OSError):
             why = f"{error.filename} cannot be read: {error.strerror}"
@@ -177,6 +209,18 @@ def _summary(
         why = f"its last changes cannot be merged: {replica.merge_error}"
         return summary._replace(problem=why)
     return summary
+
+
+def _admitted(
+    paired: Pairing, cib: Configuration, replica: Replica, site: _Site
+) -> arrival.Arrival:
+    identities.require_recorded(cib, replica)
+    mapped = entry.FORMAT.of(replica.entry, replica.guest).networks
+    planned = arrival.planned(paired, cib, replica, mapped)
+    arrival.reserve(planned, site.guests())
+    if replica.guest not in cib.primitives:
+        identities.require_free_id(replica.guest, site.used_ids())
+    return planned
 
 
 def _with_drill(summary: Summary, path: Path) -> Summary:
