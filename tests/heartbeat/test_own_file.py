@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from lab.clusters.context import FakeContext
+from lab.clusters.examples import probed
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
@@ -56,6 +57,14 @@ class Site(Cluster):
         self.own, self.away, self.is_busy = "n1", (), False
         self.copy = folder / "mine.yaml"
         self.copy.write_text(FILE)
+
+    def read(self, deadline):
+        """Pacemaker probes each new resource on every node."""
+        document = super().read(deadline)
+        for state in document.xpath("status/node_state[not(lrm)]"):
+            lrm = etree.SubElement(state, "lrm", id=state.get("id"))
+            etree.SubElement(lrm, "lrm_resources")
+        return probed(document)
 
     def is_idle(self, deadline):
         return not self.is_busy

@@ -4,7 +4,8 @@
 <longdesc lang="en">
 Attaches and connects each mirror that vmha has made on this node, and sets two node
 attributes for it. vmha-data-NAME is &quot;current&quot; where its guest may run. vmha-mirror-NAME
-is its condition. A mirror that fails is no failure of this resource.
+is its condition. A mirror that fails is no failure of this resource. A third attribute,
+vmha-unmirrored-NAME, exists while the guest has a written disk outside the mirror.
 
 The guest's resource owns the role: see the parameter mirror of VirtualMachine. If the
 other node has lost the connection and asks for it, this agent marks the local copy as
