@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 
-from vmha.agents import attributes
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
 from vmha.agents.domainxml.devices import disks
@@ -25,7 +24,6 @@ from vmha.agents.pacemaker import Cluster
 from vmha.agents.protocol import files, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.vm.firmware import store_of
 
 UNREADABLE = "its definition cannot be read"
 ONE_GUEST_S = 3.0
@@ -59,6 +57,8 @@ def gap(definition: Document, name: str, deadline: Deadline) -> str:
     """Say which disks the mirror ``name`` lacks, "" for none; raises AgentError."""
     mirrored = [volume.device for volume in resource.read(name).volumes]
     others = outside(written(definition), mirrored, ())
+    from vmha.agents.vm.firmware import store_of  # only vmha-agents has it
+
     stores = {d: store_of(d, deadline) for d in others if d.startswith("/")}
     shared = [disk for disk, store in stores.items() if store and store.is_shared]
     lost = outside(others, mirrored, shared)
@@ -88,6 +88,8 @@ def _output(words: list[str], deadline: Deadline) -> str:
 
 def publish(cluster: Cluster, node: str, deadline: Deadline) -> None:
     """Bring this node's attributes up to date unless guests move; raises AgentError."""
+    from vmha.agents import attributes  # only vmha-agents has it
+
     cib = cluster.read(deadline)
     old = {k: v for k, v in cib.attributes(node).items() if k.startswith(UNMIRRORED)}
     new = _attributes(cib, old, deadline)

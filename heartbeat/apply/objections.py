@@ -11,7 +11,6 @@ from contextlib import suppress
 from vmha.agents.cib import GUEST_AGENTS
 from vmha.agents.cib.stopped import forgotten_hosts
 from vmha.agents.protocol.errors import AgentError
-from vmha.agents.vm.presence import identity
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.render import mirror
@@ -65,7 +64,9 @@ def replicated_twins(
         source, uuid = _source(then, name), ""
         if not source or source == _source(live, name):
             continue
-        with suppress(AgentError):
+        with suppress(AgentError, ImportError):  # a workstation has no agents
+            from vmha.agents.vm.presence import identity
+
             uuid = identity.of_source(source, "", deadline).uuid
         for guest, record in records.items():
             is_same = source == _source(live, guest) or (uuid and uuid == record.uuid)

@@ -11,8 +11,6 @@ from lxml import etree
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import devices, document
-from vmha.agents.hypervisor import definitions, volumes
-from vmha.agents.hypervisor.connection import connect
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -20,6 +18,10 @@ from vmha.agents.protocol.files import name_for, read_text
 from vmha.heartbeat.backup import disks
 from vmha.heartbeat.backup.container import folders
 from vmha.heartbeat.render.backup import backed_up
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.agents.hypervisor.volumes import Place
 
 ANSWERS_S = 20.0
 _VOLUMES = "devices/disk[@type='volume']/source"
@@ -69,6 +71,10 @@ def resolved(definition: document.Document, uri: str) -> document.Document:
     """
     if not definition.parts(_VOLUMES):
         return definition
+    # Only vmha-agents has these; a server that only receives replicas may lack it.
+    from vmha.agents.hypervisor import volumes
+    from vmha.agents.hypervisor.connection import connect
+
     root, deadline = etree.fromstring(definition.xml()), Deadline(ANSWERS_S)
     connection = connect(uri, deadline)
     try:
@@ -81,7 +87,7 @@ def resolved(definition: document.Document, uri: str) -> document.Document:
     return document.parse(etree.tostring(root, encoding="unicode"), definition.source)
 
 
-def _put(source: etree._Element, place: volumes.Place | None) -> None:
+def _put(source: etree._Element, place: Place | None) -> None:
     disk = source.getparent()
     if place is None or disk is None:
         return
@@ -92,6 +98,9 @@ def _put(source: etree._Element, place: volumes.Place | None) -> None:
 
 def _defined(parameters: Mapping[str, str]) -> str:
     """Return the definition that this node's libvirt has."""
+    from vmha.agents.hypervisor import definitions
+    from vmha.agents.hypervisor.connection import connect
+
     deadline, name = Deadline(ANSWERS_S), parameters.get("domain", "")
     connection = connect(parameters.get("hypervisor") or SYSTEM, deadline)
     try:
