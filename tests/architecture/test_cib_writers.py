@@ -1,4 +1,4 @@
-"""Whoever changes the CIB obeys heartbeat/cluster/transition.py, or is listed here."""
+"""Each writer of the CIB obeys heartbeat/cluster/transition.py, or is listed here."""
 
 import ast
 import re

@@ -1,7 +1,7 @@
 """Builds a definition for this site from the one that came with a replica. Pure.
 
 Called by everything that boots or judges a replica. The guest keeps its name, UUID and
-addresses. Whoever can define a guest is root on its host, and the key of the line must
+addresses. A guest definition has the power of root, and the key of the line must
 not give that. So no element of the sender is passed on: a new tree gets what the
 ``vocabulary`` lists, and then the paths that are chosen here. It has no namespaces,
 because libvirt ignores the prefix of an attribute.

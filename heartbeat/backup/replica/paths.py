@@ -1,7 +1,7 @@
 """Which of a guest's disks may be opened by their path.
 
-QEMU's tools follow an image's header, and libvirt follows the definition. Whoever reads
-or writes the images of a stopped guest asks here whether both show the same data.
+QEMU's tools follow an image's header, and libvirt follows the definition. Code that
+reads or writes a stopped guest's images asks here whether both show the same data.
 """
 
 from __future__ import annotations
