@@ -157,7 +157,7 @@ systemctl try-restart vmha-ups.service >/dev/null 2>&1 || :
 # Pacemaker starts them with itself. Where it runs already, they are (re)started now.
 if systemctl --quiet is-active pacemaker 2>/dev/null; then
     systemctl restart vmha-alerts.service vmha-ledger.timer vmha-backup.timer \
-        vmha-offsite.timer vmha-snapshots.timer \
+        vmha-offsite.timer vmha-snapshots.timer vmha-recover.timer \
         vmha-restore-drill.timer vmha-mirror-verify.timer >/dev/null 2>&1 || :
 elif systemctl --quiet is-active pacemaker_remote 2>/dev/null; then
     systemctl restart vmha-ledger.timer vmha-backup.timer vmha-offsite.timer \
@@ -191,6 +191,7 @@ if [ $1 -eq 0 ]; then
         vmha-offsite.timer vmha-snapshots.timer vmha-ledger.service \
         vmha-restore-drill.timer vmha-restore-drill.service \
         vmha-mirror-verify.timer vmha-mirror-verify.service \
+        vmha-recover.timer vmha-recover.service \
         vmha-backup.service vmha-offsite.service vmha-snapshots.service \
         vmha-verify.service vmha-replica.service vmha-site-agree.service \
         >/dev/null 2>&1 || :
@@ -289,6 +290,8 @@ fi
 %{_unitdir}/vmha-restore-drill.timer
 %{_unitdir}/vmha-mirror-verify.service
 %{_unitdir}/vmha-mirror-verify.timer
+%{_unitdir}/vmha-recover.service
+%{_unitdir}/vmha-recover.timer
 %{_unitdir}/vmha-snapshots.service
 %{_unitdir}/vmha-snapshots.timer
 %dir %{_unitdir}/pacemaker.service.d

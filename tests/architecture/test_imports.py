@@ -40,6 +40,8 @@ CAPABILITIES = (
     "switch",
     "timing",
     "mirror",
+    "recovery",
+    "service",
 )
 
 # What they stand on: each imports only those that are named after it.

@@ -93,6 +93,8 @@ FIXED = {
         "/usr/lib/systemd/system/vmha-snapshots.timer",
         "/usr/lib/systemd/system/vmha-mirror-verify.service",
         "/usr/lib/systemd/system/vmha-mirror-verify.timer",
+        "/usr/lib/systemd/system/vmha-recover.service",
+        "/usr/lib/systemd/system/vmha-recover.timer",
         "/usr/lib/systemd/system/vmha-verify.service",
         "/usr/share/vmha/monitoring/alerts.yml",
         "/usr/share/vmha/monitoring/dashboard.json",

@@ -16,7 +16,7 @@ from lab.images.cache import CACHE, hold
 from lab.images.guest import Guest, Image, image
 from lab.progress import Progress
 
-from . import events, files, network, sweep
+from . import events, files, network, sweep, timer
 from . import plan as plans
 from .cluster import Cluster
 from .events import LOG
@@ -245,6 +245,10 @@ class Lab:
     def watch(self) -> Watch:
         """A witness for what executes where; use it in a with statement."""
         return Watch(self.nodes)
+
+    def recovery_timer(self):
+        """Run vmha-recover.timer on the members; use it in a with statement."""
+        return timer.running(self.members, "vmha-recover")
 
     def story(self) -> events.Story:
         """What the nodes' logs and the BMCs' journals tell up to now."""
