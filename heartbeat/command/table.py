@@ -147,6 +147,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-guests", "print this node's data for vmha list"),
     Subcommand("node-ledger", "exchange the ledger of outages with another node"),
     Subcommand("node-mirror", "one step of vmha mirror on this node"),
+    Subcommand("node-recover", "retry failed starts, and probe the guests' services"),
     Subcommand("node-rehearsal", "whether guests of this node could move live now"),
     Subcommand("node-events", "print this node's records for vmha history"),
     Subcommand("node-hardware", "one step of vmha resize on this node"),
