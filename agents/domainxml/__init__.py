@@ -11,6 +11,7 @@ Called by the agents and by the doctor. It never contacts libvirt.
 - ``tuning``      pinning and huge pages
 - ``firmware``    files of UEFI variables and TPM state
 - ``channel``     the guest agent's channel
+- ``panic``       the panic device, and where it can be added
 - ``secrets``     does the definition contain a secret?
 - ``comparison``  do two definitions mean the same?
 - ``halves``      the primary and the secondary of a guest in lockstep

@@ -56,20 +56,22 @@ class Document:
         """Return whether there is a direct child of that name."""
         return self._root.find(tag) is not None
 
+    def copied(self) -> etree._Element:
+        """Return a copy of the tree, which may be changed."""
+        import copy  # no monitor needs it
+
+        return copy.copy(self._root)
+
     def with_attribute(self, path: str, name: str, value: str) -> Document:
         """Return a copy in which the elements at an ElementPath have an attribute."""
-        import copy  # needed only for a guest with a TPM
-
-        root = copy.copy(self._root)
+        root = self.copied()
         for element in root.iterfind(path):
             element.set(name, value)
         return Document(root, etree.tostring(root, encoding="unicode"), self.source)
 
     def without(self, *paths: str) -> Document:
         """Return a copy that lacks the direct children at these ElementPaths."""
-        import copy
-
-        root = copy.copy(self._root)
+        root = self.copied()
         for path in paths:
             for element in root.findall(path):
                 root.remove(element)

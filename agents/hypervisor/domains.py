@@ -179,6 +179,19 @@ def create_defined(connection: Connection, deadline: Deadline, domain: Any) -> N
     connection.call("start the guest", deadline, domain.createWithFlags, flags)
 
 
+def create_changed(
+    connection: Connection, deadline: Deadline, domain: Any, xml: str
+) -> None:
+    """Boot a persistent guest of QEMU from ``xml``; libvirt keeps its own definition.
+
+    A saved memory image is discarded, as by ``create_defined``.
+    """
+    what = "discard a saved memory image"
+    if connection.call(what, deadline, domain.hasManagedSaveImage):
+        connection.call(what, deadline, domain.managedSaveRemove)
+    create_from_xml(connection, deadline, xml)
+
+
 def shut_down(
     connection: Connection, deadline: Deadline, domain: Any, method: str
 ) -> None:

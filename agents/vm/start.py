@@ -279,7 +279,7 @@ def resources_of(
 
 
 def _create(operation: Operation, seen: Observation) -> None:
-    from vmha.agents.domainxml import document, firmware
+    from vmha.agents.domainxml import document, firmware, panic
 
     guest = seen.identity
     connection = _connection_of(seen)
@@ -289,6 +289,8 @@ def _create(operation: Operation, seen: Observation) -> None:
         parsed = firmware.with_kept_tpm(document.parse(xml, guest.source))
         _require_storage(operation, parsed)
         _warn_of_firmware(operation, guest, parsed)
+        if _needs_panic_device(operation, guest, parsed):
+            parsed = panic.with_device(parsed)
         domains.create_from_xml(connection, operation.deadline, parsed.text)
         return
     if seen.sight.domain is None:
@@ -300,7 +302,25 @@ def _create(operation: Operation, seen: Observation) -> None:
     parsed = document.parse(xml, guest.source)
     _require_storage(operation, parsed)
     _warn_of_firmware(operation, guest, parsed)
+    if _needs_panic_device(operation, guest, parsed):
+        xml = panic.with_device(parsed).text
+        domains.create_changed(connection, operation.deadline, seen.sight.domain, xml)
+        return
     domains.create_defined(connection, operation.deadline, seen.sight.domain)
+
+
+def _needs_panic_device(
+    operation: Operation, guest: Identity, parsed: Document
+) -> bool:
+    """Return whether to add one. A start always boots, so no saved state lacks it."""
+    from vmha.agents.domainxml import panic
+
+    if operation.values.text("panic_device") != "add" or panic.has_device(parsed):
+        return False
+    obstacle = panic.obstacle(parsed)
+    if obstacle:
+        operation.log.info(f"{guest} gets no panic device: {obstacle}")
+    return not obstacle
 
 
 def _warn_of_firmware(operation: Operation, guest: Identity, parsed: Document) -> None:

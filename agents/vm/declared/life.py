@@ -38,6 +38,19 @@ PARAMETERS: tuple[Parameter, ...] = (
         reloadable=True,
     ),
     Parameter(
+        "panic_device",
+        SELECT,
+        "Whether a start adds a panic device",
+        "Without a panic device, a guest whose kernel has panicked counts as running. "
+        "defined: the guest has the devices of its definition. add: from its next "
+        "start on, a guest without one gets pvpanic, and on_crash=preserve instead of "
+        "destroy; its stored definition is not changed. That needs an x86 guest of "
+        "QEMU with ACPI, without a TPM, and with a machine type of QEMU 5.2 or later.",
+        choices=("defined", "add"),
+        default="defined",
+        reloadable=True,
+    ),
+    Parameter(
         "autostart",
         SELECT,
         "What to do if libvirt would start the guest at boot",

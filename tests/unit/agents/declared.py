@@ -20,6 +20,7 @@ ROWS: dict[str, tuple[str | None, bool, list[str], list[str]]] = {
         ["politely", "acpi,nonsense", ","],
     ),
     "start_resources": ("false", True, ["yes", "0"], ["maybe"]),
+    "panic_device": ("defined", True, ["defined", "add"], ["hyperv"]),
     "autostart": ("clear", True, ["clear", "refuse"], ["sometimes"]),
     "leftover_definition": ("keep", True, ["keep", "undefine"], ["sometimes"]),
     "nvram": ("keep", True, ["keep", "remove"], ["sometimes"]),

@@ -1,0 +1,35 @@
+"""How a panic, a hang and a dead emulator are told apart in what Pacemaker keeps.
+
+Written by the monitor, read by ``vmha history``. All three have the exit code 1 or 7,
+and Pacemaker keeps only 128 bytes of the exit reason. So the reason begins with a fixed
+label, as does the text of the monitor's line in the event log. Labels never change.
+
+A failure that GuestWatch reports has Pacemaker's reason "Simulated failure". Its cause
+is in the event log of that node, written at about the same time:
+
+    panic           kind "paused", result "panicked"; with on_crash=destroy, "ended"
+                    with "crashed" follows, and belongs to the same panic
+    dead emulator   kind "ended", result "crashed"
+    hang            kind "paused", result "watchdog"; only monitors find other hangs
+
+With on_crash=destroy and no GuestWatch, a panic looks like any other guest that is gone.
+"""
+
+from __future__ import annotations
+
+PANIC = "kernel panic"
+HANG = "hang"
+
+
+def labelled(cause: str, sentence: str) -> str:
+    """Return the exit reason for a PANIC or a HANG; with the cause "" the sentence."""
+    return f"{cause}: {sentence}" if cause else sentence
+
+
+def cause_of(reason: str) -> str:
+    """Return PANIC or HANG for the reason of a failed or degraded monitor, else "".
+
+    A dead emulator has no label: its monitor returns 7.
+    """
+    label = reason.partition(": ")[0]
+    return label if label in (PANIC, HANG) else ""
