@@ -16,7 +16,7 @@ from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.api.apply import Apply, ChangeOutcome, ChangePlan, Limits
 from vmha.heartbeat.api.cluster_file import Draft, editable
 from vmha.heartbeat.api.diff import Scope
-from vmha.heartbeat.apply import host_groups
+from vmha.heartbeat.apply import host_groups, single
 from vmha.heartbeat.cluster import disks
 from vmha.heartbeat.clusterfile import editing, sizes, writing
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
@@ -33,7 +33,6 @@ from vmha.heartbeat.setup.names import present_as, resource_name
 from vmha.heartbeat.text.sizes import of_mib
 
 CONTAINERS = "lxc:///system"  # they never move live
-SSH = {"migration_transport": "ssh"}
 
 
 class NewGuest(NamedTuple):
@@ -43,6 +42,7 @@ class NewGuest(NamedTuple):
     name: str | None = None
     guest_class: str | None = None
     host_group: str | None = None
+    answers: str | None = None
 
 
 def add(
@@ -74,14 +74,15 @@ def add(
 
 
 def with_guest(draft: Draft, guest: Guest) -> Draft:
-    """Return the file with a new guest, which has the priority of its class."""
+    """Return the file with a new guest, with the priority and recovery of its class."""
     classes = draft.file.classes
     if guest.guest_class not in (None, *classes):
         known = ", ".join(classes) or "none"
         text = f"there is no class {guest.guest_class} (known: {known})"
         raise CannotDo(text, "--class")
-    priority = classes.get(guest.guest_class or "", GuestClass(0)).priority
-    entry = writing.guest_entry(replace(guest, priority=priority), classes)
+    of_class = classes.get(guest.guest_class or "", GuestClass(0))
+    guest = replace(guest, priority=of_class.priority, recovery=of_class.recovery)
+    entry = writing.guest_entry(guest, classes)
     try:
         return draft.changed(editing.with_guest(draft.text, entry))
     except editing.Unfit as error:
@@ -127,7 +128,7 @@ def _guest(
     except sizes.NoSize as error:
         raise CannotDo(str(error), "FILE.xml") from error
     cib = Configuration(context.cluster.read(deadline))
-    return Guest(
+    guest = Guest(
         name,
         size.cpu,
         size.memory_mib,
@@ -136,9 +137,10 @@ def _guest(
         guest_class=wanted.guest_class,
         after=storage(cib, [path, *needs.of(domain).paths]),
         host_group=host_groups.chosen(cib, wanted.host_group),
-        options=SSH,
+        answers=wanted.answers,
         mirror=mirror.of_definition(context, domain),
     )
+    return single.routed(cib, guest)
 
 
 def _name(

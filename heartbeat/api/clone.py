@@ -27,7 +27,7 @@ from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records.copies import Copy
-from vmha.heartbeat.render import guest_nodes
+from vmha.heartbeat.render import guest_nodes, recovery
 from vmha.heartbeat.render.mirror import PARAMETER
 from vmha.heartbeat.storage.seed import MAKES_ISO, Network
 
@@ -119,6 +119,12 @@ class Clone(Operation[Newcomer, CloneResult]):
             context.notice(
                 f"warning: {name} is no guest node, but gets the cluster's key with "
                 f"the disks of {copy.guest}: delete {guest_nodes.KEY} in it"
+            )
+        answers = view.cib.meta(copy.guest).get(recovery.ANSWERS)
+        if answers and recovery.ANSWERS not in then.cib.meta(name):
+            context.notice(
+                f"note: {name} does not get the key answers of {copy.guest}: set its "
+                "own with vmha edit"
             )
         facts = {"guest": name, "copy": copy.name, "lacks": new.guest.lacks}
         facts["files"] = [file.path for file in new.guest.files]

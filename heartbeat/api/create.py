@@ -240,7 +240,7 @@ class Create(Operation[CreatePlan, Created]):
             guest_class=self.options.guest_class,
             after=storage(view.cib, [*paths, *map(os.path.realpath, paths)]),
             host_group=self.options.host_group,
-            options=add.SSH,
+            answers=self.options.answers,
             mirror=place.mirror or None,
         )
         return single.routed(view.cib, guest)

@@ -21,7 +21,6 @@ from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.records.revisions import Superseded, named
-from vmha.heartbeat.render.model import ClusterFile
 
 
 class Scope(NamedTuple):
@@ -59,7 +58,7 @@ def compared(
     """Return what a draft would do to the cluster and its file; raises Overtaken."""
     if draft.revision not in (None, named(live)):
         raise Overtaken
-    proposal = _configured(context, live, draft.file, scope, deadline)
+    proposal = _configured(context, live, draft, scope, deadline)
     if (revision := cluster_file.basis(context, draft)) is None:
         return proposal
     reasons, reverts = [*proposal.reasons], []
@@ -102,7 +101,7 @@ def text_changes(old: str, new: str) -> tuple[str, ...]:
 def _configured(
     context: Context,
     live: etree._Element,
-    file: ClusterFile,
+    draft: Draft,
     scope: Scope,
     deadline: Deadline,
 ) -> Proposal:
@@ -110,7 +109,8 @@ def _configured(
 
     A saved CIB may be of another cluster: then the files of this machine do not count.
     """
-    proposal = propose(live, file, deadline, *scope, context.progress)
+    completes = draft.unedited is None  # a command for one guest leaves the others
+    proposal = propose(live, draft.file, deadline, *scope, context.progress, completes)
     proposal = host_groups.verified(context, proposal)
     proposal = guest_nodes.verified(context, proposal)
     if not context.is_saved and watchdog.is_trusted_more(proposal):

@@ -27,7 +27,7 @@ from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.revisions import Amendment, named, naming
-from vmha.heartbeat.render import backup
+from vmha.heartbeat.render import backup, recovery
 from vmha.heartbeat.render.marks import PREFIX, is_own
 from vmha.heartbeat.render.model import Guest
 
@@ -68,6 +68,7 @@ def copy(context: Context, original: str, name: str) -> None:
             guest_cluster=None,
             cluster_node=None,
             replica=None,
+            answers=cib.meta(name).get(recovery.ANSWERS),
             runs_on=None,
             start_order=None,
             start_delay_s=0,

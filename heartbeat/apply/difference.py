@@ -164,6 +164,7 @@ def _operations(element: etree._Element) -> Facts:
         for key, value in op.attrib.items():
             if key not in ("id", "name", "interval"):
                 facts[f"{name} {key!s}"] = _time(str(value))
+        facts.update(_pairs(op, "instance_attributes", name))
     return facts
 
 

@@ -10,7 +10,15 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.heartbeat.apply import existing, host_groups, lockstep, objections
+from vmha.agents.cib import Configuration
+from vmha.heartbeat.apply import (
+    defaults,
+    existing,
+    guards,
+    host_groups,
+    lockstep,
+    objections,
+)
 from vmha.heartbeat.apply.difference import Change, changes
 from vmha.heartbeat.apply.target import Conflict, Target, target
 from vmha.heartbeat.cluster import options
@@ -21,7 +29,7 @@ from vmha.heartbeat.forecast import state
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.fencing import targets
 from vmha.heartbeat.forecast.guests import AGENTS
-from vmha.heartbeat.render import guest_nodes, mirror, rendering
+from vmha.heartbeat.render import guest_nodes, mirror
 from vmha.heartbeat.render.marks import is_marked, is_own
 
 TYPE_CHECKING = False
@@ -102,12 +110,20 @@ def applied(
     deadline: Deadline,
     adopt: bool = False,
     remove: bool = False,
+    completes: bool = False,
 ) -> Target:
-    """Return the CIB with the file worked in, without any forecast."""
-    wanted = options.spelt(rendering.configuration(file), options.known(deadline))
+    """Return the CIB with the file worked in, without any forecast.
+
+    If it ``completes`` them, existing guests get the defaults that they lack. Otherwise
+    that lack is no difference between the cluster and its file.
+    """
+    cib = Configuration(live)
+    wanted = guards.rendered(cib, file, completes)
+    wanted, waiting = defaults.fitted(cib, wanted, file, completes)
+    wanted = options.spelt(wanted, options.known(deadline))
     wanted, left_out = existing.fitted(live, wanted)
     to_be = target(live, wanted, adopt, remove)
-    return to_be._replace(kept=(*left_out, *to_be.kept))
+    return to_be._replace(kept=(*left_out, *waiting, *to_be.kept))
 
 
 def propose(
@@ -118,6 +134,7 @@ def propose(
     remove: bool = False,
     new_mirrors: tuple[str, ...] = (),
     progress: Progress = _silent,
+    completes: bool = True,
 ) -> Proposal:
     """Return what applying the file to this CIB would do; tell progress how far it is.
 
@@ -125,7 +142,7 @@ def propose(
     """
     if any(guest.lockstep for guest in file.guests):
         lockstep.check_schema(live)
-    to_be = applied(live, file, deadline, adopt, remove)
+    to_be = applied(live, file, deadline, adopt, remove, completes)
     found = changes(live, to_be.cib)
     kept = (*to_be.kept, *replaced_devices(to_be.cib))
     if not found:
@@ -142,14 +159,7 @@ def propose(
     if not now.cib.of_agents((mirror.TYPE,)):  # so no mirror is published yet
         expected = state.in_sync(expected, mirror.configured(expected).values())
     then = Forecast(expected, votes, deadline)
-    reasons = [
-        *objections.unfinished(now.cib),
-        *objections.stopped(now.cib, then),
-        *objections.abandoned(now.cib, then.cib),
-        *objections.unmirrored(now.cib, then.cib),
-        *objections.unfenced(then.cib),
-        *objections.overwriting(then.cib),
-    ]
+    reasons = _objections(now, then)
     if file.policy.tolerate:
         reasons += objections.too_few(now, then, file.policy.tolerate, tell)
     return Proposal(
@@ -161,6 +171,17 @@ def propose(
         _of_guests(now, then),
         tuple(reasons),
     )
+
+
+def _objections(now: Forecast, then: Forecast) -> list[str]:
+    return [
+        *objections.unfinished(now.cib),
+        *objections.stopped(now.cib, then),
+        *objections.abandoned(now.cib, then.cib),
+        *objections.unmirrored(now.cib, then.cib),
+        *objections.unfenced(then.cib),
+        *objections.overwriting(then.cib),
+    ]
 
 
 def proposed(

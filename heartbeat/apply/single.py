@@ -1,4 +1,4 @@
-"""One guest into or out of a cluster that has no cluster file. Pure.
+"""One guest into or out of a cluster that has no cluster file.
 
 The resource gets no mark, so it is like one made with pcs.
 """
@@ -6,6 +6,7 @@ The resource gets no mark, so it is like one made with pcs.
 from __future__ import annotations
 
 import copy
+import os
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -13,16 +14,18 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.apply import defaults, guards
 from vmha.heartbeat.apply.existing import referrer
 from vmha.heartbeat.cluster import lockstep, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import guest_nodes, mirror, rendering
+from vmha.heartbeat.render import guest_nodes, health, mirror, recovery, rendering
 from vmha.heartbeat.render.configuration import Colocation, HostsOnly, InGroup, Order
+from vmha.heartbeat.render.marks import MARK, PREFIX
 from vmha.heartbeat.render.model import Guest
 from vmha.heartbeat.render.scores import INFINITY
 
-ROUTE = ("migration_transport", "migration_user", "migration_network_suffix")
+ROUTE = ("migration_user", "migration_network_suffix")
 
 
 def routed(cib: Configuration, guest: Guest) -> Guest:
@@ -32,7 +35,8 @@ def routed(cib: Configuration, guest: Guest) -> Guest:
     agreed = {
         key: min(own) for key, own in values.items() if len(own) == 1 and all(own)
     }
-    return replace(guest, options={**guest.options, **agreed})
+    agreed |= recovery.route(guest.options, defaults.transport(cib))
+    return replace(guest, options={**agreed, **guest.options})
 
 
 def added(
@@ -48,6 +52,7 @@ def added(
     needs = {key: str(sizes[key]) for key in sizes if key in offered}
     is_watched = bool(cib.of_agents(("GuestWatch",)))
     primitive = rendering.unmarked(guest, needs, is_watched, delay_s)
+    primitive = defaults.of_newcomer(cib, primitive)
     primitive = replace(primitive, meta={**primitive.meta, **(meta or {})})
     _section(after, "resources").append(writing.resource_element(primitive))
     if guest_nodes.by_guest(cib):
@@ -64,8 +69,29 @@ def added(
         _section(after, "constraints").extend(
             [writing.constraint_element(order), writing.constraint_element(place)]
         )
+    _guard(after, cib, guest)
     ownership.enforce(after)
     return after
+
+
+def _guard(after: etree._Element, cib: Configuration, guest: Guest) -> None:
+    """Add a StorageGuard for each shared file system of the guest that has none."""
+    clones = guards.needed(cib, [guest])
+    watched = {os.path.normpath(place) for place in health.guarded(cib)}
+    constraints = _section(after, "constraints")
+    for marked in health.storage_guards(clones.keys() - watched):
+        name = marked.id.removeprefix(PREFIX)
+        while name in (*cib.primitives, *cib.hosts, guest.name):
+            name += "-guard"
+        meta = {key: value for key, value in marked.meta.items() if key != MARK}
+        guard = replace(marked, id=name, meta=meta)
+        _section(after, "resources").append(writing.resource_element(guard))
+        if guest_nodes.by_guest(cib):
+            ban = HostsOnly(f"{name}-hosts-only", guard.clone_id)
+            constraints.append(writing.constraint_element(ban))
+        if mount := clones[guard.parameters[health.DIRECTORY]]:
+            order = Order(f"{name}-after-{mount}", mount, guard.clone_id, "Optional")
+            constraints.append(writing.constraint_element(order))
 
 
 def removed(live: etree._Element, name: str) -> etree._Element:

@@ -346,6 +346,8 @@ def _operations(element: etree._Element, primitive: Primitive) -> None:
             value = str(made.get(name) or "")
             if value and not _is_same(known.get(name), value):
                 known.set(name, value)
+        if known.find("instance_attributes") is None:  # a chosen check level stays
+            known.extend(list(made))
 
 
 def _is_ours(element: etree._Element) -> bool:

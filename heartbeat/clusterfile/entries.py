@@ -25,6 +25,7 @@ from vmha.heartbeat.render.model import (
     Policy,
     QDevice,
 )
+from vmha.heartbeat.render.recovery import AUTO
 
 DEVICE_KEYS = ("ip", "username", "password_file")
 
@@ -70,7 +71,11 @@ def classes(root: Section) -> dict[str, GuestClass]:
     """Return the classes, sorted by name."""
     return {
         name: GuestClass(
-            one["priority"], _backup(one), _limits(one), sites.replica(one)
+            one["priority"],
+            _backup(one),
+            _limits(one),
+            sites.replica(one),
+            one.get("recovery", AUTO),
         )
         for name, one in _sorted(root.section("classes"))
     }
@@ -170,6 +175,8 @@ def _guest(
         options=dict(sorted(written_options(guest.section("options")).items())),
         backup=_backup(guest) or of_class.backup,
         replica=sites.replica(guest, of_class.replica),
+        recovery=guest.get("recovery", of_class.recovery),
+        answers=guest.get("answers"),
     )
 
 

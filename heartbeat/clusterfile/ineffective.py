@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from vmha.heartbeat.clusterfile import flow, limits, rules
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.rules import Groups, Placed, allowed
-from vmha.heartbeat.render import tiebreak
+from vmha.heartbeat.render import recovery, tiebreak
 from vmha.heartbeat.render.model import Avoid, ClusterFile, Rule, Spread, Together
 
 
@@ -22,7 +22,7 @@ def warnings(file: ClusterFile, placed: list[Placed]) -> tuple[str, ...]:
     look = _Look(file, placed)
     found = [*look.rules(), *look.preferences()]
     of_rules = [*_repeated(placed), *_entangled(file)]
-    return tuple(sorted({*found, *_cluster(file), *of_rules}))
+    return tuple(sorted({*found, *_cluster(file), *_unserved(file), *of_rules}))
 
 
 def shown(rule: Rule) -> str:
@@ -46,6 +46,15 @@ def _entangled(file: ClusterFile) -> Iterator[str]:
             "guests, that Pacemaker needs half a second or more for each decision: "
             "use smaller sets without a common guest."
         )
+
+
+def _unserved(file: ClusterFile) -> Iterator[str]:
+    for guest in file.guests:
+        if guest.recovery == recovery.SERVICE and not guest.answers:
+            yield (
+                f"Guest {guest.name} has recovery: service, but no answers; it "
+                "recovers as with auto."
+            )
 
 
 def _cluster(file: ClusterFile) -> Iterator[str]:

@@ -11,6 +11,7 @@ from vmha.agents.lockstep.parameters import default_port
 from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.render.model import Avoid, ClusterFile, Guest, Pin
+from vmha.heartbeat.render.recovery import AUTO
 
 
 def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
@@ -41,6 +42,7 @@ def _of_guest(guest: Guest, file: ClusterFile) -> Iterator[str]:
         "ha: false": not guest.ha,
         "backup, also that of a class": guest.backup,
         "replica, also that of a class": guest.replica,
+        f"recovery: {guest.recovery}, also that of a class": guest.recovery != AUTO,
         "a class with limits": of_class and of_class.limits,
         "a hypervisor but QEMU": not (guest.hypervisor or "qemu").startswith("qemu"),
     }

@@ -28,6 +28,7 @@ from vmha.heartbeat.clusterfile.exclusions import (
     written_options,
 )
 from vmha.heartbeat.render.fencing import CIB_SECRET
+from vmha.heartbeat.text import answers
 
 _AGENTS = {agent.name: agent for agent in (IPMI, REDFISH)}
 
@@ -39,6 +40,11 @@ def problems(root: Section) -> Iterator[Problem]:
     """Yield each refused value at its line."""
     for name, guest in root.section("guests").sections():
         yield from _of_guest(root, ("guests", name), guest)
+        if isinstance(service := guest.get("answers"), str):
+            try:
+                answers.parse(service)
+            except ValueError as error:
+                yield root.problem(("guests", name, "answers"), str(error))
     for path, refusal in _of_devices(root):
         if not isinstance(refusal, MissingParameter):
             yield root.problem(path, _sentence(refusal))

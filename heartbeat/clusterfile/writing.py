@@ -23,6 +23,7 @@ from vmha.heartbeat.render.model import (
     Node,
     Policy,
 )
+from vmha.heartbeat.render.recovery import AUTO
 
 Fields = dict[str, Value]
 KEEP = "keep_"
@@ -102,6 +103,8 @@ def _class(given: GuestClass) -> Fields:
     found: Fields = {"priority": given.priority}
     if given.replica:
         found[sites.KEY] = sites.written(given.replica)
+    if given.recovery != AUTO:
+        found["recovery"] = given.recovery
     limits = None
     if given.limits is not None:
         limits = _without_defaults(vars(given.limits), vars(Limits()))
@@ -208,6 +211,8 @@ def _guest(guest: Guest, classes: Mapping[str, GuestClass]) -> Fields:
         after=list(guest.after) or None,
         start=_given(order=guest.start_order, delay_s=guest.start_delay_s or None)
         or None,
+        recovery=None if guest.recovery == known.recovery else guest.recovery,
+        answers=guest.answers,
         options=guest.options or None,
         backup=None if guest.backup == known.backup else _backup(guest.backup),
     )

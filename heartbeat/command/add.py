@@ -37,7 +37,24 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--name", help="its name in the cluster (default: made from libvirt's name)"
     )
     parser.add_argument("--host-group", metavar="GROUP", help=HOST_GROUP)
+    add_answers(parser)
     difference.add_edit(parser)
+
+
+def add_answers(parser: argparse.ArgumentParser) -> None:
+    """Declare the option for a new guest's service."""
+    text = "what it serves: tcp/PORT, tcp/ADDRESS:PORT, a URL or a command"
+    parser.add_argument("--answers", type=_service, metavar="SERVICE", help=text)
+
+
+def _service(text: str) -> str:
+    from vmha.heartbeat.text import answers
+
+    try:
+        answers.parse(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from error
+    return text
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
@@ -46,7 +63,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
     request = difference.request(arguments, streams)
     guest = api.NewGuest(
-        arguments.config, arguments.name, arguments.guest_class, arguments.host_group
+        arguments.config,
+        arguments.name,
+        arguments.guest_class,
+        arguments.host_group,
+        arguments.answers,
     )
     outcome = api.add(*request, arguments.file, guest)
     return difference.ended(outcome, "applied", arguments, streams)

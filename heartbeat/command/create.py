@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import amounts, consent, difference, disks, seed, terminal
-from vmha.heartbeat.command.add import HOST_GROUP
+from vmha.heartbeat.command.add import HOST_GROUP, add_answers
 from vmha.heartbeat.command.resize import count, mib
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
@@ -59,6 +59,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     text = "a class of the cluster file"
     parser.add_argument("--class", dest="guest_class", metavar="CLASS", help=text)
     parser.add_argument("--host-group", metavar="GROUP", help=HOST_GROUP)
+    add_answers(parser)
     text = "the cluster file (default: ./vmha.yaml, else the cluster's own)"
     parser.add_argument("--file", metavar="PATH", help=text)
     text = (
@@ -137,6 +138,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         description=arguments.description or "",
         guest_class=arguments.guest_class,
         host_group=arguments.host_group,
+        answers=arguments.answers,
         file=arguments.file,
         address=(arguments.address or "").rpartition("/")[0],
     )

@@ -27,6 +27,7 @@ from vmha.heartbeat.render import (
     guest_nodes,
     health,
     mirror,
+    recovery,
     replica,
     throttle,
     tiebreak,
@@ -99,7 +100,7 @@ def imported(
         detection_ms=imported_corosync.detection_ms(conf),
         two_node=imported_corosync.two_node(conf, len(ids), left_out),
         qdevice=imported_corosync.qdevice(conf),
-        storage=_storage(asked),
+        storage=tuple(sorted(health.guarded(asked).keys() - health.implied(asked))),
         alerts=alerts.configured(cib),
         guest_clusters=_guest_clusters(asked, left_out),
         sites=replica.sites(asked),
@@ -177,16 +178,6 @@ def _health(cib: Configuration, left_out: list[str]) -> bool:
     return not is_ours or bool(cib.of_agents(health.AGENT.split(":")[2:]))
 
 
-def _storage(cib: Configuration) -> tuple[str, ...]:
-    """Return the mount points and volume groups that are watched."""
-    names = cib.of_agents(health.GUARD.split(":")[2:])
-    given = [cib.parameters(name) or {} for name in names]
-    places = (
-        one.get(health.DIRECTORY) or one.get(health.VOLUME_GROUP) for one in given
-    )
-    return tuple(sorted({place for place in places if place}))
-
-
 def _name(conf: corosync.Section) -> str:
     return conf.first("totem").words.get("cluster_name") or "cluster"
 
@@ -229,6 +220,8 @@ def _guest(
     if parameters is None:
         left_out.append(f"guest {name}: its parameters depend on a rule")
         parameters = {}
+    if meta.get(MARK) == MARKED and not guest.lockstep:
+        parameters = recovery.without_defaults(parameters, recovery.policy(meta))
     cpu, memory_mib = _size(guest, parameters, sizes, left_out)
     priority = _priority(guest, meta, is_former, left_out)
     order, after = meta.get(ORDER, meta.get(FORMER_ORDER, "")), meta.get(AFTER, "")
@@ -254,6 +247,8 @@ def _guest(
         backup=backup.configured(meta),
         replica=replica.configured(meta),
         cluster_node=guest_nodes.configured(meta),
+        recovery=recovery.policy(meta),
+        answers=meta.get(recovery.ANSWERS) or None,
     )
 
 

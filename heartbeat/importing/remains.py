@@ -21,6 +21,7 @@ from vmha.heartbeat.render import (
     health,
     listener,
     lockstep,
+    recovery,
     replica,
     tiebreak,
     timeouts,
@@ -40,6 +41,7 @@ CARRIED = frozenset(
         *(MARK, SIZE, ORDER, FORMER_ORDER, AFTER, DELAY, health.EXEMPT),
         *guest_nodes.ATTRIBUTES,
         *replica.ATTRIBUTES,
+        *(recovery.POLICY, recovery.ANSWERS),
         *(guest_clusters.NAME, guest_clusters.KEYS),
     )
 )
@@ -95,6 +97,9 @@ def _settings(
     for name, value in _pairs(known, ident, "meta_attributes"):
         is_retry = is_device and name == "failure-timeout" and value in _RETRIES
         if known.is_lockstep(ident) and lockstep.META.get(name) == value:
+            continue
+        is_default = (name, value) == (recovery.THRESHOLD, recovery.CRASHES)
+        if is_default and not is_device and is_marked(known.primitives[ident]):
             continue
         if name not in CARRIED and name not in copied and not is_retry:
             yield f"meta attribute {name}={value}"

@@ -177,6 +177,7 @@ def operation_element(owner: str, operation: Operation) -> etree._Element:
         element.set("timeout", operation.timeout)
     for name, value in sorted(operation.options.items()):
         element.set(name, value)
+    _pairs(element, "instance_attributes", f"{ident}-parameters", operation.parameters)
     return element
 
 

@@ -19,12 +19,13 @@ INFINITY = 1_000_000
 
 @dataclass(frozen=True)
 class Operation:
-    """One ``<op>``; times in seconds."""
+    """One ``<op>``; times in seconds. The agent gets its ``parameters``."""
 
     name: str
     interval_s: float = 0
     timeout_s: float | None = None
     options: Mapping[str, str] = field(default_factory=dict)
+    parameters: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def interval(self) -> str:

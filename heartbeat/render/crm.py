@@ -81,7 +81,8 @@ def _resource(resource: Primitive) -> str:
         words = {"interval": operation.interval, **operation.options}
         if operation.timeout_s is not None:
             words["timeout"] = operation.timeout
-        parts.append(f"op {operation.name} {' '.join(_pairs(words))}")
+        pairs = [*_pairs(words), *_pairs(operation.parameters)]
+        parts.append(f"op {operation.name} {' '.join(pairs)}")
     return _entry(f"primitive {resource.id} {resource.agent}", parts)
 
 

@@ -15,6 +15,7 @@ docs/decisions/0033 has the reasons.
 
 from __future__ import annotations
 
+import os
 import re
 from collections import Counter
 
@@ -49,6 +50,8 @@ MIGRATION_LIMIT = 2
 
 LEAVE_SCORE, NO_NEW_GUESTS_SCORE = "leave_score", "no_new_guests_score"
 DIRECTORY, VOLUME_GROUP = "directory", "volume_group"
+IMPLIED = f"{PREFIX}implied"
+"""The meta attribute of a guard that a guest implies, and the file does not name."""
 OTHERS = ("HealthCPU", "HealthIOWait", "HealthSMART")
 """Agents of others that write health attributes: without a strategy they do nothing."""
 
@@ -68,14 +71,43 @@ def resources(file: ClusterFile) -> Iterator[Primitive]:
         }
         monitor, start = Operation("monitor", 60, 30), Operation("start", 0, 60)
         yield _clone("node-health", AGENT, given, monitor, start)
+    yield from storage_guards(file.storage)
+
+
+def storage_guards(storage: Iterable[str]) -> Iterator[Primitive]:
+    """Yield a guard for each mount point or volume group."""
     taken: Counter[str] = Counter()
-    for place in sorted(file.storage):
+    for place in sorted(storage):
         stem = re.sub(r"[^A-Za-z0-9_.-]+", "-", place).strip("-") or "root"
         taken[stem] += 1
         name = stem if taken[stem] == 1 else f"{stem}.{taken[stem]}"
         kind = DIRECTORY if place.startswith("/") else VOLUME_GROUP
         monitor, start = Operation("monitor", 10, 10), Operation("start", 0, 20)
         yield _clone(f"storage-{name}", GUARD, {kind: place}, monitor, start)
+
+
+def guarded(cib: Cib) -> dict[str, str]:
+    """Return the mount points and volume groups that are watched, with their guards."""
+    guards = {}
+    for name in cib.of_agents(GUARD.split(":")[2:]):
+        given = cib.parameters(name) or {}
+        if place := given.get(DIRECTORY) or given.get(VOLUME_GROUP):
+            guards[place] = name
+    return guards
+
+
+def implied(cib: Cib) -> set[str]:
+    """Return the mount points that are watched although the file does not name them."""
+    return {place for place, name in guarded(cib).items() if IMPLIED in cib.meta(name)}
+
+
+def of_others(cib: Cib) -> set[str]:
+    """Return the storage whose guards do not belong to the cluster file."""
+    return {
+        os.path.normpath(place)
+        for place, name in guarded(cib).items()
+        if not is_marked(cib.primitives[name])
+    }
 
 
 def _clone(

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from vmha.agents.cib import LOCKSTEP
 from vmha.agents.lockstep import main, parameters
+from vmha.heartbeat.render import recovery
 from vmha.heartbeat.render.configuration import (
     Constraint,
     Location,
@@ -28,8 +29,7 @@ def resource(plain: Primitive) -> Primitive:
     """Return the clone that takes the place of a guest's ordinary resource."""
     known = {parameter.name for parameter in parameters.PARAMETERS}
     given = {key: text for key, text in plain.parameters.items() if key in known}
-    if "remoteuri" not in given:
-        given.setdefault("migration_transport", "ssh")
+    given |= recovery.route(given)
     meta = {key: text for key, text in plain.meta.items() if key != "allow-migrate"}
     return replace(
         plain,

@@ -13,6 +13,7 @@ from fractions import Fraction
 from typing import Union
 
 from vmha.heartbeat.render.places import Places
+from vmha.heartbeat.render.recovery import AUTO
 
 HOST = "host"
 RACK = "rack"
@@ -168,6 +169,8 @@ class Guest:
     cluster_node: GuestNode | None = None
     replica: Replication | None = None
     lockstep: bool = False
+    recovery: str = AUTO
+    answers: str | None = None
 
 
 @dataclass(frozen=True)
@@ -274,6 +277,7 @@ class GuestClass:
     backup: Backup | None = None
     limits: Limits | None = None
     replica: Replication | None = None
+    recovery: str = AUTO
 
 
 @dataclass(frozen=True)

@@ -92,7 +92,7 @@ def _resource(resource: Primitive) -> Iterator[Words]:
             words.append(f"timeout={ceil(operation.timeout_s)}s")
         if operation.interval_s % 1:
             words.append(f"id={operation_element(resource.id, operation).get('id')}")
-        words += _pairs(operation.options)
+        words += _pairs({**operation.options, **operation.parameters})
     if resource.meta:
         words += ["meta", *_pairs(resource.meta)]
     if guest_nodes.NAME in resource.meta:  # pcs's own way needs pcsd in the guest

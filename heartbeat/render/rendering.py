@@ -26,6 +26,7 @@ from vmha.heartbeat.render import (
     listener,
     lockstep,
     mirror,
+    recovery,
     replica,
     scores,
     start_order,
@@ -125,9 +126,10 @@ def configuration(file: ClusterFile) -> Configuration:
 
 
 def _settings(file: ClusterFile, guest: Guest) -> dict[str, str]:
-    """Return the meta attributes for a guest's copies, node and guest cluster."""
+    """Return the meta attributes for a guest's copies, recovery, node and cluster."""
     meta = backup.attributes(guest.backup) | guest_nodes.attributes(guest.cluster_node)
     meta |= replica.attributes(guest.replica)
+    meta |= recovery.attributes(guest.recovery, guest.answers)
     if name := guest.guest_cluster:
         meta[guest_clusters.NAME] = name
         if keys := file.guest_clusters.get(name):
@@ -211,7 +213,7 @@ def _guest(
         placed.utilization[guest.name],
         operations,
     )
-    return lockstep.resource(plain) if guest.lockstep else plain
+    return lockstep.resource(plain) if guest.lockstep else recovery.with_defaults(plain)
 
 
 def unmarked(
@@ -222,7 +224,9 @@ def unmarked(
     parameters = {**_options(guest), "config": str(guest.config)}
     operations = _operations(guest.memory_mib, delay_s, interval_s)
     meta = {"allow-migrate": "true"}
-    return Primitive(guest.name, AGENT, parameters, meta, needs, operations)
+    meta |= recovery.attributes(guest.recovery, guest.answers)
+    plain = Primitive(guest.name, AGENT, parameters, meta, needs, operations)
+    return recovery.with_defaults(plain)
 
 
 def _options(guest: Guest) -> dict[str, str]:

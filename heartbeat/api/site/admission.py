@@ -14,7 +14,6 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.add import SSH
 from vmha.heartbeat.api.lifecycle import FORCE, FORECAST_S, why_down
 from vmha.heartbeat.apply import host_groups, single
 from vmha.heartbeat.backup.replica import arrival, identities
@@ -212,7 +211,7 @@ def _added(
         config=config,
         after=needs.storage(cib, [config]),
         host_group=host_groups.chosen(cib, None),
-        options={**rendering.FIXED_SIZE, **SSH, **sent.options},
+        options={**rendering.FIXED_SIZE, **sent.options},
     )
     meta = {
         STICKINESS: str(scores.STICKINESS),

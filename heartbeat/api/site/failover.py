@@ -39,6 +39,7 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records import event, replicas
 from vmha.heartbeat.records.replicas import CONFIG, Pairing, Replica
 from vmha.heartbeat.render.backup import backed_up
+from vmha.heartbeat.render.recovery import portable
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.record import Record
 
@@ -317,6 +318,9 @@ def _look(
         in incoming.entry.parameters.keys() - incoming.arrival.parameters.keys()
     ):
         incoming.warnings.append("its monitor_scripts do not run here")
+    is_dropped = incoming.entry.answers and not portable(incoming.entry.answers)
+    if is_dropped and incoming.guest not in cib.primitives:
+        incoming.warnings.append("its service is not asked here: only tcp/PORT is kept")
     if incoming.entry.has_backups and incoming.guest not in backed_up(cib):
         incoming.warnings.append(f"it gets no backups while it runs at {paired.own}")
     return incoming.arrival

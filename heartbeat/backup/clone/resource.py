@@ -1,4 +1,4 @@
-"""The resource of a new guest, made after that of another one. Pure.
+"""The resource of a new guest, made after that of another one.
 
 Called by ``vmha clone``. The new guest may run where the other one may, and starts
 after the same file systems. Rules about other guests are not taken over: they were made
@@ -8,6 +8,7 @@ for the original. The resource has no mark until it is entered into the cluster'
 from __future__ import annotations
 
 import copy
+from dataclasses import replace
 from typing import NamedTuple
 
 from lxml import etree
@@ -16,10 +17,11 @@ from vmha.agents.cib import Configuration
 from vmha.agents.cib.guest_clusters import HOLD
 from vmha.agents.cib.times import seconds
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.apply import defaults
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import guest_nodes, mirror
+from vmha.heartbeat.render import guest_nodes, mirror, recovery, rendering
 from vmha.heartbeat.render.configuration import Operation, Primitive
 from vmha.heartbeat.render.marks import MARK, PREFIX
 
@@ -77,22 +79,30 @@ def _primitive(cib: Configuration, original: str, wanted: NewResource) -> Primit
         if name not in (MARK, "target-role", *guest_nodes.ATTRIBUTES)
         and not name.startswith(PREFIX)
     }
+    answers = None  # a restored copy is not in service
     if wanted.is_backed_up:
         pairs = cib.meta(original, has_defaults=False).items()
         meta.update({n: v for n, v in pairs if n.startswith(KEPT)})
+        answers = recovery.portable(cib.meta(original).get(recovery.ANSWERS))
+    meta |= recovery.attributes(recovery.policy(cib.meta(original)), answers)
     element = cib.primitives[original]
     words = (str(element.get(n) or "") for n in ("class", "provider", "type"))
-    return Primitive(
+    guest = Primitive(
         wanted.name,
         ":".join(word for word in words if word),
         {**parameters, **wanted.parameters},
         meta,
         {CPU: str(wanted.cpu), memory_name(cib): str(wanted.memory_mib)},
-        tuple(_operation(one) for one in element.iterfind("operations/op")),
+        tuple(_operation(cib, one) for one in element.iterfind("operations/op")),
     )
+    if guest.agent != rendering.AGENT:
+        return guest
+    route = recovery.route(parameters, defaults.transport(cib))
+    guest = replace(guest, parameters={**guest.parameters, **route})
+    return defaults.of_newcomer(cib, recovery.with_defaults(guest))
 
 
-def _operation(element: etree._Element) -> Operation:
+def _operation(cib: Configuration, element: etree._Element) -> Operation:
     timeout_s = seconds(element.get("timeout"))
     known = ("id", "name", "interval", "timeout", "start-delay")
     return Operation(
@@ -100,6 +110,7 @@ def _operation(element: etree._Element) -> Operation:
         round(seconds(element.get("interval")) or 0),
         None if timeout_s is None else round(timeout_s),
         {str(n): str(v) for n, v in element.attrib.items() if n not in known},
+        cib.pairs(element, "instance_attributes"),
     )
 
 

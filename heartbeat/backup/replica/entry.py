@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from vmha.heartbeat.render import start_order
+from vmha.heartbeat.render import recovery, start_order
 from vmha.heartbeat.render.model import Guest, Replication
 from vmha.heartbeat.text.record import Record
 
 # Other parameters name files, scripts and hosts of the sender's site.
 _HARMLESS = re.compile(
-    r"force_stop|shutdown_mode|guest_agent|(agent|hang)_timeout|"
+    r"force_stop|shutdown_mode|guest_agent|panic_device|(agent|hang)_timeout|"
     r"(paused|io_error|no_space|panic|suspended|hang)_policy"
 )
 
@@ -36,6 +36,8 @@ class Entry(NamedTuple):
     has_backups: bool = False
     guest_cluster: str = ""
     partners: tuple[str, ...] = ()
+    recovery: str = ""
+    answers: str = ""
 
     def guest(self, name: str) -> Guest:
         """Return the guest, as yet without a definition."""
@@ -48,6 +50,8 @@ class Entry(NamedTuple):
             start_order=self.start_order,
             start_delay_s=max(0, self.start_delay_s),
             options=options,
+            recovery=recovery.policy({recovery.POLICY: self.recovery}),
+            answers=recovery.portable(self.answers),
         )
 
 

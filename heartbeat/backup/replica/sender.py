@@ -29,7 +29,7 @@ from vmha.heartbeat.backup.replica.stopped import CHANGED, StoppedGuest
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
-from vmha.heartbeat.render import backup, replica
+from vmha.heartbeat.render import backup, recovery, replica
 from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held
 from vmha.heartbeat.render.model import OtherSite, Replication
 from vmha.heartbeat.render.scores import CPU, MEMORY
@@ -71,6 +71,8 @@ def of_cluster(cib: Configuration) -> list[Outgoing]:
             "rpo_s": how.rpo_s,
             "networks": dict(other.networks),
             "has_backups": backup.configured(meta) is not None,
+            "recovery": recovery.policy(meta),
+            "answers": meta.get(recovery.ANSWERS, ""),
             "guest_cluster": group,
             "partners": [name for name in groups.get(group, ()) if name != guest],
         }

@@ -47,6 +47,7 @@ class Options(NamedTuple):
     file: str | None = None
     address: str = ""
     host_group: str | None = None
+    answers: str | None = None
 
 
 def adjusted(offer: Offer, options: Options) -> Machine:

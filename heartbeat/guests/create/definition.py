@@ -57,6 +57,9 @@ def definition(machine: Machine, platform: Platform, files: Files) -> str:
     _size(root, machine, platform)
     _firmware(root, machine, platform, files)
     _features(root, machine, machine.is_windows and platform.virtualization == "kvm")
+    # libvirt then keeps a panicked guest, so the agent can tell it from a dead QEMU.
+    # A kernel with kdump sends another event, on which libvirt takes no action.
+    _add(root, "on_crash", "preserve")
     devices = _add(root, "devices")
     _disks(devices, machine, files)
     _cards(devices, machine)
@@ -65,6 +68,7 @@ def definition(machine: Machine, platform: Platform, files: Files) -> str:
     if machine.has_tpm:
         tpm = _add(devices, "tpm", model="tpm-crb")
         _add(tpm, "backend", type="emulator", version="2.0", persistent_state="yes")
+    _add(devices, "panic", model="isa")  # hyperv would cut a dump of Windows short
     _add(devices, "memballoon", model="virtio")
     _add(
         _add(devices, "rng", model="virtio"), "backend", "/dev/urandom", model="random"

@@ -46,6 +46,8 @@ def test_the_new_guest_is_run_like_the_original() -> None:
     made = Configuration(added(cib(), "web1", NEW))
     assert made.agent("web2") == made.agent("web1")
     assert made.parameters("web2") == {
+        "hang_policy": "fail",
+        "panic_device": "add",
         "config": "/srv/web2.xml",
         "migration_transport": "ssh",
     }
@@ -59,7 +61,7 @@ def test_the_new_guest_is_run_like_the_original() -> None:
 
 def test_a_guest_for_a_check_has_no_backup() -> None:
     made = Configuration(added(cib(), "web1", NEW._replace(is_backed_up=False)))
-    assert made.meta("web2") == {"priority": "20"}
+    assert made.meta("web2") == {"priority": "20", "migration-threshold": "3"}
 
 
 def test_it_follows_the_rules_about_nodes_and_storage_but_not_about_guests() -> None:
