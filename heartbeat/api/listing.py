@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from vmha.heartbeat.cluster import lockstep
+from vmha.heartbeat.cluster import lockstep, services
 from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.forecast.guests import size
@@ -44,10 +44,12 @@ class ListedGuest(NamedTuple):
     problem: str
     mirror: dict[str, object] | None = None
     lockstep: dict[str, object] | None = None
+    service: dict[str, object] | None = None
 
     def as_json(self) -> dict[str, object]:
-        """Return it for programs; only a running lockstep guest has ``lockstep``."""
-        return {k: v for k, v in self._asdict().items() if v or k != "lockstep"}
+        """Return it for programs; ``lockstep`` and ``service`` only if it has one."""
+        optional = ("lockstep", "service")
+        return {k: v for k, v in self._asdict().items() if v or k not in optional}
 
 
 def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
@@ -66,6 +68,7 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
     backups = {backup.guest: backup for backup in protection.of(view.cib, notes)}
     mirrors = {mirror.guest: mirror.as_json() for mirror in context.mirrors(view.cib)}
     pairs = {pair.guest: pair.as_json() for pair in lockstep.of(view.cib, view.state)}
+    served = {guest: own.as_json() for guest, own in services.of(view.cib).items()}
     listed = []
     for row in rows:
         own = answers.get(row.name, GuestDetails("no node is asked about a saved CIB"))
@@ -91,6 +94,7 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
                 problem=own.problem,
                 mirror=mirrors.get(row.name),
                 lockstep=pairs.get(row.name),
+                service=served.get(row.name),
             )
         )
     return listed

@@ -218,18 +218,22 @@ def judged(service: Service, observed: Mapping[str, Observation]) -> Service:
     is_agreed = len(silent) > 1 or any(
         seen.gateway == UP or seen.result == FAILS for seen in silent.values()
     )
+    is_reached = any(seen.result == FAILS for seen in silent.values())
+    if host.result == FAILS and (not silent or service.answers.startswith("/")):
+        is_reached = True  # on a peer, a command cannot tell service from network
     if host.is_silent:
         silent[run.node] = host
     elif not is_agreed:
         return service._replace(why=_why_unknown(current))
-    is_reached = any(seen.result == FAILS for seen in silent.values())
-    names = ", ".join(sorted(silent))
+    if is_reached:
+        why = f"it fails when asked from {', '.join(sorted(silent))}"
+    else:
+        names = sorted(n for n, seen in silent.items() if seen.result == UNREACHABLE)
+        why = f"{', '.join(names)} cannot reach it on {run.node}"
     return service._replace(
         state=SILENT,
         since_s=min(seen.since_s for seen in silent.values()),
-        why=f"it fails when asked from {names}"
-        if is_reached
-        else f"{names} cannot reach it on {run.node}",
+        why=why,
         is_cut_off=is_agreed and not is_reached,
     )
 

@@ -184,12 +184,14 @@ def _result(one: Record) -> str:
 
 
 def _longest(one: Record) -> str:
-    """Return when the last of the predicted guests was started."""
+    """Return when the last of the predicted guests was started, or answered."""
     starts = one.forecast.get("starts")
     wanted: Mapping[str, object] = starts if isinstance(starts, dict) else {}
     after_s = [
         float(str(stage["after_s"]))
         for stage in one.stages
-        if stage["kind"] == "started" and stage["subject"] in wanted
+        if stage["kind"] in ("started", "answers") and stage["subject"] in wanted
     ]
+    if after_s and any(entry.get("code") == "silent" for entry in one.differences):
+        return f"more than {max(after_s):.1f}"
     return f"{max(after_s):.1f}" if after_s else "-"

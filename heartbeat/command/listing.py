@@ -64,10 +64,26 @@ def show(guests: Sequence[ListedGuest], now_s: float, streams: Streams) -> None:
         columns += ("lockstep",)
         labels = [str(g.lockstep["label"]) if g.lockstep else "-" for g in guests]
         rows = [(*row, label) for row, label in zip(rows, labels)]
+    if any(guest.service for guest in guests):
+        columns += ("service",)
+        rows = [(*row, _service(guest, now_s)) for row, guest in zip(rows, guests)]
     tables.show(streams, tables.Table("", columns, rows, frozenset(("cpu", "memory"))))
     for problem in dict.fromkeys(guest.problem for guest in guests if guest.problem):
         names = [guest.name for guest in guests if guest.problem == problem]
         streams.say(f"warning: no details of {listed(names)}: {problem}")
+    for guest in guests:
+        if guest.node and guest.service and guest.service["why"]:
+            text = "{answers} is {state}: {why}".format_map(guest.service)
+            streams.say(f"warning: {guest.name}: {text}")
+
+
+def _service(guest: ListedGuest, now_s: float) -> str:
+    if guest.service is None or not guest.node:
+        return "-"
+    if guest.service["state"] != "silent":
+        return str(guest.service["state"])
+    silent_s = now_s - float(str(guest.service["since_s"]))
+    return f"SILENT for {duration(max(0, round(silent_s)))}"
 
 
 def _mirror(guest: ListedGuest) -> str:

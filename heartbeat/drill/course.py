@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.cluster.services import ANSWERS
 from vmha.heartbeat.operation.context import Context
 
 TYPE_CHECKING = False
@@ -55,6 +56,8 @@ def seen_in(before: Observed, now: Observed, node: str) -> Iterator[Stage]:
 def _line(stage: Stage) -> str:
     words = {LOST: "is lost", FENCED: "is fenced", BACK: "is back"}.get(stage.kind)
     text = f"{stage.node} {words}" if words else f"{stage.subject} runs on {stage.node}"
+    if stage.kind == ANSWERS:
+        text = f"the service of {stage.subject} answers"
     return f"{stage.after_s:+7.1f} s  {text}"
 
 
@@ -91,12 +94,16 @@ class Course:
         is_lost = any(stage.kind == LOST for stage in found)
         if was_lost and not is_lost:
             found.append(Stage(BACK, self._node, self._node))
-        after_s = round(time.monotonic() - self._began_s, 1)
         known = {stage[:3] for stage in self.stages}
         for stage in found:
             if stage[:3] not in known:
-                self.stages.append(stage._replace(after_s=after_s))
-                self._context.stage(_line(self.stages[-1]), self.stages[-1])
+                self.add(stage)
+
+    def add(self, stage: Stage) -> None:
+        """Keep and report a stage that is seen now."""
+        stage = stage._replace(after_s=round(time.monotonic() - self._began_s, 1))
+        self.stages.append(stage)
+        self._context.stage(_line(stage), stage)
 
     def follow(self, is_over: Callable[[Course], bool], deadline: Deadline) -> bool:
         """Look until it is over; return whether that came about in time."""

@@ -25,6 +25,7 @@ from vmha.heartbeat.drill.comparison import Difference, Result, compare
 from vmha.heartbeat.drill.course import BACK, FENCED, LOST, Course, Stage
 from vmha.heartbeat.drill.fault import POWER
 from vmha.heartbeat.drill.record import Record
+from vmha.heartbeat.drill.services import ServiceWait
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.operation import claim
 from vmha.heartbeat.records import event
@@ -38,6 +39,7 @@ ARMING_S = 20.0
 REPAIR_S = 8.0
 OFF_S = 60.0
 RECOVERS_S = 300.0
+ANSWERS_S = 600.0
 SETTLES_S = 120.0
 NOTHING_S = 10.0  # after the end of a fault that nobody has noticed
 
@@ -53,8 +55,9 @@ def terms(plan: DrillPlan, wait_s: float) -> claim.Terms:
     }
     rest = shlex.quote(json.dumps(fields, separators=(",", ":"))[1:])
     line = f'printf \'{{"at_s":%s,%s\n\' "$(date +%s.%6N)" {rest}'
+    waits_s = ANSWERS_S + wait_s * (2 if plan.pairs else 1)
     return claim.Terms(
-        hold_s + RECOVERS_S + wait_s * (2 if plan.pairs else 1) + 2 * SETTLES_S,
+        hold_s + RECOVERS_S + waits_s + 2 * SETTLES_S,
         plan.ident,
         tuple(step.node for step in steps.of(plan.now, hold_s)),
         f"{line} >>{events.PATH}",
@@ -92,8 +95,11 @@ class DrillRun:
             course.follow(lambda seen: self._is_recovered(seen, limit), limit)
             with uninterrupted():
                 self._armed.repair(self._context.deadline(REPAIR_S))
+            services = ServiceWait(self._context, plan.view.cib, course)
+            services.wait(self._context.deadline(ANSWERS_S))
+            silent = list(services.differences())
             course.follow(self._is_back, self._context.deadline(self._wait_s))
-            self._finish(course)
+            self._finish(course, silent)
             self._keep_proof(course)
         finally:
             with uninterrupted():
@@ -185,7 +191,7 @@ class DrillRun:
                 text = f"{guest} was taken over by {stage.node}, without a restart."
                 self._context.stage(text, stage)
 
-    def _finish(self, course: Course) -> None:
+    def _finish(self, course: Course, silent: list[Difference]) -> None:
         """Take away what the fault has left, and compare."""
         plan, cluster = self._plan, self._context.cluster
         cluster.settle(self._context.deadline(SETTLES_S))
@@ -199,6 +205,7 @@ class DrillRun:
         )
         guests = plan.view.guests
         differences = compare(plan.fault, node, plan.prediction, found, guests)
+        differences += silent
         differences += self._of_pairs(course)
         self._record = self._record._replace(
             result=record.DIFFERENT if differences else record.OK,

@@ -86,10 +86,12 @@ def of_running(
 
 
 def ask(
-    context: Context, by_node: Mapping[str, dict[str, GuestQuery]]
+    context: Context,
+    by_node: Mapping[str, dict[str, GuestQuery]],
+    limit_s: float = NODE_S,
 ) -> dict[str, GuestDetails]:
     """Ask all nodes at once; one that is silent is a problem of each of its guests."""
-    deadline, nodes = context.deadline(NODE_S), context.nodes
+    deadline, nodes = context.deadline(limit_s), context.nodes
 
     def of_node(node: str) -> dict[str, GuestDetails]:
         if node == nodes.own:
