@@ -7,7 +7,7 @@ import time
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.notes import Notes
-from vmha.heartbeat.cluster import failcounts
+from vmha.heartbeat.cluster import failcounts, services
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 
@@ -25,6 +25,13 @@ def node_recover(context: Context) -> list[str]:
             clearing.clear(context, Notes("recovery"), time.monotonic())
     except (AgentError, OSError) as error:
         problems.append(f"failures cannot be cleared: {error}")
+    try:
+        if services.is_in_use(cib):
+            from vmha.heartbeat.api.services import look
+
+            look(context, Configuration(context.cluster.read(context.deadline())))
+    except (AgentError, OSError) as error:
+        problems.append(f"the guests' services cannot be watched: {error}")
     return problems
 
 

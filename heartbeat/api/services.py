@@ -254,4 +254,5 @@ class Look:
                 return
             context.record(remedy.RESTART, guest, text=why)
             context.tools.report_failure(guest, domain.node, context.deadline())
+            self.notes[guest] = self.notes[guest]._replace(has_booted=False)
         context.notice(f"{guest} is reported as failed: its service is silent ({why})")

@@ -108,6 +108,12 @@ def declared(cib: Configuration) -> dict[str, str]:
     return {guest: text for guest, text in texts.items() if text}
 
 
+def is_in_use(cib: Configuration) -> bool:
+    """Return whether there is a service to probe, or an observation to remove."""
+    names = (name for node in cib.members for name in cib.attributes(node))
+    return bool(declared(cib)) or any(name.startswith(ATTRIBUTE) for name in names)
+
+
 def of(cib: Configuration) -> dict[str, Service]:
     """Return the service of each guest that names one."""
     texts = declared(cib)

@@ -6,6 +6,7 @@
 - ``refusal``     why a drill would hurt; pure
 - ``steps``       the commands of each fault, and those that repair it; pure
 - ``course``      what happens after the fault
+- ``services``    the wait until the guests' services answer
 - ``comparison``  what was different from the forecast; pure
 - ``record``      the drills of this node
 - ``execute``     one drill from its first step to its record

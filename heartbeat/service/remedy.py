@@ -18,7 +18,7 @@ from vmha.heartbeat.service.notes import Note
 
 MOVE, RESTART = "service-move", "service-restart"
 CUT_OFF_S = 60.0
-"""Longer than a spanning tree needs to converge, and a dead gateway's ARP entry lasts."""
+"""Longer than a spanning tree needs, and than a dead gateway's ARP entry lasts."""
 BOOTS_S = 300.0
 """A guest that answers nobody may be rebooting, which its host does not see."""
 RETRY_S = 300.0  # after a move that was refused

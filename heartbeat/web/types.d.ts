@@ -94,6 +94,13 @@ interface Cluster {
   problems: { text: string; remedy: string }[];
   warnings: Cluster["problems"];
   replicas?: Replica[];
+  services?: {
+    guest: string;
+    answers: string;
+    state: string;
+    since_s: number | null;
+    why: string;
+  }[];
   mirrors?: { guest: string; protected: boolean; label: string }[];
   nodes: ClusterNode[];
   guests: Guest[];

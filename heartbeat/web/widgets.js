@@ -6,9 +6,20 @@ import { duration, moment } from "./text.js";
 
 /** The colours of vmha's words. A word that is not listed is never green. */
 const TONES = Object.entries({
-  good: ["running", "online", "ok", "good", "met", "verified", "reachable", "current"],
+  good: [
+    "running",
+    "online",
+    "ok",
+    "good",
+    "met",
+    "verified",
+    "reachable",
+    "current",
+    "answers",
+  ],
   bad: [
     "down",
+    "silent",
     "unclean",
     "offline",
     "paused",

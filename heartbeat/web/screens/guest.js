@@ -64,6 +64,7 @@ export function guestScreen(cluster, name) {
       details([
         ["Node", guest.node],
         [guest.state === "running" ? "Why there" : "Why", guest.why],
+        ["Service", serviceOf(cluster, name)],
         ["Size", more && sizeOf(more)],
         ["Disks", mirrorOf(cluster, name)],
         ["Replica", replicaOf(cluster, name)],
@@ -73,6 +74,20 @@ export function guestScreen(cluster, name) {
     ),
     h("nav", { "aria-label": name }, tabs),
     h("div.screen", { key: open }, TABS[open](guest, more)),
+  ];
+}
+
+/** @param {Cluster} cluster @param {string} name */
+function serviceOf({ services }, name) {
+  const service = services?.find(({ guest }) => guest === name);
+  if (!service) return null;
+  const { answers, state, since_s, why } = service;
+  return [
+    answers,
+    " ",
+    badge(state),
+    since_s && ` since ${moment(since_s)}`,
+    note(why),
   ];
 }
 

@@ -5,7 +5,17 @@ import { h } from "../dom.js";
 import { create, move, start, stop } from "../operations.js";
 import { query, redraw } from "../store.js";
 import { counted, mib } from "../text.js";
-import { ago, answered, badge, button, card, link, note, table } from "../widgets.js";
+import {
+  ago,
+  answered,
+  badge,
+  button,
+  card,
+  link,
+  note,
+  table,
+  toneOf,
+} from "../widgets.js";
 
 const PAGE = 100;
 const COLUMNS = ["Guest", "State", "Node", "Size", "Address", "Backup", "Actions"];
@@ -77,13 +87,19 @@ function row(cluster, guest, more) {
       link(name, "guests", name),
       note(more?.title || more?.description?.split("\n")[0]),
     ],
-    [badge(state), mirrorOf(cluster, name)],
+    [badge(state), node && serviceBadge(cluster, name), mirrorOf(cluster, name)],
     node,
     more && sizeOf(more),
     more && (more.addresses ?? ["unknown"])[0],
     more && backupOf(more),
     node ? [offer(move(guest, cluster)), offer(stop(name))] : offer(start(name)),
   ];
+}
+
+/** @param {Cluster} cluster @param {string} name */
+function serviceBadge({ services }, name) {
+  const state = services?.find(({ guest }) => guest === name)?.state;
+  return state && [" ", badge(`service ${state}`, toneOf(state))];
 }
 
 /** @param {Cluster} cluster @param {string} name */
