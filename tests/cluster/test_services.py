@@ -118,7 +118,7 @@ def test_a_guest_leaves_a_dead_network_and_is_down_until_it_answers(pair, figure
         look(pair)
         counted_s = ask(pair, "sla", GUEST)["guests"][0]["unplanned_s"] - earlier_s
         figures.append(
-            f"dead network: the service answers after {answering['since_s'] - cut_s:.0f}"
+            f"dead network: an answer after {answering['since_s'] - cut_s:.0f}"
             f" s; the ledger counts {counted_s:.0f} s"
         )
 

@@ -10,7 +10,7 @@ import shlex
 import pytest
 from lab.browser import PHONE, Browser
 from lab.checkout.source import ROOT
-from lab.clusters import office
+from lab.clusters import office, served
 from lab.clusters.examples import MIRRORED
 from lab.cockpit import has_bridge, without_cluster
 from lab.waiting import until
@@ -159,3 +159,22 @@ def test_a_guest_is_not_protected_during_a_resync(tab, cib):
     expect(tab.frame.locator(".verdict.good")).to_have_count(0)
     tab.frame.get_by_role("link", name="Guests").click()
     expect(tab.frame.get_by_role("row", name="db1")).to_contain_text("not protected")
+
+
+def test_a_running_guest_shows_whether_its_service_answers(tab, cib):
+    saved = etree.parse(cib).getroot()
+    served.observe(saved, "db1", "tcp/5432", "fails", 1_790_000_000)
+    served.observe(saved, "web1", "https://shop.example/", "answers", 1_790_000_000)
+    served.set_meta(saved, "mail", "vmha-answers", "tcp/25")
+    saved.set("epoch", "2")
+    cib.with_suffix(".new").write_bytes(etree.tostring(saved))
+    cib.with_suffix(".new").replace(cib)
+
+    tab.frame.get_by_role("link", name="Guests").click()
+    for guest, word in {"db1": "silent", "web1": "answers", "mail": "unknown"}.items():
+        row = tab.frame.get_by_role("row", name=guest)
+        expect(row).to_contain_text(f"service {word}")
+    tab.screenshot("services")
+    tab.frame.get_by_role("link", name="db1", exact=True).click()
+    expect(tab.frame.locator("dd", has_text="tcp/5432")).to_contain_text("silent since")
+    tab.screenshot("service")
