@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.heartbeat.cluster import mirrors
-from vmha.heartbeat.doctor import margin, overview, problems, sizes, tiebreak
+from vmha.heartbeat.doctor import given_up, margin, overview, problems, sizes, tiebreak
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.overview import Overview
 from vmha.heartbeat.doctor.placement import ObservedPlacement
@@ -27,6 +27,7 @@ from vmha.heartbeat.records import lags, protection, unproven
 
 READ_S = 120.0  # a minute each for the CIB and the state of a large cluster
 FORECAST_S = 60.0
+RETRIES_S = 20.0
 
 
 class Status(NamedTuple):
@@ -110,15 +111,17 @@ def overview_of(
     """Judge a view; ``margin_of`` gets the number of failures to be survived."""
     cib, state, votes = Cib(view.document), view.state, view.votes
     wanted, classes, name = 1, {}, ""
+    deleted: tuple[str, ...] = ()
+    if context.revisions:
+        entries = context.revisions.glance(view.document).section("guests").sections()
+        classes = {guest: entry.get("class", "") for guest, entry in entries}
+        deleted = tuple(sorted(classes.keys() - view.cib.primitives.keys()))
     if path:
         from vmha.heartbeat.clusterfile.reading import read
 
         file = read(path)
         wanted, name = file.policy.tolerate, file.name
         classes = {g.name: g.guest_class or "" for g in file.guests}
-    elif context.revisions:
-        entries = context.revisions.glance(view.document).section("guests").sections()
-        classes = {guest: entry.get("class", "") for guest, entry in entries}
     # After a shutdown the forecast would take the guests for lost.
     survives = None if view.shutdown else margin_of(cib, wanted)
     is_live = not context.is_saved  # this node's files say nothing about a saved CIB
@@ -135,6 +138,8 @@ def overview_of(
         alerts=delivery.look(view.document, state, context.environ),
         replicas=lags.of(cib.configuration, lags.read()) if is_live else (),
         outgrown=outgrown,
+        deleted=deleted,
+        withheld=given_up.withheld(view.cib, state, context.deadline(RETRIES_S)),
         mirrors=mirrored,
         now_s=context.now_s(),
         parting=tiebreak.of(cib, state, votes),

@@ -95,20 +95,17 @@ def storage(cib: Configuration) -> set[str]:
 
 def _dependencies(cib: Configuration) -> Iterator[tuple[str, str]]:
     """Yield each primitive with one that has to run before it, or beside it."""
-    chains = [
-        [str(member.get("id")) for member in group.iterfind("primitive")]
-        for group in cib.root.iterfind("configuration/resources//group")
-    ]
+    chains = []
     for order in cib.root.iterfind("configuration/constraints/rsc_order"):
         listed = [str(ref.get("id")) for ref in order.iter("resource_ref")]
         chains.append(listed or [str(order.get("first")), str(order.get("then"))])
+    for colocation in constraints.colocations(cib):
+        if colocation.score > 0:
+            chains.append([colocation.with_resource, colocation.resource])
     for chain in chains:
         for earlier, later in zip(chain, chain[1:]):
             for then in cib.reached([later]):
                 yield from ((then, first) for first in cib.reached([earlier]))
-    for colocation in constraints.colocations(cib):
-        if colocation.score > 0:
-            yield colocation.resource, colocation.with_resource
 
 
 def retried(cib: Configuration) -> set[str]:

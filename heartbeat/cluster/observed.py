@@ -240,9 +240,12 @@ def _merged(found: list[ResourceState]) -> dict[str, ResourceState]:
     """Return one state for each id; instances of a clone share one."""
     merged: dict[str, ResourceState] = {}
     for state in found:
-        before = merged.get(state.id)
-        nodes = (*(before.nodes if before else ()), *state.nodes)
-        merged[state.id] = state._replace(nodes=nodes)
+        before = merged.get(state.id, ResourceState(state.id, state.role))
+        merged[state.id] = state._replace(
+            nodes=(*before.nodes, *state.nodes),
+            is_failed=before.is_failed or state.is_failed,
+            is_blocked=before.is_blocked or state.is_blocked,
+        )
     return merged
 
 

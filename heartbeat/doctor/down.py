@@ -16,7 +16,9 @@ from vmha.heartbeat.cluster import ownership, shutdown
 from vmha.heartbeat.doctor import devices, unproven
 from vmha.heartbeat.doctor.cib import Resource
 from vmha.heartbeat.doctor.placement import ObservedPlacement
+from vmha.heartbeat.forecast.obstacles import after_failure
 from vmha.heartbeat.render import marks
+from vmha.heartbeat.text.times import recorded
 
 STOPPED = "stopped"
 
@@ -28,12 +30,30 @@ def why_down(guest: Resource, now: ObservedPlacement) -> str:
         if found:
             return found
     blocked = {n: now.obstacles(guest.id, n) for n in now.observed.nodes}
+    if why := _of_failures(guest, now, [n for n in blocked if not blocked[n]]):
+        return why
     if all(blocked.values()):
         first, *others = blocked.values()
         shared = [one.text for one in first if all(one in found for found in others)]
         return shared[0] if shared else "no node can run it; see each node"
     free = ", ".join(n for n, found in blocked.items() if not found)
     return f"it can run on {free}, and the cluster may be about to start it"
+
+
+def _of_failures(guest: Resource, now: ObservedPlacement, free: list[str]) -> str:
+    """Quote the last failure, if only failures keep the guest from some node."""
+    failures = [
+        failure
+        for failure in now.observed.failures
+        if failure.resource == guest.id
+        and failure.node in now.observed.nodes
+        and [one.code for one in now.obstacles(guest.id, failure.node)] == ["failures"]
+    ]
+    if free or not failures:
+        return ""
+    last = max(failures, key=lambda failure: recorded(failure.when))
+    remedy = after_failure(guest.id, guest.id in now.rules.retried)
+    return f"{last.operation} failed on {last.node}: {last.reason}; {remedy}"
 
 
 def is_stopped(guest: Resource, now: ObservedPlacement) -> bool:

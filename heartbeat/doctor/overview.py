@@ -16,7 +16,7 @@ from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.cluster.observed import Fencing, Observed
 from vmha.heartbeat.cluster.shutdown import Shutdown
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
-from vmha.heartbeat.doctor import devices, frozen, guest_nodes, unchecked, verdict
+from vmha.heartbeat.doctor import devices, frozen, given_up, guest_nodes, unchecked, verdict
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.down import is_stopped, why_down, why_held
 from vmha.heartbeat.doctor.frozen import FrozenGuest
@@ -37,6 +37,7 @@ from vmha.heartbeat.render.scores import is_former_scale, written_priority
 
 RUNS, DOWN, STOPPED, MOVING = "running", "down", "stopped", "moving"
 PAUSED = "paused"
+NOT_RUNNING = "not running"
 
 
 class NodeRow(NamedTuple):
@@ -128,6 +129,9 @@ class Overview(NamedTuple):
     guest_nodes: tuple[GuestNodeRow, ...] = ()
     lockstep: tuple[GuestPair, ...] = ()
     forgotten: Mapping[str, list[str]] = {}  # offline hosts, and what they may run
+    mounts: given_up.Reasons = ()  # storage that has failed
+    withheld: given_up.Reasons = ()  # failed, and a retry would disturb others
+    deleted: tuple[str, ...] = ()  # guests of the cluster's file that the CIB lacks
 
     @property
     def lacks_backups(self) -> bool:
@@ -153,6 +157,9 @@ class Overview(NamedTuple):
             and not any(node.problem for node in self.guest_nodes)
             and all(pair.secondary for pair in self.lockstep)
             and not self.banned
+            and not self.mounts
+            and not self.withheld
+            and not self.deleted
             and not self.outgrown
             and not self.restarted
             and not self.lacks_backups
@@ -243,6 +250,7 @@ def of(
         guest_nodes=tuple(guest_nodes.rows(observed, {g.name for g in guests})),
         lockstep=lockstep.of(cib.configuration, observed),
         forgotten=_forgotten(cib, observed),
+        mounts=given_up.mounts(cib.configuration, observed),
         frozen=frozen.of(cib),
         unchecked=unchecked.of(cib),
         restarted=tuple(
@@ -319,7 +327,7 @@ def _device(device: Resource, observed: Observed) -> DeviceRow:
     state = observed.resources.get(device.id)
     runs = state is not None and bool(state.nodes) and not state.is_failed
     failure = _failure(device.id, observed)
-    said = failure or ("" if runs else "not running")
+    said = failure or ("" if runs else NOT_RUNNING)
     if runs and not failure and state is not None:
         said = f"monitored by {state.nodes[0]}"
     targets = tuple(sorted(devices.targets(device) or ()))

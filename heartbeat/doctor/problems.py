@@ -14,7 +14,7 @@ from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.cluster.shutdown import SUPPLIES
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.doctor import sizes
-from vmha.heartbeat.doctor.overview import DOWN, PAUSED, STOPPED, NodeRow, Overview
+from vmha.heartbeat.doctor.overview import DOWN, NOT_RUNNING, PAUSED, STOPPED, NodeRow, Overview
 from vmha.heartbeat.doctor.unproven import failures
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.records import lags
@@ -68,7 +68,11 @@ def of(overview: Overview) -> Iterator[Problem]:
     supplies = [(f"it {SUPPLIES[word]}", n) for n, word in overview.supplies.items()]
     yield from _grouped("ups", supplies, *["Check the UPS of {}"] * 2)
     yield from _of_nodes(overview)
+    forms = "Storage {} has failed", "Storage {} has failed"
+    yield from _grouped("mount-failed", overview.mounts, *forms)
     yield from _of_guests(overview)
+    forms = "{} is not tried again", "{} are not tried again"
+    yield from _grouped("retry-withheld", overview.withheld, *forms)
     forms = "Guest {} is not protected", "Guests {} are not protected"
     exposed = mirrors.unprotected(overview.mirrors)
     for state in dict.fromkeys(mirror.state for mirror in exposed):
@@ -78,6 +82,8 @@ def of(overview: Overview) -> Iterator[Problem]:
         if not pair.secondary:
             yield Problem("lockstep-unprotected", f"Guest {pair.text}.", [pair.guest])
     failing = [(d.answer, d.name) for d in overview.devices if not d.is_well]
+    if not overview.has_quorum:  # then Pacemaker starts none
+        failing = [(why, name) for why, name in failing if why != NOT_RUNNING]
     forms = "Fence device {} fails", "Fence devices {} fail"
     yield from _grouped("fence-device-fails", failing, *forms)
     for node in overview.unfenced:
@@ -166,6 +172,10 @@ def _of_guests(overview: Overview) -> Iterator[Problem]:
     down = [(g.why, g.name) for g in overview.guests if g.state == DOWN]
     for group in _grouped("guest-down", down, "Guest {} is down", "Guests {} are down"):
         yield group._replace(text=f"{group.text} Details: vmha explain GUEST.")
+    why = "vmha apply adds it again, vmha edit takes it out of the file"
+    gone = " in the cluster file, but no longer in the cluster"
+    forms = "Guest {} is" + gone, "Guests {} are" + gone
+    yield from _grouped("guest-deleted", [(why, g) for g in overview.deleted], *forms)
     paused = [(g.why, g.name) for g in overview.guests if g.state == PAUSED]
     forms = "Guest {} does not execute", "Guests {} do not execute"
     yield from _grouped("guest-paused", paused, *forms)

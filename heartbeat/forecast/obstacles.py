@@ -20,6 +20,7 @@ from vmha.agents.cib.constraints import (
     locations,
 )
 from vmha.agents.mirror.published import DATA
+from vmha.heartbeat.cluster import failcounts
 from vmha.heartbeat.forecast.guests import memory_name
 
 TYPE_CHECKING = False
@@ -45,6 +46,13 @@ class Obstacle(NamedTuple):
     text: str
 
 
+def after_failure(resource: str, is_retried: bool) -> str:
+    """Say how a resource gets back to a node on which it has failed."""
+    if is_retried:
+        return "vmha lets Pacemaker try again later"
+    return f"remove the cause, then run pcs resource refresh {resource}"
+
+
 class Rules:
     """What the configuration says of places, worked out once for many situations."""
 
@@ -56,6 +64,11 @@ class Rules:
     def memory_name(self) -> str:
         """The utilization that counts memory."""
         return memory_name(self.cib)
+
+    @cached_property
+    def retried(self) -> set[str]:
+        """The resources whose failures vmha clears by itself."""
+        return failcounts.retried(self.cib)
 
     @cached_property
     def locations(self) -> dict[str, list[Location]]:
@@ -218,7 +231,7 @@ class ClusterPlacement:
         if failed >= threshold > 0:
             is_start = failed >= INFINITY
             said = "its start failed" if is_start else f"it failed {failed} times"
-            remedy = f"remove the cause, then run pcs resource refresh {resource}"
+            remedy = after_failure(resource, resource in self.rules.retried)
             yield Obstacle("failures", f"{said}; {remedy}")
 
     def _of_colocation(self, resource: str, node: str) -> Iterator[Obstacle]:

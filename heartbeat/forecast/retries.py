@@ -20,7 +20,7 @@ from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import failcounts
 from vmha.heartbeat.cluster.failcounts import Failed
-from vmha.heartbeat.cluster.observed import Observed
+from vmha.heartbeat.cluster.observed import Observed, ResourceState
 from vmha.heartbeat.forecast import scheduler
 from vmha.heartbeat.forecast.guests import priority_of
 from vmha.heartbeat.forecast.scheduler import Decision
@@ -46,8 +46,19 @@ class Retry(NamedTuple):
         own = state.resources.get(self.resource)
         if own is None or own.pending or own.is_blocked or not own.is_managed:
             return False
-        active = (*own.nodes, *own.halves)
-        return self.node not in active if self.node else not active
+        return not self.is_active(own)
+
+    def is_active(self, own: ResourceState) -> bool:
+        """Return whether the resource may run where this retry would probe it."""
+        nodes = (*own.nodes, *own.halves)
+        return self.node in nodes if self.node else bool(nodes)
+
+    def command(self) -> list[str]:
+        """Return the refresh (decision 0030); --force spares the rest of its group."""
+        argv = ["crm_resource", "--refresh", "--force", "--resource", self.resource]
+        if self.node:
+            argv += ["--node", self.node]
+        return argv
 
 
 class Choice(NamedTuple):
@@ -62,7 +73,7 @@ class Choice(NamedTuple):
 
 def wanted(cib: Configuration, state: Observed) -> list[Retry]:
     """Return what is down after failures, the highest priority first. Pure."""
-    retries = {_retry(cib, failed) for failed in _ours(cib)}
+    retries = {of(cib, failed.resource, failed.node) for failed in _ours(cib)}
     down = [retry for retry in retries if retry.is_down(state)]
     return sorted(down, key=lambda retry: (-priority_of(cib, retry.resource), retry))
 
@@ -77,7 +88,7 @@ def expired(cib: Configuration, state: Observed, now_s: float) -> list[Failed]:
         if times.seconds(cib.meta(failed.resource).get("failure-timeout", "")):
             continue
         is_old = bool(failed.attributes) and now_s - failed.at_s >= EXPIRES_S
-        if is_old and own.nodes and not _retry(cib, failed).is_down(state):
+        if is_old and of(cib, failed.resource, failed.node).is_active(own):
             found.append(failed)
     return found
 
@@ -90,12 +101,15 @@ def _ours(cib: Configuration) -> list[Failed]:
     return [failed for failed in failures if failed.resource in ours]
 
 
-def _retry(cib: Configuration, failed: Failed) -> Retry:
-    """A lockstep guest counts as one: attaching a secondary pauses its primary."""
-    is_clone = any(outer.tag != "group" for outer in cib.outer(failed.resource))
-    if is_clone and not cib.is_lockstep(failed.resource):
-        return Retry(failed.resource, failed.node)
-    return Retry(failed.resource)
+def of(cib: Configuration, resource: str, node: str) -> Retry:
+    """Return the retry for a failure on a node.
+
+    A lockstep guest counts as a primitive: attaching a secondary pauses its primary.
+    """
+    is_clone = any(outer.tag != "group" for outer in cib.outer(resource))
+    if is_clone and not cib.is_lockstep(resource):
+        return Retry(resource, node)
+    return Retry(resource)
 
 
 class RetryForecast:

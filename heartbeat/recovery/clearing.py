@@ -79,11 +79,8 @@ def _retry(
 
 
 def _refresh(context: Context, cib: Configuration, retry: Retry) -> None:
-    """A refresh, not a cleanup (decision 0030); without --force, its whole group's."""
     for name in failcounts.names(cib, retry.resource):
-        argv = ["crm_resource", "--refresh", "--force", "--resource", name]
-        if retry.node:
-            argv += ["--node", retry.node]
+        argv = Retry(name, retry.node).command()
         pacemaker.answer(argv, context.deadline(TOOL_S), {})
 
 

@@ -22,6 +22,7 @@ HARMLESS = {
     "heartbeat/switch/plan.py": "--show-metadata only reads",
     "heartbeat/cluster/options.py": "--list-options only reads",
     "heartbeat/forecast/proof.py": "it returns a command for setup",
+    "heartbeat/forecast/retries.py": "it returns a command for recovery",
     "heartbeat/render/pcs.py": "it prints commands for a person",
 }
 # The methods of agents.pacemaker.Cluster that change the CIB.
