@@ -64,7 +64,7 @@ def withheld(cib: Configuration, state: Observed, deadline: Deadline) -> Reasons
     for retry, disturbed in harmful.items():
         command = " ".join(retry.command())
         if cib.agent(retry.resource)[2] in GUEST_AGENTS:
-            command = f"vmha start {retry.resource}"
+            command = f"vmha start {retry.resource} --force"
         why = f"that could stop or move {listed(disturbed)}. To accept that: {command}"
         found.append((why, retry.resource))
     return tuple(found)

@@ -10,13 +10,21 @@ from typing import NamedTuple
 
 from vmha.agents.cib import number, stopped
 from vmha.agents.health.node.findings import LEAVE, NO_NEW_GUESTS
-from vmha.heartbeat.cluster import lockstep, ownership, pauses, shutdown
+from vmha.heartbeat.cluster import lockstep, ownership, pauses, services, shutdown
 from vmha.heartbeat.cluster.lockstep import GuestPair
 from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.cluster.observed import Fencing, Observed
+from vmha.heartbeat.cluster.services import SILENT, Service
 from vmha.heartbeat.cluster.shutdown import Shutdown
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
-from vmha.heartbeat.doctor import devices, frozen, given_up, guest_nodes, unchecked, verdict
+from vmha.heartbeat.doctor import (
+    devices,
+    frozen,
+    given_up,
+    guest_nodes,
+    unchecked,
+    verdict,
+)
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.down import is_stopped, why_down, why_held
 from vmha.heartbeat.doctor.frozen import FrozenGuest
@@ -132,6 +140,12 @@ class Overview(NamedTuple):
     mounts: given_up.Reasons = ()  # storage that has failed
     withheld: given_up.Reasons = ()  # failed, and a retry would disturb others
     deleted: tuple[str, ...] = ()  # guests of the cluster's file that the CIB lacks
+    services: tuple[Service, ...] = ()
+
+    @property
+    def silent(self) -> list[Service]:
+        """Return the services of running guests that do not answer, or not yet."""
+        return [one for one in self.services if one.run and one.state == SILENT]
 
     @property
     def lacks_backups(self) -> bool:
@@ -157,6 +171,7 @@ class Overview(NamedTuple):
             and not any(node.problem for node in self.guest_nodes)
             and all(pair.secondary for pair in self.lockstep)
             and not self.banned
+            and not self.silent
             and not self.mounts
             and not self.withheld
             and not self.deleted
@@ -178,6 +193,7 @@ class Overview(NamedTuple):
         margin = self.margin
         replicas = [lag.as_json() for lag in self.replicas]
         pairs = [pair.as_json() for pair in self.lockstep]
+        served = [{"guest": one.guest, **one.as_json()} for one in self.services]
         inside = [node._asdict() for node in self.guest_nodes]
         return {
             "well": self.is_well,
@@ -199,6 +215,7 @@ class Overview(NamedTuple):
             **({"guest_nodes": inside} if inside else {}),
             **({"replicas": replicas} if replicas else {}),
             **({"lockstep": pairs} if pairs else {}),
+            **({"services": served} if served else {}),
             "unproven": [one.as_json() for one in self.unproven],
             "margin": margin and {**margin._asdict(), "holds": margin.holds},
             "fencings": [event._asdict() for event in self.fencings],
@@ -251,17 +268,22 @@ def of(
         lockstep=lockstep.of(cib.configuration, observed),
         forgotten=_forgotten(cib, observed),
         mounts=given_up.mounts(cib.configuration, observed),
+        services=tuple(services.of(cib.configuration).values()),
         frozen=frozen.of(cib),
         unchecked=unchecked.of(cib),
         restarted=tuple(
             (why, g.id) for g in cib.guests if (why := why_restarted(g.id, now))
         ),
-        banned=tuple(
-            (why, g.id)
-            for g in cib.guests
-            if observed.where(g.id)
-            and (why := why_held(g) or ownership.problem(cib.configuration, g.id, True))
-        ),
+        banned=_banned(cib, observed),
+    )
+
+
+def _banned(cib: Cib, observed: Observed) -> tuple[tuple[str, str], ...]:
+    return tuple(
+        (why, g.id)
+        for g in cib.guests
+        if observed.where(g.id)
+        and (why := why_held(g) or ownership.problem(cib.configuration, g.id, True))
     )
 
 

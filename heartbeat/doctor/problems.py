@@ -10,11 +10,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vmha.agents.health.node.findings import LEAVE
-from vmha.heartbeat.cluster import mirrors
+from vmha.heartbeat.cluster import mirrors, services
 from vmha.heartbeat.cluster.shutdown import SUPPLIES
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.doctor import sizes
-from vmha.heartbeat.doctor.overview import DOWN, NOT_RUNNING, PAUSED, STOPPED, NodeRow, Overview
+from vmha.heartbeat.doctor.overview import (
+    DOWN,
+    NOT_RUNNING,
+    PAUSED,
+    STOPPED,
+    NodeRow,
+    Overview,
+)
 from vmha.heartbeat.doctor.unproven import failures
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.records import lags
@@ -33,6 +40,7 @@ REMEDIES = {
     "node-not-online": "vmha history {} shows what has happened to it.",
     "node-unhealthy": "To repair it while its guests run on: vmha maintain {}",
     "guest-paused": "vmha explain {} shows the details.",
+    "service-silent": "To look into the guest: vmha console {}",
     "fence-device-fails": "vmha check asks the device from every node, and says why.",
     "no-fence-device": "Give it a fence device in the cluster file: vmha edit",
     "margin-not-met": "vmha plan shows the reason for each node.",
@@ -77,6 +85,8 @@ def of(overview: Overview) -> Iterator[Problem]:
     exposed = mirrors.unprotected(overview.mirrors)
     for state in dict.fromkeys(mirror.state for mirror in exposed):
         reasons = [(m.why, m.guest) for m in exposed if m.state == state]
+        if state == mirrors.UNKNOWN and not overview.has_quorum:
+            reasons = [("its mirror waits for quorum", guest) for _, guest in reasons]
         yield from _grouped(f"mirror-{state}", reasons, *forms)
     for pair in overview.lockstep:
         if not pair.secondary:
@@ -106,6 +116,13 @@ def warnings(overview: Overview) -> Iterator[Problem]:
     how = " started without the check for a second copy"
     forms = "Guest {} was" + how, "Guests {} were" + how
     yield from _grouped("start-unchecked", pairs, *forms)
+    unknown = [
+        (service.why, service.guest)
+        for service in overview.services
+        if service.run and service.state == services.UNKNOWN
+    ]
+    forms = "The service of {} is not observed", "The services of {} are not observed"
+    yield from _grouped("service-unknown", unknown, *forms)
     kept = [(lag.kept, lag.guest) for lag in overview.replicas if lag.unsent]
     yield from _grouped("replica-unsent", kept, "Guest {}", "Guests {}")
 
@@ -179,6 +196,9 @@ def _of_guests(overview: Overview) -> Iterator[Problem]:
     paused = [(g.why, g.name) for g in overview.guests if g.state == PAUSED]
     forms = "Guest {} does not execute", "Guests {} do not execute"
     yield from _grouped("guest-paused", paused, *forms)
+    silent = [(service.why, service.guest) for service in overview.silent]
+    forms = "The service of {} does not answer", "The services of {} do not answer"
+    yield from _grouped("service-silent", silent, *forms)
     inside = [(n.problem, n.guest) for n in overview.guest_nodes if n.problem]
     yield from _grouped("guest-node", inside, "The node in {}", "The nodes in {}")
     for frozen in overview.frozen:

@@ -3,8 +3,8 @@
 Called by the timer that retries, and by status. Changes nothing.
 
 A retry makes Pacemaker probe the resource, and a probe that fails restarts it. So only
-what is down is retried: a primitive that runs nowhere, or a clone where it does not run.
-Of all others only the counts are deleted, which causes no probe.
+what is down is retried: a primitive that runs nowhere, or a clone where it does not
+run. Of all others only the counts are deleted, which causes no probe.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.cluster import failcounts
+from vmha.heartbeat.cluster import connections, failcounts
 from vmha.heartbeat.cluster.failcounts import Failed
 from vmha.heartbeat.cluster.observed import Observed, ResourceState
 from vmha.heartbeat.forecast import scheduler
@@ -26,20 +26,30 @@ from vmha.heartbeat.forecast.guests import priority_of
 from vmha.heartbeat.forecast.scheduler import Decision
 
 EXPIRES_S = 3600.0
+MOST_ATTEMPTS = 8  # each is a run of the scheduler, which takes seconds with many hosts
 
 
 class Retry(NamedTuple):
-    """A resource that is down: on one node if it is a clone, else ``node`` is ""."""
+    """A resource that is down: on one node if it is a clone, else ``node`` is "".
+
+    The ``spared`` nodes stay banned.
+    """
 
     resource: str
     node: str = ""
+    spared: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.resource} on {self.node}" if self.node else self.resource
 
+    def sparing(self, node: str) -> Retry:
+        """Return it with one more node that stays banned."""
+        return self._replace(spared=(*self.spared, node))
+
     def covers(self, resource: str, node: str) -> bool:
         """Return whether it clears the failures of a resource on a node."""
-        return resource == self.resource and self.node in ("", node)
+        is_there = self.node in ("", node) and node not in self.spared
+        return resource == self.resource and is_there
 
     def is_down(self, state: Observed) -> bool:
         """Return whether Pacemaker manages it, and has finished stopping it."""
@@ -79,7 +89,7 @@ def wanted(cib: Configuration, state: Observed) -> list[Retry]:
 
 
 def expired(cib: Configuration, state: Observed, now_s: float) -> list[Failed]:
-    """Return the old counts of what runs, unless Pacemaker expires them itself. Pure."""
+    """Return the old counts of what runs, unless Pacemaker expires them. Pure."""
     found = []
     for failed in _ours(cib):
         own = state.resources.get(failed.resource)
@@ -130,33 +140,51 @@ class RetryForecast:
             starting, disturbed = self._outcome([*harmless, *batch])
             if not disturbed:
                 harmless += batch
-                choice = choice._replace(safe=starting)
+                choice = choice._replace(safe=list(starting))
             elif len(batch) == 1:
-                choice.harmful[batch[0]] = disturbed
+                (retry,) = batch
+                choice.harmful.setdefault(retry._replace(spared=()), disturbed)
+                if not retry.node and retry in starting:
+                    # Pacemaker displaces a lesser guest even if another node is empty.
+                    batches.append([retry.sparing(starting[retry])])
             else:
                 middle = len(batch) // 2
                 batches += [batch[middle:], batch[:middle]]
+        for retry in choice.safe:
+            choice.harmful.pop(retry._replace(spared=()), None)
         return choice
 
     def may_forget(self, failures: Sequence[Failed]) -> bool:
         """Return whether all that runs stays as it is without these counts."""
         return not self._disturbed(self._decide(self._without_counts(failures)))
 
-    def _outcome(self, retries: Sequence[Retry]) -> tuple[list[Retry], list[str]]:
-        """Return those that would start, and what they disturb, also if they fail."""
-        then = self._decide(self._refreshed(retries))
-        starting = [
-            retry
-            for retry in retries
-            if any(
-                retry.covers(retry.resource, node)
+    def _outcome(self, retries: Sequence[Retry]) -> tuple[dict[Retry, str], list[str]]:
+        """Return which would start where, and what they disturb there.
+
+        A start may fail again. Pacemaker then stops the resource, and tries a primitive
+        on the next node: the answer is that of the first attempt that does harm.
+        """
+        attempts = {retry: retry for retry in retries}
+        first: dict[Retry, str] = {}
+        for _ in range(MOST_ATTEMPTS):
+            then = self._decide(self._refreshed(list(attempts.values())))
+            starting = {
+                retry: node
+                for retry, attempt in attempts.items()
                 for node in then.after.get(retry.resource, ())
-            )
-        ]
-        disturbed = self._disturbed(then)
-        if instances := [retry for retry in starting if retry.node]:
-            disturbed |= self._disturbed(self._decide(self._failed_again(instances)))
-        return starting, sorted(disturbed)
+                if attempt.covers(retry.resource, node)
+            }
+            if disturbed := self._disturbed(then):
+                return starting, sorted(disturbed)
+            first = first or starting
+            if all(retry.node for retry in starting):
+                break
+            for retry, node in starting.items():
+                if not retry.node:
+                    attempts[retry] = attempts[retry].sparing(node)
+        if instances := [retry for retry in first if retry.node]:
+            disturbed = self._disturbed(self._decide(self._failed_again(instances)))
+        return first, sorted(disturbed)
 
     def _disturbed(self, then: Decision) -> set[str]:
         """Return what runs, and is touched. A fence device fences wherever it runs."""
@@ -208,14 +236,16 @@ class RetryForecast:
         self, document: etree._Element, retries: Sequence[Retry]
     ) -> Iterator[etree._Element]:
         places = {
-            (name, retry.node)
+            (name, node)
             for retry in retries
+            for node in connections.online(self._cib)
+            if retry.covers(retry.resource, node)
             for name in failcounts.names(self._cib, retry.resource)
         }
         for state in document.findall("status/node_state"):
             for history in state.findall("lrm/lrm_resources/lrm_resource"):
                 name = str(history.get("id")).partition(":")[0]
-                if (name, "") in places or (name, state.get("uname")) in places:
+                if (name, state.get("uname")) in places:
                     yield history
 
     def _without_counts(self, failures: Sequence[Failed]) -> etree._Element:

@@ -17,7 +17,7 @@ from lxml import etree
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import lockstep
+from vmha.heartbeat.cluster import failcounts, lockstep
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.forecast.effects import Step
 from vmha.heartbeat.guests.fencing import hold
@@ -119,6 +119,11 @@ def without_failures(cib: etree._Element, guest: str) -> etree._Element:
         for pair in list(attributes):
             if pair.get("name", "").startswith(f"fail-count-{guest}#"):
                 attributes.remove(pair)
+    for histories in made.iterfind("status/node_state/lrm/lrm_resources"):
+        for history in list(histories):  # a hard exit code bans by its entry here
+            codes = {action.get("rc-code") for action in history}
+            if history.get("id") == guest and codes.intersection(failcounts.HARD_CODES):
+                histories.remove(history)
     return made
 
 

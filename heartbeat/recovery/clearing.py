@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.notes import Notes
-from vmha.heartbeat.cluster import failcounts, live, transition
+from vmha.heartbeat.cluster import connections, failcounts, live, transition
 from vmha.heartbeat.cluster.failcounts import Failed
 from vmha.heartbeat.forecast import retries
 from vmha.heartbeat.forecast.retries import Retry, RetryForecast
@@ -64,9 +64,8 @@ def _retry(
     if len(safe) < len(due) < len(down):
         # Those that can only start together stay due until the last of them is.
         waiting = forecast.choose(down).safe
-    for retry in due:
-        if retry not in safe and retry not in waiting:
-            backoff.postpone(str(retry))
+    for key in {*map(str, due)} - {*map(str, safe), *map(str, waiting)}:
+        backoff.postpone(key)
     if not safe or not _is_current(context, view):
         return
     for retry in safe:
@@ -79,9 +78,13 @@ def _retry(
 
 
 def _refresh(context: Context, cib: Configuration, retry: Retry) -> None:
+    nodes = [retry.node]
+    if retry.spared:
+        nodes = [node for node in connections.online(cib) if node not in retry.spared]
     for name in failcounts.names(cib, retry.resource):
-        argv = Retry(name, retry.node).command()
-        pacemaker.answer(argv, context.deadline(TOOL_S), {})
+        for node in nodes:
+            argv = Retry(name, node).command()
+            pacemaker.answer(argv, context.deadline(TOOL_S), {})
 
 
 def _forget(context: Context, view: ClusterView, old: Sequence[Failed]) -> None:

@@ -95,7 +95,7 @@ twice in a row. fence_vmha_guest is for clusters inside guests.
 Summary:        Highly available virtual machines - the command vmha
 Requires:       vmha-common = %{version}-%{release}
 Requires:       diffutils, pacemaker-cli, python3-jsonschema, python3-lxml, python3-pyyaml
-Recommends:     iputils, nftables, python3-jinja2, python3-rich, qemu-img
+Recommends:     iproute, iputils, nftables, python3-jinja2, python3-rich, qemu-img
 Suggests:       corosync, pacemaker, pcs, restic, vmha-agents, vmha-fence
 Recommends:     xorriso
 Suggests:       guestfs-tools, virt-v2v, nut-client, booth-site

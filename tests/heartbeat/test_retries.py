@@ -10,12 +10,13 @@ from lxml import etree
 from vmha.agents import pacemaker
 from vmha.agents.cib import stopped
 from vmha.agents.protocol.notes import Notes
+from vmha.heartbeat.api.lifecycle import StartGuest
 from vmha.heartbeat.api.status import status
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records.revisions import _glanced
 from vmha.heartbeat.recovery import clearing
 from vmha.heartbeat.recovery.backoff import Backoff
-from vmha.heartbeat.records.revisions import _glanced
 
 NODES = ("n1", "n2", "n3")
 NODE = """\
@@ -25,11 +26,12 @@ NODE = """\
     fencing: [[{{agent: fence_vmha_ipmi, ip: 192.0.2.1{0}, password_file: /p}}]]
 """
 HEAD = "cluster: {name: c}\nnodes:\n" + "".join(map(NODE.format, (1, 2, 3)))
-GUESTS = """\
+LARGE = """\
 guests:
   db: {config: /db.xml, cpu: 1, memory_mib: 600, priority: 9}
   web: {config: /web.xml, cpu: 1, memory_mib: 600}
 """
+GUESTS = LARGE.replace("600", "100")
 MOUNT = """\
 <clone id="nfs-clone"><primitive id="nfs" class="ocf" provider="heartbeat"
 type="Filesystem"/><meta_attributes id="m"><nvpair id="i" name="interleave"
@@ -86,11 +88,12 @@ class Cluster:
 
     def mount(self, working):
         self.add("//resources", MOUNT)
+        self.inject(*(f"nfs:0_start_0@{node}=0" for node in working))
+        self.fail("nfs:0", [node for node in NODES if node not in working])
+        self.path.write_text(self.path.read_text().replace("nfs:0", "nfs"))
         for guest in ("db", "web"):
             order = f'<rsc_order id="o-{guest}" first="nfs-clone" then="{guest}"/>'
             self.add("//constraints", order)
-        self.inject(*(f"nfs_start_0@{node}=0" for node in working))
-        self.fail("nfs", [node for node in NODES if node not in working])
 
     def rounds(self, count=2):
         self.commands.clear()
@@ -135,6 +138,7 @@ def test_waits_double_without_end_and_begin_anew_after_a_calm_hour(tmp_path):
             backoff.save()
             if is_due:
                 return now_s - since_s
+        return None
 
     waits = [next_wait_s(1000 * number) for number in range(1, 21)]
     assert waits == [10, 20, 40, 80, 160, *[300] * 15]
@@ -155,8 +159,18 @@ def test_waits_double_without_end_and_begin_anew_after_a_calm_hour(tmp_path):
         lambda c: setattr(c.context.cluster, "is_idle", lambda _: False),
         lambda c: setattr(c.context.cluster, "version", lambda _: "9.9.9"),
     ],
-    ids="manual disabled unmanaged on-fail foreign no-quorum forgotten-host "
-    "failed-stop busy changed".split(),
+    ids=[
+        "manual",
+        "disabled",
+        "unmanaged",
+        "on-fail",
+        "foreign",
+        "no-quorum",
+        "forgotten-host",
+        "failed-stop",
+        "busy",
+        "changed",
+    ],
 )
 def test_what_must_stay_down_is_not_retried(cluster, change):
     made = cluster(web="n1")
@@ -167,18 +181,30 @@ def test_what_must_stay_down_is_not_retried(cluster, change):
 
 def test_a_retry_takes_no_running_guests_place_and_status_names_the_choice(cluster):
     more = "  app: {config: /app.xml, cpu: 1, memory_mib: 100}\n"
-    rule = "rules: [{pin: [db, web], nodes: [n1]}]\n"
-    made = cluster(GUESTS + more + rule, web="n1")
-    made.fail("db", ["n1"])
+    rule = "rules: [{pin: [db, web], to: [n1]}]\n"
+    made = cluster(LARGE + more + rule, web="n1")
+    made.fail("db", ["n1"], code=5)
     made.fail("app")
     assert made.rounds() == [REFRESH + "app"]
     problem = made.problems()["retry-withheld"]
     assert problem.subjects == ["db"]
     assert "web" in problem.text
+    plan = StartGuest("db").plan(made.context)
+    assert plan.details.target == "n1"
+    assert [refusal.override for refusal in plan.refusals] == ["--force"]
+
+
+@pytest.mark.parametrize("taken", ["n1", "n3"])
+def test_a_retry_leaves_out_the_node_where_it_would_displace_a_guest(cluster, taken):
+    """Pacemaker comes to n3 only when the start has failed again on the others."""
+    made = cluster(LARGE, web=taken)
+    made.fail("db")
+    assert made.rounds() == [f"{REFRESH}db --node {n}" for n in NODES if n != taken]
+    assert "retry-withheld" not in made.problems()
 
 
 def test_guests_that_only_start_together_are_retried_together(cluster):
-    made = cluster(GUESTS.replace("600", "100") + "rules: [{together: [db, web]}]\n")
+    made = cluster(GUESTS + "rules: [{together: [db, web]}]\n")
     made.fail("web")
     made.rounds(1)
     made.fail("db")
@@ -212,7 +238,7 @@ def test_a_mount_is_shown_and_retried_only_where_it_has_failed(cluster):
     assert made.rounds() == [REFRESH + "nfs --node n3"]
     assert made.problems()["mount-failed"].subjects == ["nfs"]
     made.set("//nvpair[starts-with(@name, 'fail-count')]", value="0")
-    made.inject("nfs_start_0@n3=0")
+    made.inject("nfs:0_start_0@n3=0")
     assert "mount-failed" not in made.problems()
 
 

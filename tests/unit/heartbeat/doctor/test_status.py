@@ -15,6 +15,7 @@ from lab.clusters.context import FakeContext
 from vmha.heartbeat.api.status import Status
 from vmha.heartbeat.cluster.live import parsed
 from vmha.heartbeat.cluster.observed import Fencing, Observed
+from vmha.heartbeat.cluster.services import SILENT, Run, Service
 from vmha.heartbeat.command import status
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.doctor.frozen import FrozenGuest
@@ -201,6 +202,13 @@ MANY = [f"g{number}" for number in range(40)]
         ),
         ({"banned": [("why", "app")]}, "guest-held", ["app"]),
         ({"restarted": [("why", "app")]}, "guest-restarted", ["app"]),
+        ({"mounts": [("why", "nfs")]}, "mount-failed", ["nfs"]),
+        ({"withheld": [("why", "app")]}, "retry-withheld", ["app"]),
+        (
+            {"services": [Service("app", "tcp/1", SILENT, run=Run("a", "1", 1, True))]},
+            "service-silent",
+            ["app"],
+        ),
         ({"outgrown": [("why", "app")]}, "guest-outgrown", ["app"]),
         ({"devices": [DeviceRow("d", "", (), False, "")]}, "fence-device-fails", ["d"]),
         ({"unfenced": ("n1",)}, "no-fence-device", ["n1"]),
