@@ -16,6 +16,7 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster import connections, fence_keys, migrations, mirrors, pauses
 from vmha.heartbeat.cluster.lockstep import by_scores
+from vmha.heartbeat.doctor import lookout
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.history import recorder
@@ -24,7 +25,7 @@ from vmha.heartbeat.history.metrics import DOWN, RUNNING, SILENT, Facts, text
 from vmha.heartbeat.history.recorder import Observation
 from vmha.heartbeat.nodes import held_starts
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.records import lags, protection, replicas
+from vmha.heartbeat.records import lags, outlook, protection, replicas
 from vmha.heartbeat.records.protection import Protection
 from vmha.heartbeat.render.backup import backed_up
 
@@ -92,6 +93,7 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
         problems.append(str(error))
     if is_kept:
         _fetch_file(context, cib)
+        _look_ahead(context, cib, seen.own, problems)
     tolerates = ledger.remembered().get("tolerates") if seen.is_dc else None
     mirrored = context.mirrors(cib)
     if tolerates and mirrors.unprotected(mirrored):
@@ -109,7 +111,18 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
         mirrors=mirrored,
         replicas=_lags(cib, is_kept),
         lockstep=_in_lockstep(cib),
+        outlook=None if context.is_saved else outlook.read(),
     )
+
+
+def _look_ahead(
+    context: Context, cib: Configuration, node: str, problems: list[str]
+) -> None:
+    deadline = context.deadline(lookout.LOOK_S)
+    try:
+        lookout.keep(Cib(cib.root), node, context.now_s(), deadline)
+    except OSError as error:
+        problems.append(f"the early warnings cannot be noted: {error}")
 
 
 def _own_name(context: Context, deadline: Deadline) -> str:

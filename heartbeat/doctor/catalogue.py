@@ -24,7 +24,9 @@ from vmha.heartbeat.doctor.checks import (
     lockstep,
     mirrors,
     operations,
+    outlook,
     placement,
+    recovery,
     remote_hosts,
     replicas,
     shutdown,
@@ -55,6 +57,8 @@ _TOPICS = {
         guest_clusters,
         lockstep,
     ),
+    "Recovery": (recovery,),
+    "Early warnings": (outlook,),
     "Backups": (backups, replicas),
 }
 GROUPS = {

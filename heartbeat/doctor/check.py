@@ -61,7 +61,8 @@ class Check:
 
     ``needs`` is the evidence without which there is nothing to look at: CIB, STATUS (a
     CIB of a cluster that runs), FILE, or FACTS and a part, such as "facts.libvirt".
-    Nodes that did not tell that part are made Unknown by ``examination``.
+    Nodes that did not tell that part are made Unknown by ``examination``. With
+    ``names_all`` a long list of subjects is not shortened.
     """
 
     id: str
@@ -71,6 +72,7 @@ class Check:
     remedy: str
     needs: tuple[str, ...]
     look: Look
+    names_all: bool = False
 
 
 def check(
@@ -80,6 +82,9 @@ def check(
     explanation: str,
     remedy: str,
     needs: tuple[str, ...],
+    names_all: bool = False,
 ) -> Callable[[Look], Check]:
     """Make a Check of the function below, which looks for the fault."""
-    return partial(Check, ident, title, severity, explanation, remedy, needs)
+    return partial(
+        Check, ident, title, severity, explanation, remedy, needs, names_all=names_all
+    )

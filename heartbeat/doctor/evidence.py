@@ -10,7 +10,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.doctor.cib import Cib, nothing
+from vmha.heartbeat.records import outlook
 
 if TYPE_CHECKING:
     from vmha.heartbeat.cluster.mirrors import GuestMirror
@@ -191,6 +193,14 @@ class Evidence:
             for guest, one in part.members("guests"):
                 if node not in banned.get(guest, ()):
                     yield guest, node, one
+
+    def outlooks(self) -> Iterator[tuple[str, outlook.Outlook]]:
+        """Yield each node's outlook; of one that cannot be read, all is unknown."""
+        for node, part in self.parts("outlook"):
+            try:
+                yield node, outlook.FORMAT.of(part.raw, "its outlook")
+            except BadRecord as error:
+                yield node, outlook.unseen(0.0, str(error))
 
     def uuids(self) -> dict[str, str]:
         """Return each guest by its UUID, as the nodes read it in the definitions."""

@@ -26,7 +26,7 @@ OK, WARNING, CRITICAL, UNKNOWN = 0, 1, 2, 3
 _SOURCES = {
     CIB: "there is no configuration of a cluster",
     STATUS: "the cluster does not run, or its status was not given",
-    FILE: "there is no cluster file",
+    FILE: "no cluster file was named on the command line",
 }
 
 

@@ -11,6 +11,7 @@ workstation with the command alone has neither vmha-agents nor libvirt.
 from __future__ import annotations
 
 import os
+import time
 from contextlib import suppress
 from functools import partial
 
@@ -31,25 +32,21 @@ from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.devices import has_watchdog
 from vmha.heartbeat.doctor.evidence import OF_MEMBERS
 from vmha.heartbeat.doctor.node import copies, fencing, health, remote, replicas, system
-from vmha.heartbeat.records import lags
+from vmha.heartbeat.records import lags, outlook
 from vmha.heartbeat.text.record import SAME_VERSION
 
 FORMAT = Format("facts", key="form", remedy=SAME_VERSION)
 ALL_S = 8.0
 """Within which the node tells; ssh and the asker's own 10 s come on top."""
 OF_CIB_S = 3.0
+REPORTING_S = 0.6
+"""Left after storage that hangs, to report the rest of the outlook."""
 
 
 def gather(deadline: Deadline) -> dict[str, object]:
     """Return the node's facts, ready to be written as JSON."""
     deadline = deadline.part(ALL_S)
-    configuration: Cib | AgentError
-    name = os.uname().nodename
-    try:
-        configuration = read_cib(deadline.part(OF_CIB_S))
-        name = own_name(deadline.part(OF_CIB_S)) or name
-    except AgentError as silence:
-        configuration = silence
+    configuration, name = _membership(deadline)
     questions = {
         "time": lambda: system.clock(deadline),
         "host": lambda: system.host(deadline),
@@ -59,6 +56,7 @@ def gather(deadline: Deadline) -> dict[str, object]:
         "pacemaker": lambda: system.pacemaker(deadline),
         "libvirt": lambda: _libvirt(configuration, deadline),
         "guests": lambda: _guests(configuration, deadline),
+        "outlook": lambda: _outlook(_known(configuration), name, deadline),
         "copies": lambda: copies.tell(_known(configuration), deadline),
         "fencing": lambda: fencing.tell(_known(configuration), name, deadline),
     }
@@ -89,6 +87,16 @@ def gather(deadline: Deadline) -> dict[str, object]:
         **{n: None if n in silent else a for n, a in answers.items()},
         "unknown": silent,
     }
+
+
+def _membership(deadline: Deadline) -> tuple[Cib | AgentError, str]:
+    """Return the CIB, or why there is none, and this node's name."""
+    host = os.uname().nodename
+    try:
+        cib = read_cib(deadline.part(OF_CIB_S))
+        return cib, own_name(deadline.part(OF_CIB_S)) or host
+    except AgentError as silence:
+        return silence, host
 
 
 def of_definition(path: str, deadline: Deadline) -> dict[str, object]:
@@ -140,6 +148,16 @@ def _guests(configuration: Cib | AgentError, deadline: Deadline) -> object:
     except ImportError as absent:
         raise _no_agents(absent) from absent
     return guests.tell(_known(configuration), deadline)
+
+
+def _outlook(cib: Cib, node: str, deadline: Deadline) -> object:
+    try:
+        from vmha.heartbeat.doctor.node.outlook import look
+    except ImportError as absent:
+        raise _no_agents(absent) from absent
+    limit = deadline.part(max(0.0, deadline.remaining_s() - REPORTING_S))
+    seen = look(cib, node, outlook.read(), time.time(), limit)
+    return outlook.FORMAT.as_json(seen._replace(usage={}))
 
 
 def _no_agents(absent: ImportError) -> NotInstalled:

@@ -114,7 +114,10 @@ def _finding_lines(result: Result, width: int) -> Iterator[str]:
         word = WORDS[result.severity(finding)]
         alike.setdefault((word, finding.text), []).append(finding.subject)
     for (word, said), subjects in alike.items():
-        body = f"{notes.listed(subjects)}: {said}"
+        names = (
+            ", ".join(subjects) if result.check.names_all else notes.listed(subjects)
+        )
+        body = f"{names}: {said}"
         first, *rest = _wrapped(body, width, " " * (MARGIN + 2))
         yield f"  {word:{MARGIN}}{first.strip()}"
         yield from rest

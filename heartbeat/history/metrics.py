@@ -8,6 +8,7 @@ fall. Called by ``api.metrics``; docs/metrics.md lists all names.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -20,12 +21,14 @@ from vmha.heartbeat.history.incident import DRILL, FAILOVER, milestones
 from vmha.heartbeat.history.proofs import proven
 from vmha.heartbeat.records import lags
 from vmha.heartbeat.records.event import DRILLED
+from vmha.heartbeat.records.outlook import TOPICS, Outlook
 from vmha.heartbeat.records.protection import Protection
 
 RUNNING, SILENT, DOWN = "running", "silent", "down"
 PACEMAKER = (RUNNING, SILENT, DOWN)
 """Pacemaker answers; it runs and does not answer in time; it does not run."""
 UNKNOWN = "unknown"
+OUTLOOK_VALID_S = 1800.0
 
 HELP = {
     "heartbeat_timestamp_seconds": "When vmha last looked at this node.",
@@ -53,6 +56,12 @@ HELP = {
     "replica_timestamp_seconds": "Time of its last confirmed moment, 0 for none.",
     "replica_allowed_lag_seconds": "How old that moment may be.",
     "replica_drill_timestamp_seconds": "When it last had a drill, 0 for never.",
+    "storage_used_ratio": "How full the storage of guests or backups is, from 0 to 1.",
+    "storage_free_bytes": "What is left of it.",
+    "storage_full_seconds": "Time until it is full at its recent growth, or +Inf.",
+    "certificate_expiry_timestamp_seconds": "When a certificate or its issuer expires.",
+    "guest_device_present": "Whether this node has a host device that a guest needs.",
+    "outlook_complete": "Whether this node could look at all that it warns of.",
     "failures_tolerated": "How many nodes may fail now, and all guests run again.",
 }
 
@@ -74,6 +83,7 @@ class Facts(NamedTuple):
     mirrors: tuple[GuestMirror, ...] = ()
     replicas: tuple[lags.Lag, ...] = ()
     lockstep: tuple[tuple[str, bool], ...] = ()
+    outlook: Outlook | None = None
 
 
 Sample = tuple[str, Mapping[str, str], float]
@@ -84,7 +94,8 @@ def text(facts: Facts) -> str:
     lines = []
     found: dict[str, list[str]] = {}
     for name, labels, value in samples(facts):
-        found.setdefault(name, []).append(f"vmha_{name}{_shown(labels)} {value:.15g}")
+        number = "+Inf" if value == math.inf else f"{value:.15g}"
+        found.setdefault(name, []).append(f"vmha_{name}{_shown(labels)} {number}")
     for name, own in found.items():
         lines += [f"# HELP vmha_{name} {HELP[name]}", f"# TYPE vmha_{name} gauge", *own]
     return "".join(f"{line}\n" for line in lines)
@@ -124,6 +135,8 @@ def samples(facts: Facts) -> Iterator[Sample]:
     yield from _incidents(facts)
     yield from _backups(facts)
     yield from _replicas(facts)
+    if facts.outlook is not None:
+        yield from _outlook(facts.outlook, facts.now_s)
     if facts.tolerated is not None:
         yield "failures_tolerated", {}, facts.tolerated
 
@@ -169,6 +182,28 @@ def _replicas(facts: Facts) -> Iterator[Sample]:
         yield "replica_timestamp_seconds", own, at_s // 1
         yield "replica_allowed_lag_seconds", own, lag.allowed_s
         yield "replica_drill_timestamp_seconds", own, drill_s // 1
+
+
+def _outlook(outlook: Outlook, now_s: float) -> Iterator[Sample]:
+    """Yield the early warnings; ``shared`` lets a rule fire once for all nodes."""
+    is_recent = now_s - outlook.at_s < OUTLOOK_VALID_S
+    for topic in TOPICS:
+        is_complete = is_recent and not outlook.unknown.get(topic)
+        yield "outlook_complete", {"topic": topic}, is_complete
+    for space in outlook.spaces:
+        shared = str(space.is_shared).lower()
+        labels = {"storage": space.name, "kind": space.kind, "shared": shared}
+        full_in_s = math.inf if space.full_in_s is None else round(space.full_in_s)
+        yield "storage_used_ratio", labels, round(space.level, 4)
+        yield "storage_free_bytes", labels, space.free_bytes
+        yield "storage_full_seconds", labels, full_in_s
+    for certificate in outlook.certificates:
+        shared = str(certificate.is_shared).lower()
+        labels = {"certificate": certificate.name, "shared": shared}
+        yield "certificate_expiry_timestamp_seconds", labels, certificate.expires_s
+    for device in outlook.devices:
+        labels = {"guest": device.guest, "device": device.name}
+        yield "guest_device_present", labels, device.is_present
 
 
 def _incidents(facts: Facts) -> Iterator[Sample]:

@@ -158,3 +158,59 @@ groups:
         annotations:
           summary: Both sites own {{ $labels.guest }}, so it may run twice
           description: vmha site status has the remedy.
+
+      - alert: VmhaStorageHigh
+        expr: >-
+          (max by (job, storage, kind) (vmha_storage_used_ratio{shared="true"})
+          or vmha_storage_used_ratio{shared="false"}) >= 0.85
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.storage }} ({{ $labels.kind }}) is {{ $value | humanizePercentage }} full"
+          description: Guests pause on full storage. Enlarge it, or delete old snapshots and backups.
+
+      - alert: VmhaStorageNearlyFull
+        expr: >-
+          (max by (job, storage, kind) (vmha_storage_used_ratio{shared="true"})
+          or vmha_storage_used_ratio{shared="false"}) >= 0.95
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.storage }} ({{ $labels.kind }}) is nearly full"
+          description: Guests pause on full storage. Enlarge it, or delete old snapshots and backups.
+
+      - alert: VmhaStorageFilling
+        expr: >-
+          (min by (job, storage, kind) (vmha_storage_full_seconds{shared="true"})
+          or vmha_storage_full_seconds{shared="false"}) <= 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.storage }} ({{ $labels.kind }}) will be full in {{ $value | humanizeDuration }}"
+          description: Guests pause on full storage. Enlarge it, or delete old snapshots and backups.
+
+      - alert: VmhaCertificateExpires
+        expr: >-
+          (min by (job, certificate) (vmha_certificate_expiry_timestamp_seconds{shared="true"})
+          or vmha_certificate_expiry_timestamp_seconds{shared="false"}) - time() <= 30 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.certificate }} has less than 30 days left"
+          description: vmha check shows what depends on it.
+
+      - alert: VmhaHostDeviceMissing
+        expr: vmha_guest_device_present == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the {{ $labels.device }} of {{ $labels.guest }}"
+          description: The guest cannot start there. vmha check has the remedy.
+
+      - alert: VmhaOutlookIncomplete
+        expr: vmha_outlook_complete == 0
+        for: 90m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot check all of its {{ $labels.topic }}"
+          description: An early warning may be missing. vmha check shows the reason.

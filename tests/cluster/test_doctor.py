@@ -104,8 +104,8 @@ def findings(lab: Lab) -> dict[str, list[str]]:
 
 
 def faults(found: Mapping[str, Any]) -> list[Any]:
-    """Return the findings but for hints: no NodeHealth, and the machine's own load."""
-    hints = ("health-unwatched", "node-throttled")
+    """Return the findings but for hints: a plain lab, its host's load and disk."""
+    hints = ("health-unwatched", "guest-defaults", "node-throttled", "storage-filling")
     return [one for one in found["findings"] if one["check"] not in hints]
 
 

@@ -91,7 +91,11 @@ def test_its_facts_are_checked_and_what_they_lack_is_unknown(any_release):
     unknown = {gap["check"] for gap in report["unknown"]}
     # Only a running cluster shows the copies of the cluster's file.
     expected = "file-copies" if any_release.name == "0566b87a" else "guest-firmware"
-    assert unknown - {"alerts-unsent", "health-unwatched"} == {expected}
+    assert unknown - {"alerts-unsent", "health-unwatched"} == {
+        expected,
+        *("storage-unguarded", "storage-filling"),
+        *("certificate-expiry", "guest-passthrough"),
+    }
 
 
 @pytest.mark.parametrize(

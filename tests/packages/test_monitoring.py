@@ -16,6 +16,7 @@ from lab.checkout.source import ROOT
 from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import FAILOVER, HOST, Incident, Outage
 from vmha.heartbeat.history.metrics import HELP, RUNNING, Facts, text
+from vmha.heartbeat.records.outlook import FILESYSTEM, Outlook, Space
 
 FOLDER = ROOT / "packaging/monitoring"
 RULES = FOLDER / "alerts.yml"
@@ -46,7 +47,37 @@ DRILL = series("drill_timestamp_seconds", 1)
 COPY = 'guest="db1",copy="here"'
 ALLOWED_AGE = series("backup_allowed_age_seconds", 3600, COPY)
 ALLOWED_LAG = series("replica_allowed_lag_seconds", 900, 'guest="db1"')
+
+
+def on_two_nodes(name: str, value: float) -> dict[str, str]:
+    """Return the series of what nodes share, which must fire only once."""
+    first = series(name, value, 'shared="true"')
+    return first | {key.replace("n1", "n2"): text for key, text in first.items()}
+
+
 CASES = {
+    "VmhaStorageHigh": Case(
+        on_two_nodes("storage_used_ratio", 0.86),
+        on_two_nodes("storage_used_ratio", 0.84),
+    ),
+    "VmhaStorageNearlyFull": Case(
+        series("storage_used_ratio", 0.96, 'shared="false"'),
+        series("storage_used_ratio", 0.94, 'shared="false"'),
+    ),
+    "VmhaStorageFilling": Case(
+        on_two_nodes("storage_full_seconds", 6 * 86400),
+        on_two_nodes("storage_full_seconds", 8 * 86400),
+    ),
+    "VmhaCertificateExpires": Case(
+        on_two_nodes("certificate_expiry_timestamp_seconds", 29 * 86400),
+        on_two_nodes("certificate_expiry_timestamp_seconds", 31 * 86400),
+    ),
+    "VmhaHostDeviceMissing": Case(
+        series("guest_device_present", 0), series("guest_device_present", 1)
+    ),
+    "VmhaOutlookIncomplete": Case(
+        series("outlook_complete", 0), series("outlook_complete", 1)
+    ),
     "VmhaSilent": Case(
         series("heartbeat_timestamp_seconds", 0),
         series("heartbeat_timestamp_seconds", NOW),
@@ -139,6 +170,8 @@ def test_the_rules_and_the_metrics_are_well_formed() -> None:
     failover = Incident(100.0, FAILOVER, "node2", "it failed", (), (outage,))
     found = Book((failover,), ((0.0, 300.0),), {outage.guest: ((0.0, 300.0),)})
     facts = Facts(300.0, RUNNING, found, ("node1", "node2"), None, 300.0, 1)
+    facts = facts._replace(outlook=Outlook(300.0, (Space(FILESYSTEM, "/srv", 1, 9),)))
+    assert "+Inf" in text(facts)
     assert "guest_outage_seconds{" in text(facts)
     assert promtool("check", "metrics", stdin=text(facts)) == ""
 

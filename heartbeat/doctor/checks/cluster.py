@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from vmha.agents.cib import is_true
-from vmha.heartbeat.cluster import sleepers
+from vmha.heartbeat.cluster import failcounts, sleepers
 from vmha.heartbeat.doctor.check import (
     CIB,
     FACTS,
@@ -275,15 +275,19 @@ NOT_RUNNING, MASTER = "7", "8"
     "Failed actions",
     Severity.WARNING,
     "If a resource has failed migration-threshold times on a node, or its start has "
-    "failed, Pacemaker no longer runs it there. Old failures count until you remove "
-    "them or failure-timeout has passed.",
-    "Remove the cause, then run pcs resource refresh RESOURCE (for a fence device "
+    "failed, Pacemaker no longer runs it there. vmha-recover.timer tries vmha's "
+    "guests, their storage and fence devices again while they are down. A failure of "
+    "a guest that runs again stays listed.",
+    "Remove the cause. What is down is tried again within 10 minutes, unless its line "
+    "says otherwise. To try at once, or to remove the entry, run pcs resource refresh "
+    "RESOURCE (for a fence device "
     "pcs stonith cleanup DEVICE). Do not use pcs resource cleanup: it restarts a "
     "guest that had arrived by live migration before it failed.",
     (STATUS,),
 )
 def failed_actions(evidence: Evidence) -> Iterator[Finding]:
     """Look for results that are not the expected one; a probe expects nothing."""
+    retried = failcounts.retried(evidence.cib.configuration)
     for resource in evidence.cib.resources:
         for node, op in evidence.cib.history(resource.id):
             code, name = op.get("rc-code", "0"), op.get("operation", "")
@@ -299,6 +303,8 @@ def failed_actions(evidence: Evidence) -> Iterator[Finding]:
             if code not in expected or (is_failure and code not in SUCCESSES):
                 why = op.get("exit-reason") or f"exit code {code}"
                 text = f"{name} failed on {node}: {why}"
+                if name == "start" and resource.id not in retried:
+                    text += "; vmha does not try it again"
                 yield Finding(f"resource {resource.id}", text)
 
 

@@ -248,9 +248,9 @@ def two_node_race(evidence: Evidence) -> Iterator[Finding]:
         is_counted = number(device.meta.get("priority", "0"))
         if is_counted and not seconds(device.meta.get("failure-timeout", "")):
             text = (
-                "after a failed start it stays stopped, and its priority no longer "
-                "decides a tie: run vmha apply, or set its failure-timeout to "
-                f"{tiebreak.RETRY_S}s"
+                "after a failed start it can stay stopped for 10 minutes, in which its "
+                "priority decides no tie: run vmha apply, or set its failure-timeout "
+                f"to {tiebreak.RETRY_S}s"
             )
             yield Finding(f"fence device {device.id}", text, Severity.WARNING)
     yield from _too_short(evidence, wait_s)

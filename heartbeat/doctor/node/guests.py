@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from vmha.agents.cib import guest_clusters
-from vmha.agents.domainxml import comparison, document, identity, needs
+from vmha.agents.domainxml import comparison, document, identity, needs, panic
 from vmha.agents.domainxml.devices import Disk, disks, display_ports
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
@@ -110,7 +110,7 @@ def look(
     unanswered: list[str] = []
     uri = guest.parameters.get("hypervisor") or SYSTEM
     try:
-        text = _definition(guest, uri, libvirts, deadline)
+        text = definition(guest, uri, libvirts, deadline)
         parsed = document.parse(text, guest.id)
     except (NotInstalled, BadOnThisNode) as problem:
         missing["definition"].append(str(problem))
@@ -159,9 +159,10 @@ def _firmware(
     )
 
 
-def _definition(
+def definition(
     guest: Resource, uri: str, libvirts: Libvirts, deadline: Deadline
 ) -> str:
+    """Return a guest's XML; raises NotInstalled if this node has none."""
     values = parameters.read(PARAMETERS, dict(guest.parameters))
     who = identities.source_of(values)
     if values.given("config"):
@@ -189,6 +190,8 @@ def _described(text: str, parsed: Document) -> dict[str, object]:
         "machine": needs.of(parsed).machine[2],
         "display_ports": [str(port) for port in display_ports(parsed)],
         "written_disks": coverage.written(parsed),
+        "has_panic": panic.has_device(parsed),
+        "panic_obstacle": panic.obstacle(parsed),
         "passes_errors": passing_errors(parsed),
     }
 

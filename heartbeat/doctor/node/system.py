@@ -78,6 +78,7 @@ UNITS = (
     "virtlockd",
     "virtqemud",
 )
+TIMERS = ("vmha-ledger.timer", "vmha-recover.timer")
 SYSTEMCTL = "/usr/bin/systemctl"
 _PROPERTIES = "Id,ActiveState,UnitFileState,After,ExecStop"
 
@@ -91,7 +92,7 @@ def units(deadline: Deadline) -> dict[str, object]:
     if not os.path.exists("/run/systemd/system"):
         return {"systemd": False, "units": {}}
     names = [f"{name}.service" for name in UNITS]
-    words = [SYSTEMCTL, "show", f"--property={_PROPERTIES}", "--", *names]
+    words = [SYSTEMCTL, "show", f"--property={_PROPERTIES}", "--", *names, *TIMERS]
     result = process.run(words, deadline)
     if result.exit_code != 0:
         raise Refused(f"systemctl does not show the units: {result.stderr}")

@@ -197,6 +197,8 @@ def facts_of(node: str, nodes: tuple[str, ...] = NODES) -> dict[str, Any]:
             "units": {
                 "libvirt-guests": {"active": "inactive", "enabled": "disabled"},
                 "pacemaker": {"active": "active", "enabled": "enabled", "after": []},
+                "vmha-ledger": {"active": "active"},
+                "vmha-recover": {"active": "active"},
             },
         },
         "health": {"unwatched": []},
@@ -210,6 +212,7 @@ def facts_of(node: str, nodes: tuple[str, ...] = NODES) -> dict[str, Any]:
         },
         "guests": {"guests": {name: _guest(name) for name in UUIDS}},
         "copies": {},
+        "outlook": {"at_s": 1.7e9},
         "fencing": {
             "devices": {
                 f"vmha-fence-{other}": {"is": "ok", "answer": "", "took_s": 0.4}

@@ -152,6 +152,9 @@ TIERS = (
         (
             *CONFIGURED,
             *MODEL_CHECKER,
+            "libnss3-tools",
+            "openssl",
+            "python3-cryptography",
             *WEB,
             "fdisk",
             "iputils-ping",

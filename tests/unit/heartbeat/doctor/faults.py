@@ -16,6 +16,7 @@ from unit.heartbeat.doctor.health_faults import HEALTH
 from unit.heartbeat.doctor.lock_faults import LOCKS
 from unit.heartbeat.doctor.mirror_faults import MIRRORS
 from unit.heartbeat.doctor.moving_faults import MOVING
+from unit.heartbeat.doctor.recovery_faults import RECOVERY
 from unit.heartbeat.doctor.replica_faults import REPLICAS
 from unit.heartbeat.doctor.rule_faults import RULES
 from unit.heartbeat.doctor.shutdown_faults import SHUTDOWN
@@ -298,6 +299,7 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     **HEALTH,
     **BACKUPS,
     **LOCKS,
+    **RECOVERY,
     **COROSYNC,
     "leftover-move": [
         (

@@ -20,6 +20,10 @@ from vmha.heartbeat.forecast.outcome import Plan
 
 DATA = Path(__file__).resolve().parents[3] / "data/doctor"
 NODES = ("node1", "node2", "node3")
+TOO_OLD = {
+    *("guest-firmware", "guest-passthrough", "certificate-expiry"),
+    *("storage-unguarded", "storage-filling"),
+}
 RUNS_ON = {"web1": "node1", "web2": "node2"}
 
 
@@ -36,19 +40,19 @@ def recorded(**changed: Any) -> Report:
 def test_a_recorded_healthy_cluster_has_no_fault_and_only_the_gap_of_its_age() -> None:
     report = recorded()
     # The cluster was recorded before there was a NodeHealth or GuestWatch: hints.
-    hints = ["health-unwatched", "dead-guest-late"]
+    hints = ["health-unwatched", "dead-guest-late", "guest-defaults"]
     assert [r.check.id for r in report.results if r.findings] == hints
-    # Its nodes did not look at firmware yet, which does not count as fine.
-    assert [r.check.id for r in report.results if r.unknown] == ["guest-firmware"]
+    # Its nodes did not look at everything yet, which does not count as fine.
+    assert {r.check.id for r in report.results if r.unknown} == TOO_OLD
     assert report.exit_code == 3
 
 
 def test_a_libvirt_that_was_silent_leaves_only_its_checks_unknown() -> None:
     report = recorded(libvirt=None, unknown={"libvirt": "it cannot be reached"})
     gaps = {r.check.id: r.unknown for r in report.results if r.unknown}
-    assert set(gaps) == {
+    assert set(gaps) == TOO_OLD | {
         *("running-twice", "running-unnoticed", "autostart", "disk-locks"),
-        *("guest-immovable", "postcopy-denied", "guest-firmware"),
+        *("guest-immovable", "postcopy-denied"),
     }
     assert report.exit_code == 3
 

@@ -13,12 +13,15 @@ from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.doctor import facts, margin
 from vmha.heartbeat.history.entries import Line
 from vmha.heartbeat.history.ledger import Ledger
+from vmha.heartbeat.records import outlook, warnings
 
 
 @pytest.fixture
 def context(monkeypatch, tmp_path):
     init, cib = Ledger.__init__, Patient().cib
     monkeypatch.setattr(Ledger, "__init__", lambda new: init(new, str(tmp_path)))
+    monkeypatch.setattr(outlook, "PATH", str(tmp_path / "outlook.json"))
+    monkeypatch.setattr(warnings, "FOLDER", str(tmp_path / "warnings"))
     tools = SimpleNamespace(read=lambda _: Configuration(cib), node_name=lambda _: "n2")
     state = Observed("n1", "", False, {}, {}, (), ())
     return FakeContext(SimpleNamespace(read=lambda _: cib), state=state, tools=tools)
@@ -32,6 +35,7 @@ def test_the_timer_writes_its_file_also_without_pacemaker(context, tmp_path):
     path = tmp_path / "vmha.prom"
     assert context.vmha("metrics", "--write", str(path))[0] == 0
     running = path.read_text()
+    assert 'vmha_outlook_complete{topic="devices"} 1' in running
     context.tools.read = silent
     assert context.vmha("metrics", "--write", str(path))[0] == 0
     assert running != path.read_text() == context.vmha("metrics")[1]

@@ -16,6 +16,13 @@ from vmha.heartbeat.history import metrics
 from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.metrics import DOWN, HELP, PACEMAKER, RUNNING, Facts
 from vmha.heartbeat.records.lags import Lag
+from vmha.heartbeat.records.outlook import (
+    FILESYSTEM,
+    Certificate,
+    HostDevice,
+    Outlook,
+    Space,
+)
 from vmha.heartbeat.records.protection import Newest, Place, Protection
 from vmha.heartbeat.render.model import Backup
 
@@ -34,6 +41,12 @@ WHOLE = Facts(
     protected=(COPIED,),
     replicas=(Lag("db1", "south", False, "current", 180.0),),
     paused=(("db1", False),),
+    outlook=Outlook(
+        NOW_S,
+        (Space(FILESYSTEM, "/srv", 1, 9, full_in_s=9e5),),
+        (Certificate("bmc1", "fencing", NOW_S),),
+        (HostDevice("db1", "USB device 0529:0001", True),),
+    ),
     lockstep=(("db1", True),),
     mirrors=(
         GuestMirror("db1", "db1", {"node1": Report(Condition.SYNC_SOURCE, 4, 1, 9)}),

@@ -1,0 +1,161 @@
+"""Looks at this node's storage, certificates and host devices. It writes nothing.
+
+Called by ``facts`` and by the ledger's timer. Whatever hangs becomes a reason under
+``unknown`` at the deadline, and takes nothing from the rest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+
+from vmha.agents.domainxml import devices, document
+from vmha.agents.domainxml.document import Document
+from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.protocol import process
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import (
+    AgentError,
+    BadOnThisNode,
+    NotInstalled,
+    Unreachable,
+)
+from vmha.heartbeat.doctor import filling
+from vmha.heartbeat.doctor.cib import Cib
+from vmha.heartbeat.doctor.node import certificates, guests, passthrough, space
+from vmha.heartbeat.records.outlook import (
+    CERTIFICATES,
+    DEVICES,
+    STORAGE,
+    HostDevice,
+    Outlook,
+)
+from vmha.heartbeat.render.backup import backed_up
+
+DEFINITIONS_SHARE = 0.7
+"""The rest of the time is for the storage of those that were read."""
+
+
+def look(
+    cib: Cib,
+    node: str,
+    before: Outlook,
+    now_s: float,
+    deadline: Deadline,
+    keeps_certificates: bool = False,
+) -> Outlook:
+    """Return the outlook; ``before`` is the timer's last one."""
+    signed = list(before.certificates)
+    unsigned = list(before.unknown.get(CERTIFICATES, ()))
+    with ThreadPoolExecutor() as threads:  # each call ends by the deadline
+        pools = threads.submit(space.thin_pools, deadline)
+        of_guests = threads.submit(_of_guests, cib, node, deadline)
+        if not keeps_certificates:
+            signed, unsigned = certificates.look(cib, node, deadline)
+    seen = of_guests.result()
+    thin, unmeasured = pools.result()
+    unknown = {
+        STORAGE: (*seen.unknown[STORAGE], *unmeasured),
+        CERTIFICATES: tuple(unsigned),
+        DEVICES: seen.unknown[DEVICES],
+    }
+    seen = Outlook(now_s, (*seen.spaces, *thin), tuple(signed), seen.devices, unknown)
+    return filling.judged(seen, before)
+
+
+def _of_guests(cib: Cib, node: str, deadline: Deadline) -> Outlook:
+    """Look at the file systems and devices of the guests that may run here."""
+    reading = deadline.part(deadline.remaining_s() * DEFINITIONS_SHARE)
+    definitions, unread = _definitions(cib, node, reading)
+    users, unresolved = _paths(cib, definitions, reading)
+    spaces, unmeasured = space.filesystems(users, deadline)
+    assigned: list[HostDevice] = []
+    invalid = []
+    for guest, definition in definitions.items():
+        try:
+            assigned += passthrough.of(guest, definition)
+        except ValueError:
+            invalid.append(f"the address of a host device of {guest} is not a number")
+    unknown = {
+        STORAGE: (*unread, *unresolved, *unmeasured),
+        DEVICES: (*unread, *invalid),
+    }
+    return Outlook(0.0, tuple(spaces), (), tuple(dict.fromkeys(assigned)), unknown)
+
+
+def _definitions(
+    cib: Cib, node: str, deadline: Deadline
+) -> tuple[dict[str, Document], list[str]]:
+    """Return the definitions, and why others are unknown."""
+    libvirts = guests.Libvirts(deadline.part(deadline.remaining_s() / 2))
+    points = space.mounts()
+    definitions = {}
+    unread = []
+    silent = set()  # mounts and hypervisors: each is waited for only once
+    for guest in cib.guests:
+        uri = guest.parameters.get("hypervisor") or SYSTEM
+        config = guest.parameters.get("config")
+        source = space.mount_of(config, points) if config else uri
+        if source in silent or node not in cib.allowed(guest.id):
+            continue
+        limit = deadline.part(deadline.remaining_s() / 2)
+        try:
+            text = guests.definition(guest, uri, libvirts, limit)
+            definitions[guest.id] = document.parse(text, guest.id)
+        except (NotInstalled, BadOnThisNode):
+            continue  # it cannot start here, which guest-definition reports
+        except AgentError as error:
+            unread.append(f"the definition of {guest.id} cannot be read: {error}")
+            if isinstance(error, Unreachable):
+                silent.add(source)
+    return definitions, unread
+
+
+def _paths(
+    cib: Cib, definitions: Mapping[str, Document], deadline: Deadline
+) -> tuple[dict[str, set[str]], list[str]]:
+    """Return the paths that grow, each with its guests, and why others are unknown."""
+    users: dict[str, set[str]] = {
+        backup.folder: set() for backup in backed_up(cib.configuration).values()
+    }
+    pools: dict[tuple[str, str], dict[str, str]] = {}
+    uris = {g.id: g.parameters.get("hypervisor") or SYSTEM for g in cib.guests}
+    for guest, definition in definitions.items():
+        for path in _written(definition):
+            users.setdefault(path, set()).add(guest)
+        for disk in definition.parts("devices/disk[@type='volume']"):
+            if devices.Disk(disk).is_written:
+                for source in disk.parts("source"):
+                    key = uris[guest], source.attribute("pool")
+                    pools.setdefault(key, {})[guest] = source.attribute("volume")
+    unknown = []
+    for (uri, pool), volumes in pools.items():
+        try:
+            path = _in_pool(uri, pool, list(volumes.values()), deadline)
+            users.setdefault(path, set()).update(volumes)
+        except AgentError as error:
+            unknown.append(f"storage pool {pool} cannot be measured: {error}")
+    return {path: users[path] for path in users if path.startswith("/")}, unknown
+
+
+def _written(definition: Document) -> Iterator[str]:
+    for disk in definition.parts("devices/disk"):
+        if devices.Disk(disk).is_written or disk.has("shareable"):
+            yield from disk.attributes("source", "file")
+    for filesystem in definition.parts("devices/filesystem"):
+        if not filesystem.has("readonly"):
+            yield from filesystem.attributes("source", "dir")
+            yield from filesystem.attributes("source", "file")
+
+
+def _in_pool(uri: str, pool: str, volumes: list[str], deadline: Deadline) -> str:
+    """Return the path of any of these volumes; "" if libvirt has none of them here."""
+    guests.Libvirts(deadline).of(
+        uri
+    )  # raises, so that silence is not taken for absence
+    for volume in volumes:
+        result = process.run(virsh.volume_path(uri, pool, volume), deadline)
+        if result.exit_code == 0:
+            return result.stdout.strip()
+    return ""
