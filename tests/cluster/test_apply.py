@@ -339,6 +339,39 @@ def test_a_cluster_made_by_hand_is_imported_and_adopted(empty: Lab) -> None:
     assert left["changes"] == left["conflicts"] == [], left
 
 
+@pytest.mark.long
+def test_older_guests_get_the_defaults_without_a_restart(empty: Lab) -> None:
+    """app was started, web1 has migrated, and web2 was found by a probe."""
+    put(empty, written(empty))
+    applied(empty)
+    with empty.watch() as witness:
+        for name in GUESTS:
+            witness.wait_tick(name, 0.0, SETTLED_S)
+        names = "@name='hang_policy' or @name='panic_device'"
+        path = f"//nvpair[{names} or @name='migration-threshold'] | //op/*"
+        empty.cluster.run(["cibadmin", "--delete-all", "--force", "--xpath", path])
+        empty.wait_idle()
+        stays = ["location", "app", "prefers", places(empty)["app"]]
+        empty.cluster.pcs("constraint", *stays)
+        for guest, verb in (("web1", "ban"), ("web1", "clear"), ("web2", "refresh")):
+            empty.cluster.run(["crm_resource", f"--{verb}", "--resource", guest])
+            empty.wait_idle()
+        before = places(empty)
+        print(applied(empty).stdout)
+        assert places(empty) == before
+        assert configured(empty).count('name="hang_policy"') >= 2
+        empty.cluster.run(["crm_resource", "--ban", "--resource", "web2"])
+        empty.wait_idle()
+        empty.cluster.run(["crm_resource", "--clear", "--resource", "web2"])
+        empty.wait_idle()
+        applied(empty)
+        for name in GUESTS:
+            witness.wait_tick(name, time.monotonic(), SETTLED_S)
+            assert witness.breaks(name) == []
+    assert configured(empty).count('name="hang_policy"') == len(GUESTS)
+    assert empty.cluster.status().find("./failures/failure") is None
+
+
 def at_rest(lab: Lab) -> dict[str, Any]:
     """Return what diff finds, as soon as it finds the same twice in an idle cluster."""
     ends_s = time.monotonic() + SETTLED_S

@@ -57,6 +57,14 @@ def test_its_cluster_files_remove_nothing_and_move_no_guest(any_release, file):
     assert {change["kind"] for change in diff["changes"]} <= {"added", "changed"}
 
 
+def test_its_guests_get_the_defaults_for_recovery_by_a_reload(any_release):
+    diff = any_release.vmha("diff /shared/vmha.yaml", 1)
+    details = {change["subject"]: change["details"] for change in diff["changes"]}
+    for guest in ("data1", "web1", "web2"):
+        assert "parameter panic_device add" in details[f"resource {guest}"]
+    assert diff["actions"] == []
+
+
 def test_its_cib_is_imported_as_it_was_applied(any_release):
     applied = yaml.safe_load(any_release.text("shared/vmha.yaml"))
     guest, classes = applied["guests"]["data1"], applied.pop("classes")

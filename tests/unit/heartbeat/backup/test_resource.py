@@ -51,12 +51,36 @@ def test_the_new_guest_is_run_like_the_original() -> None:
         "config": "/srv/web2.xml",
         "migration_transport": "ssh",
     }
-    assert made.meta("web2") == {"priority": "20", "vmha-backup-folder": "/copies"}
+    assert made.meta("web2") == {
+        "priority": "20",
+        "vmha-backup-folder": "/copies",
+        "migration-threshold": "3",
+    }
     assert made.utilization("web2") == {"cpu": "2", "hv_memory": "1024"}
     operations = made.primitives["web2"].findall("operations/op")
     words = [(o.get("name"), o.get("interval"), o.get("timeout")) for o in operations]
     assert words == [("start", "0s", "300s"), ("monitor", "10s", "30s")]
     assert "start-delay" not in operations[0].attrib
+
+
+@pytest.mark.parametrize(
+    ("answers", "inherited"),
+    [
+        ("tcp/5432", "tcp/5432"),
+        ("tcp/192.0.2.7:5432", None),
+        ("https://web1.example/", None),
+        ("/usr/bin/pg_isready -h web1", None),
+    ],
+)
+def test_a_clone_has_the_policy_but_never_asks_the_original(answers, inherited):
+    live = cib()
+    for name, value in {"vmha-answers": answers, "vmha-recovery": "manual"}.items():
+        pairs = live.find(".//meta_attributes")
+        etree.SubElement(pairs, "nvpair", id=name, name=name, value=value)
+    made = Configuration(added(live, "web1", NEW))
+    assert made.meta("web2").get("vmha-answers") == inherited
+    assert made.meta("web2")["vmha-recovery"] == "manual"
+    assert "hang_policy" not in made.parameters("web2")
 
 
 def test_a_guest_for_a_check_has_no_backup() -> None:
