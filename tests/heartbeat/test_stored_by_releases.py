@@ -53,7 +53,8 @@ def test_its_cluster_files_remove_nothing_and_move_no_guest(any_release, file):
     done = any_release.run(f"diff /shared/{file} --json")
     diff = json.loads(done.stdout)
     assert done.returncode == bool(diff["changes"])
-    assert (diff["actions"], diff["conflicts"]) == ([], [])
+    assert diff["conflicts"] == []
+    assert {action["kind"] for action in diff["actions"]} <= {"reload"}
     assert {change["kind"] for change in diff["changes"]} <= {"added", "changed"}
 
 
@@ -62,7 +63,7 @@ def test_its_guests_get_the_defaults_for_recovery_by_a_reload(any_release):
     details = {change["subject"]: change["details"] for change in diff["changes"]}
     for guest in ("data1", "web1", "web2"):
         assert "parameter panic_device add" in details[f"resource {guest}"]
-    assert diff["actions"] == []
+    assert [action["kind"] for action in diff["actions"]] == ["reload"] * 3
 
 
 def test_its_cib_is_imported_as_it_was_applied(any_release):
