@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from typing import NamedTuple
 
-from vmha.heartbeat.history import finding, recent
+from vmha.heartbeat.history import finding, recent, silences
 from vmha.heartbeat.history.incident import Incident
+from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.gathering import Gathered
@@ -51,7 +52,7 @@ def history(
     for start_s in starts if since_s is None else [since_s]:
         first_s = recent.horizon_s(start_s, context.now_s())
         records = recent.recorded(first_s, context.environ, context.deadline())
-        selected = _select(records, name, last, context.now_s())
+        selected = _select(records, name, last, first_s, context.now_s())
         incidents = [i for i in selected if recent.lasts_into(i, start_s)]
         if incidents:
             break
@@ -59,7 +60,7 @@ def history(
 
 
 def _select(
-    records: Gathered, name: str, last: str, now_s: float
+    records: Gathered, name: str, last: str, first_s: float, now_s: float
 ) -> Sequence[Incident]:
     """Return the incidents that concern a guest or a node, or the last one of a kind.
 
@@ -69,8 +70,12 @@ def _select(
     if name and name not in known:
         raise CannotDo(f"the cluster has no node or guest {name}{_guess(name, known)}")
     is_guest = name and name not in records.nodes
-    incidents = finding.incidents(
-        records.events, {name} if is_guest else records.guests, now_s
+    guests = {name} if is_guest else set(records.guests)
+    gaps = Ledger().as_written(now_s).gaps
+    incidents = silences.counted(
+        finding.incidents(records.events, guests, now_s),
+        [gap for gap in gaps if gap.guest in guests and gap.span[1] >= first_s],
+        now_s,
     )
     if name:
         incidents = [i for i in incidents if name in (*i.guests, *i.nodes, i.subject)]

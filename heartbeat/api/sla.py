@@ -56,6 +56,7 @@ class Availability(NamedTuple):
                     "unknown_s": round(account.unknown_s, 3),
                     "left_s": round(account.left_s, 3),
                     "down_s": {c: round(s, 3) for c, s in account.down_s.items()},
+                    "outages": dict(account.outages),
                 }
                 for account in self.accounts
             ],
@@ -66,7 +67,7 @@ class Availability(NamedTuple):
 def sla(context: Context, days: float, target: float, guest: str = "") -> Availability:
     """Return the accounts of all guests, or that of one with its outages."""
     ledger, now_s = Ledger(), context.now_s()
-    book = ledger.read()
+    book = ledger.read(now_s)
     for error in book.unreadable:
         context.notice(f"warning: outages may be missing: {error}")
     accounts = accounting.accounts(book, now_s, days, target)

@@ -109,7 +109,7 @@ def _show(
             duration(one.planned_s),
             duration(one.unknown_s),
             duration(one.left_s),
-            ", ".join(f"{cause} {duration(s)}" for cause, s in one.down_s.items() if s),
+            one.causes,
         )
         for one in sorted(accounts, key=lambda one: (one.left_s, one.guest))
     ]
@@ -137,6 +137,16 @@ def answer(accounts: Sequence[Account], target: float, days: float) -> tuple[str
     return f"{who} met {goal}.", True
 
 
+def _end(outage: Outage) -> str:
+    from vmha.heartbeat.history.incident import SERVICE
+
+    if outage.answered:
+        return "the guest answered"
+    if outage.ended_s is None or outage.cause == SERVICE:
+        return ""
+    return "its emulator ran"
+
+
 def _show_outages(outages: Sequence[Outage], now_s: float, streams: Streams) -> None:
     from vmha.heartbeat.command.tables import Table, show
 
@@ -145,7 +155,7 @@ def _show_outages(outages: Sequence[Outage], now_s: float, streams: Streams) -> 
             moment(one.began_s),
             duration(one.lasted_s(now_s)) + (" so far" if one.ended_s is None else ""),
             one.cause,
-            "the guest answered" if one.answered else "its emulator ran",
+            _end(one),
         )
         for one in reversed(outages)
     ]

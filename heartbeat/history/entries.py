@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.history.incident import DRILL, FAILOVER, Incident, Outage
+from vmha.heartbeat.history.probes import Gap, Probes
 from vmha.heartbeat.history.proofs import proven
 from vmha.heartbeat.history.spans import Span, joined
 from vmha.heartbeat.text.record import Record
@@ -25,10 +26,12 @@ NEAR = 50  # so many of the last entries of a guest are compared with a new one
 
 
 class Line(NamedTuple):
-    """One line: when it was written, by which node, and one of four contents.
+    """One line: when it was written, by which node, and its content.
 
     ``incident`` happened; ``guests`` are all there were from then on; in ``watched``
     the node was in a cluster with quorum; its lines up to ``deleted_s`` were deleted.
+    ``served`` are the guests that name a service from then on, and ``probes`` is what
+    the node has seen of these services.
     """
 
     written_s: float
@@ -37,6 +40,8 @@ class Line(NamedTuple):
     guests: tuple[str, ...] | None = None
     watched: Span | None = None
     deleted_s: float | None = None
+    served: tuple[str, ...] | None = None
+    probes: Probes | None = None
 
 
 FORMAT = Record("ledger", Line)
@@ -47,7 +52,8 @@ class Book(NamedTuple):
 
     ``guests`` has the spans in which each guest was in the configuration.
     ``unreadable`` names the lines that are not counted. Up to ``missing_s`` lines are
-    missing; it is infinite if a whole file cannot be read.
+    missing; it is infinite if a whole file cannot be read. ``served`` has the spans in
+    which a guest named a service; it answered while ``probed``, except in its ``gaps``.
     """
 
     incidents: tuple[Incident, ...] = ()
@@ -55,6 +61,9 @@ class Book(NamedTuple):
     guests: Mapping[str, tuple[Span, ...]] = {}
     unreadable: tuple[BadRecord, ...] = ()
     missing_s: float = -math.inf
+    served: Mapping[str, tuple[Span, ...]] = {}
+    probed: tuple[Span, ...] = ()
+    gaps: tuple[Gap, ...] = ()
 
     @property
     def outages(self) -> dict[str, list[Outage]]:
@@ -83,12 +92,26 @@ def read(lines: Iterable[Line]) -> Book:
     for line in ordered:
         if line.incident is not None:
             incidents.add(line.incident)
+    guests = [(one.written_s, one.guests) for one in ordered if one.guests is not None]
+    served = [(one.written_s, one.served) for one in ordered if one.served is not None]
     return Book(
         tuple(incidents.left()),
         tuple(joined(line.watched for line in ordered if line.watched)),
-        _existing([line for line in ordered if line.guests is not None]),
+        _existing(guests),
         missing_s=deleted_s(ordered),
+        served=_existing(served),
+        probed=tuple(joined(line.probes.span for line in ordered if line.probes)),
+        gaps=_gaps(ordered),
     )
+
+
+def _gaps(lines: Iterable[Line]) -> tuple[Gap, ...]:
+    """Return each gap as its node has last written it."""
+    last = {}
+    for line in lines:
+        for gap in line.probes.gaps if line.probes else ():
+            last[line.by, gap.guest, gap.span[0], gap.is_silent] = gap
+    return tuple(last.values())
 
 
 def deleted_s(lines: Iterable[Line]) -> float:
@@ -118,16 +141,20 @@ def remains(old: Sequence[Line], book: Book) -> list[Line]:
         if line.incident and any(is_same(line.incident, one) for one in needed)
     ]
     guests = [line for line in old if line.guests is not None][-1:]
+    guests += [line for line in old if line.served is not None][-1:]
     last_s, node = old[-1].written_s, old[-1].by
     return [*incidents, *guests, Line(last_s, node, deleted_s=last_s)]
 
 
-def _existing(lines: Sequence[Line]) -> dict[str, tuple[Span, ...]]:
+def _existing(
+    lists: Sequence[tuple[float, tuple[str, ...]]],
+) -> dict[str, tuple[Span, ...]]:
+    """Return when each guest was listed; a list holds until the next one."""
     found: dict[str, list[Span]] = {}
-    ends = [line.written_s for line in lines[1:]] + [math.inf]
-    for line, end in zip(lines, ends):
-        for guest in line.guests or ():
-            found.setdefault(guest, []).append((line.written_s, end))
+    ends = [written_s for written_s, _ in lists[1:]] + [math.inf]
+    for (written_s, guests), end in zip(lists, ends):
+        for guest in guests:
+            found.setdefault(guest, []).append((written_s, end))
     return {guest: tuple(joined(spans)) for guest, spans in found.items()}
 
 
@@ -184,6 +211,9 @@ def overlap(one: Outage, other: Outage) -> bool:
         if is_next and first.began_s < second.began_s:
             return False  # a planned stop, then a failed start
     error_s = one.error_s + other.error_s
+    is_later = second.began_s - first.began_s > error_s + CLOCKS_S
+    if is_later and second.began_s >= first.span[1] - CLOCKS_S:
+        return False  # it failed again before its first proof of life
     ends = [math.inf if o.ended_s is None else o.ended_s for o in (one, other)]
     return one.began_s <= ends[1] + error_s and other.began_s <= ends[0] + error_s
 
@@ -205,6 +235,23 @@ def is_repeated(one: object, other: object) -> bool:
     if isinstance(one, float) and isinstance(other, float):
         return abs(one - other) <= CLOCKS_S
     return one == other
+
+
+def is_rest(incident: Incident, earlier: Iterable[Incident]) -> bool:
+    """Return whether an incident is only the last part of earlier outages.
+
+    Whoever reads just the end of a series of failed starts finds such a part.
+    """
+    known = [outage for one in earlier for outage in one.outages]
+    return bool(incident.outages) and all(
+        any(
+            whole.guest == part.guest
+            and whole.began_s < part.began_s
+            and part.span[1] <= whole.span[1] + CLOCKS_S
+            for whole in known
+        )
+        for part in incident.outages
+    )
 
 
 def news(

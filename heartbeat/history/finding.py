@@ -119,7 +119,8 @@ def _of_downs(downs: Sequence[Down]) -> Incident:
     """Return guests that failed or were stopped together, without their node."""
     outages = tuple(down.outage for down in downs)
     node, first = downs[0].node, downs[0]
-    reason = wording.reason(first.why)
+    retries = wording.retries(first.why, first.failed_starts)
+    reason = f"{wording.reason(first.why)} {retries}".strip()
     stages = []
     for down in downs[: wording.MOST_NAMED]:
         one = down.outage

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from typing import NamedTuple
 
+from vmha.heartbeat.history.spans import Span
 from vmha.heartbeat.records.event import ANSWERS, EXECUTES, FENCED, FENCING
 
 FAILOVER, GUEST, MOVE, DRILL = "failover", "guest", "move", "drill"
@@ -15,6 +17,8 @@ COMMAND = "command"
 
 HOST, CRASH, HANG, STORAGE, NETWORK = "host", "crash", "hang", "storage", "network"
 ADMIN, MAINTENANCE, UNKNOWN = "admin", "maintenance", "unknown"
+PANIC = "panic"  # of its kernel; a crash is the death of its emulator
+SERVICE = "service"  # it ran, and what it serves did not answer
 POWER = "power"  # it was shut down because the UPS was on battery
 MIGRATION = "migration"  # it failed or was refused, so Pacemaker restarted the guest
 """Causes of an outage; a bounded set, because metrics use them as labels."""
@@ -56,6 +60,11 @@ class Outage(NamedTuple):
     def is_planned(self) -> bool:
         """Return whether somebody wanted it."""
         return self.cause in PLANNED
+
+    @property
+    def span(self) -> Span:
+        """Its time; the end is infinite while it lasts."""
+        return self.began_s, math.inf if self.ended_s is None else self.ended_s
 
     def lasted_s(self, now_s: float) -> float:
         """Return its length, up to now if it has not ended."""

@@ -10,13 +10,15 @@ from __future__ import annotations
 
 import math
 import os
+import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
-from vmha.heartbeat.history import entries
+from vmha.heartbeat.history import entries, silences
 from vmha.heartbeat.history.entries import Book, Line
+from vmha.heartbeat.history.probes import Probes
 from vmha.heartbeat.records.event import AGENT, ALIVE, Event
 from vmha.heartbeat.text.record import Record
 
@@ -24,6 +26,8 @@ FOLDER = "/var/lib/vmha/ledger"
 SUFFIX = ".lines"
 LOOKED, COPIED = "looked.json", "copied"
 NOTES = Record("notes of the ledger", dict[str, object])
+PROBED = "probed.json"
+PROBES = Record("last probes", Line)
 NEWER = "newer"
 """The file for lines of a newer vmha, until this node is upgraded and reads them."""
 MOST_BYTES = 4 * 1024 * 1024  # are kept of a file that has reached twice as many
@@ -38,7 +42,14 @@ class Ledger:
     def __init__(self, folder: str = FOLDER) -> None:
         self._folder = folder
 
-    def read(self) -> Book:
+    def read(self, now_s: float | None = None) -> Book:
+        """Return the ledger, with outages that last until the services answer."""
+        now_s = time.time() if now_s is None else now_s
+        book = self.as_written(now_s)
+        incidents = silences.counted(book.incidents, book.gaps, now_s)
+        return book._replace(incidents=tuple(incidents))
+
+    def as_written(self, now_s: float = math.inf) -> Book:
         """Return what all lines together say, and that this node still watches."""
         lines, unreadable, is_whole = self._parsed()
         notes = self.remembered()
@@ -46,6 +57,11 @@ class Ledger:
         if isinstance(began_s, float) and isinstance(last_s, float):
             span = began_s, last_s + GAP_S  # the next look is due by then
             lines.append(Line(last_s, str(notes.get("own")), watched=span))
+        last = self.last_probes()
+        if last and last.probes:
+            if abs(now_s - last.written_s) <= GAP_S:
+                last = last._replace(probes=_going_on(last.probes))
+            lines.append(last)
         book = entries.read(lines)._replace(unreadable=unreadable)
         return book if is_whole else book._replace(missing_s=math.inf)
 
@@ -131,7 +147,7 @@ class Ledger:
         while pairs and (room := room - len(pairs[-1][1]) - 1) >= 0:
             kept.append(pairs.pop()[1])
         old = [line for line, _ in pairs if line]
-        remains = entries.remains(old, self.read()) if old else []
+        remains = entries.remains(old, self.as_written()) if old else []
         texts = dict.fromkeys([*map(entries.written, remains), *reversed(kept)])
         # What another process appends meanwhile comes back from the other nodes.
         whole = "".join(f"{text}\n" for text in texts)
@@ -172,6 +188,19 @@ class Ledger:
         path = os.path.join(self._folder, LOOKED)
         write_atomically(path, NOTES.text(notes), 0o644)
 
+    def last_probes(self) -> Line | None:
+        """Return this node's last look at the services."""
+        return PROBES.cached(os.path.join(self._folder, PROBED))
+
+    def note_probes(self, line: Line | None) -> None:
+        """Replace that note, or delete it; raises OSError."""
+        path = os.path.join(self._folder, PROBED)
+        if line is None:
+            os.unlink(path)
+        else:
+            os.makedirs(self._folder, mode=0o755, exist_ok=True)
+            write_atomically(path, PROBES.text(line), 0o644)
+
     def copied_s(self) -> float:
         """Return when the nodes have last exchanged their lines, 0 for never."""
         try:
@@ -184,6 +213,13 @@ class Ledger:
         path = os.path.join(self._folder, COPIED)
         with open(path, "a", encoding="ascii"):
             os.utime(path, (now_s, now_s))
+
+
+def _going_on(probes: Probes) -> Probes:
+    """Return the last probes as they hold until the next look."""
+    gaps = probes.open_gaps.values()
+    endless = tuple(gap._replace(span=(gap.span[0], math.inf)) for gap in gaps)
+    return Probes((probes.span[0], probes.span[1] + GAP_S), endless)
 
 
 def _line(text: str) -> Line | None:

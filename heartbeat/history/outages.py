@@ -10,14 +10,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from vmha.heartbeat.history import causes
 from vmha.heartbeat.history.incident import (
     ADMIN,
-    CRASH,
-    HANG,
     HOST,
-    MAINTENANCE,
     MIGRATION,
     POWER,
+    SERVICE,
     STORAGE,
     UNKNOWN,
     Outage,
@@ -28,8 +27,6 @@ from vmha.heartbeat.records.event import Event
 
 ANSWERS_S = 600.0
 """A guest boots at most this long; a later answer is a restarted guest agent."""
-TAKEN_OUT_S = 3600.0
-"""How long after an administrator's order a guest leaves because of it."""
 INFERRED_S = 60.0
 """A guest that starts so soon after a fencing ran on the lost node."""
 STARTS_S = 15.0
@@ -39,19 +36,17 @@ RESUMES_S = 600.0
 """A guest that starts so soon after the end of a blackout ran before it."""
 FOLLOWS_S = 1200.0
 """How long after a command or a failed migration a stop is its consequence."""
-
-_ENDS = {"crashed": CRASH, "shutdown": ADMIN, "destroyed": ADMIN}
-_PAUSES = {"io-error": STORAGE, "watchdog": HANG, "panicked": CRASH}
-NOT_RUNNING, FAILED_PROMOTED = "7", "9"
-_REASONS = ("on", "leave", "lost")
-"""Results of events by which guests leave a node."""
+RETRIED_S = 660.0
+"""How long after a failed start vmha has tried the next one."""
+REPORTED_S = 60.0
 
 
 class Down(NamedTuple):
     """An outage with its circumstances.
 
     ``node`` is where the guest was, ``to`` where it runs again. ``why`` is the event
-    that shows the cause; ``loss`` is that of its node.
+    that shows the cause; ``loss`` is that of its node. ``failed_starts`` were tried
+    meanwhile.
     """
 
     outage: Outage
@@ -59,6 +54,7 @@ class Down(NamedTuple):
     to: str = ""
     why: Event | None = None
     loss: Loss | None = None
+    failed_starts: tuple[Event, ...] = ()
 
 
 class Move(NamedTuple):
@@ -82,6 +78,7 @@ class Life:
         self._balance: Event | None = None  # vmha is about to move it
         self._command: Event | None = None  # vmha is about to stop it
         self._unmoved: Event | None = None  # a failed migration: Pacemaker stops it
+        self._silence: Event | None = None  # vmha restarts it for its service
         self.downs: list[Down] = []
         self.starts: list[Event] = []  # without an outage before
         self.moves: list[Move] = []
@@ -119,6 +116,7 @@ class Life:
             kinds.REBOOT: self._reboot,
             kinds.BALANCE: self._take_aim,
             kinds.COMMAND: self._expect_stop,
+            kinds.SERVICE_RESTART: self._expect_stop,
         }
         if event.kind in steps and not self._is_from_the_dead(event):
             steps[event.kind](event)
@@ -134,6 +132,7 @@ class Life:
             self._fail_to_start(event)
             return
         self._left, self._command, self._unmoved = ("", 0.0), None, None
+        self._silence = None
         self._lose_before(event)
         if self._is_down:
             self._up(event)
@@ -142,12 +141,32 @@ class Life:
         self._node = event.node
 
     def _fail_to_start(self, event: Event) -> None:
-        """Nobody has planned what follows a failed start."""
+        """All failed starts belong to one outage, which nobody has planned."""
+        self._forget_emulator(event)
+        if not self._is_down:
+            self._lose_before(event)
         if self._is_down and self.downs[-1].outage.is_planned:
             down = self.downs[-1]
             ended_s = max(event.began_s, down.outage.began_s)
             self.downs[-1] = down._replace(outage=down.outage._replace(ended_s=ended_s))
-            self._down(event, UNKNOWN, event._replace(at_s=ended_s, took_s=0.0))
+            self._node = ""
+        if self._is_up_on(event.node):
+            self._down(event, UNKNOWN)
+        if not self._is_down:
+            return
+        down = self.downs[-1]
+        self.downs[-1] = down._replace(failed_starts=(*down.failed_starts, event))
+        self._node = ""
+
+    def _forget_emulator(self, start: Event) -> None:
+        """An emulator that ran during a failed start has not ended the outage."""
+        while self.downs and self.downs[-1].outage.began_s > start.began_s:
+            if self.downs[-1].loss or self.downs[-1].failed_starts:
+                break
+            self.downs.pop()
+        if self.downs and self.downs[-1].outage.span[1] > start.began_s:
+            outage = self.downs[-1].outage._replace(ended_s=None, answered=False)
+            self.downs[-1] = self.downs[-1]._replace(outage=outage, to="")
 
     def _lose_before(self, start: Event) -> None:
         """Add the outage that only the start on another node shows."""
@@ -182,11 +201,16 @@ class Life:
         is_back = loss.back_s is not None and loss.back_s < start.began_s
         if self._node or not loss.is_failure or is_back:
             return False
+        tried = self.downs[-1].failed_starts if self._is_down else ()
+        if tried and loss.began_s < tried[-1].at_s + RETRIED_S:
+            return False
         return not self._is_down or loss.began_s > self._down_since_s() + STARTS_S
 
     def _down_since_s(self) -> float:
         """Return since when Pacemaker could start it elsewhere."""
         down = self.downs[-1]
+        if down.failed_starts:
+            return down.failed_starts[-1].at_s
         return (
             down.loss.off.at_s if down.loss and down.loss.off else down.outage.began_s
         )
@@ -231,11 +255,13 @@ class Life:
         for why, cause in ((self._unmoved, MIGRATION), (self._command, ADMIN)):
             if why is not None and stop.began_s - why.at_s < FOLLOWS_S:
                 return why, POWER if why.text == kinds.UPS else cause
-        order = self._order(stop)
-        return order or stop, _of_order(order)
+        order = causes.order(self._orders, stop.node, stop.at_s)
+        return order or stop, causes.of_order(order)
 
     def _expect_stop(self, event: Event) -> None:
-        if event.result == kinds.STOP:
+        if event.kind == kinds.SERVICE_RESTART:
+            self._silence = event
+        elif event.result == kinds.STOP:
             self._command = event
         elif event.result == kinds.MIGRATE_TO:
             self._take_aim(event)
@@ -255,7 +281,7 @@ class Life:
             if self._is_down:  # its start is on record elsewhere only
                 self._up(event)
             self._node = event.node
-            order = self._order(event, self._left[0])
+            order = causes.order(self._orders, self._left[0] or event.node, event.at_s)
             if self._balance is not None and self._balance.node == event.node:
                 order = order or self._balance
             self._balance = None
@@ -269,7 +295,7 @@ class Life:
     def _fail(self, event: Event) -> None:
         if not self._is_up_on(event.node):
             return
-        if event.result == NOT_RUNNING:
+        if event.result == causes.NOT_RUNNING:
             self._down(*self._fault(event), event)
         elif self._suspicion is None:
             self._suspicion = event
@@ -288,11 +314,16 @@ class Life:
             if lost and self._is_up_on(event.node):
                 self._lose(lost[-1])
         elif event.result != "migrated" and self._is_up_on(event.node):
-            self._down(event, _ENDS.get(event.result, UNKNOWN))
+            cause, failure = causes.ENDS.get(event.result, UNKNOWN), self._suspicion
+            # libvirt reports the stop of a failed guest like an administrator's.
+            if failure and (cause == ADMIN or not failure.is_reported):
+                self._down(*self._fault(failure), failure)
+            else:
+                self._down(event, cause)
 
     def _pause(self, event: Event) -> None:
         if self._is_up_on(event.node):
-            self._down(event, _PAUSES.get(event.result, UNKNOWN))
+            self._down(event, causes.PAUSES.get(event.result, UNKNOWN))
 
     def _answer(self, event: Event) -> None:
         if self._is_down:
@@ -329,7 +360,9 @@ class Life:
 
     def _down(self, why: Event, cause: str, first: Event | None = None) -> None:
         began = first or why
-        outage = Outage(self._guest, began.began_s, None, cause, error_s=began.error_s)
+        ran_s = self.downs[-1].outage.ended_s if self.downs else None
+        began_s = max(causes.alive_s(began), ran_s or 0.0)
+        outage = Outage(self._guest, began_s, None, cause, error_s=began.error_s)
         self.downs.append(Down(outage, began.node, why=why))
         self._suspicion = None
 
@@ -340,36 +373,14 @@ class Life:
         outage = down.outage._replace(ended_s=ended_s, error_s=error_s)
         self.downs[-1] = down._replace(outage=outage, to=event.node)
 
-    def _order(self, event: Event, node: str = "") -> Event | None:
-        """Return what made guests leave this node, if anything did."""
-        before = [
-            one
-            for one in self._orders
-            if one.subject in ("", node or event.node)
-            and -1.0 <= event.at_s - one.at_s < TAKEN_OUT_S
-        ]
-        last = before[-1] if before else None
-        if last and last.kind == kinds.STANDBY and len(before) > 1:
-            own = before[-2]  # vmha empties a node before it sets the standby
-            if own.kind == last.kind and own.text and own.result == last.result:
-                last = own
-        return last if last and last.result in _REASONS else None
-
     def _fault(self, event: Event) -> tuple[Event, str]:
         """Return what a failed monitor shows: lost storage explains all failures."""
-        order = self._order(event)
+        order = causes.order(self._orders, event.node, event.at_s)
         if order is not None and order.kind == kinds.STORAGE:
             return order, STORAGE
-        if event.result == FAILED_PROMOTED and "QEMU hangs" not in event.text:
-            return event, CRASH
-        return event, CRASH if event.result == NOT_RUNNING else HANG
-
-
-def _of_order(order: Event | None) -> str:
-    if order is None:
-        return ADMIN
-    causes = {kinds.HEALTH: HOST, kinds.QUORUM: HOST, kinds.STORAGE: STORAGE}
-    return causes.get(order.kind, MAINTENANCE)
+        if self._silence and event.at_s - self._silence.at_s < REPORTED_S:
+            return self._silence, SERVICE
+        return event, causes.of_monitor(event)
 
 
 def follow(

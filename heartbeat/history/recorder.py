@@ -16,12 +16,14 @@ from typing import NamedTuple
 from vmha.agents.cib import GUEST_AGENTS, Configuration, is_true
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.process import Result
-from vmha.heartbeat.cluster import connections, ownership, remote
+from vmha.heartbeat.cluster import connections, ownership, remote, services
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.history import entries, recent
+from vmha.heartbeat.history import entries, probes, recent
 from vmha.heartbeat.history.entries import Book, Line
 from vmha.heartbeat.history.ledger import GAP_S, Ledger
+from vmha.heartbeat.history.probes import Probes
 from vmha.heartbeat.history.recent import Recent
+from vmha.heartbeat.history.spans import Span
 
 SETTLES_S = 180.0
 """So long after a change more may be learnt: a guest answers, a node is back."""
@@ -38,7 +40,8 @@ class Observation(NamedTuple):
 
     ``digest`` changes with every operation of a resource and every coming and going of
     a node, ``configured`` with every change of the configuration. Another site owns
-    the guests that are ``away``, and keeps their account.
+    the guests that are ``away``, and keeps their account. The ``served`` ones name a
+    service.
     """
 
     own: str
@@ -49,6 +52,7 @@ class Observation(NamedTuple):
     digest: str
     configured: str
     away: tuple[str, ...] = ()
+    served: tuple[str, ...] = ()
 
 
 def see(cib: Configuration, own: str) -> Observation:
@@ -63,7 +67,9 @@ def see(cib: Configuration, own: str) -> Observation:
     marks = [_marks(one, "uname", "join", "crmd") for one in states]
     marks += [_marks(one, "id", "call-id", "rc-code") for one in operations]
     away = tuple(g for g in ownership.guests(cib) if ownership.is_away(cib, g))
+    served = tuple(sorted(services.declared(cib)))
     marks += away
+    marks += [f"served {guest}" for guest in served]
     return Observation(
         own,
         is_true(root.get("have-quorum")) and bool(dc),
@@ -73,6 +79,7 @@ def see(cib: Configuration, own: str) -> Observation:
         hashlib.sha256("\n".join(sorted(marks)).encode()).hexdigest()[:16],
         f"{root.get('admin_epoch')}.{root.get('epoch')}",
         away,
+        served,
     )
 
 
@@ -102,6 +109,31 @@ def keep(
         exchange(ledger, seen.others, remote.Nodes(seen.own, environ), deadline, now_s)
 
 
+def keep_services(ledger: Ledger, cib: Configuration, own: str, now_s: float) -> None:
+    """Note what is known of the services, after a round of probes; raises OSError."""
+    if is_true(cib.root.get("have-quorum")):
+        note_services(ledger, services.of(cib), own, now_s)
+
+
+def note_services(
+    ledger: Ledger, observed: Mapping[str, services.Service], own: str, now_s: float
+) -> None:
+    """Extend this node's probes; only a change is a line. Raises OSError."""
+    last = ledger.last_probes()
+    if last and not (observed and 0 <= now_s - last.written_s <= GAP_S):
+        ledger.write([last])
+        ledger.note_probes(None)
+        last = None
+    if not observed:
+        return
+    before = last.probes if last and last.probes else Probes((now_s, now_s))
+    after = probes.extended(before, observed, now_s)
+    line = Line(now_s, own, probes=after)
+    if probes.has_changed(before, after):
+        ledger.write([line])
+    ledger.note_probes(line)
+
+
 def _watch(ledger: Ledger, seen: Observation, now_s: float) -> float:
     """Extend the time that this node has watched; return when the status changed."""
     notes = ledger.remembered()
@@ -127,7 +159,7 @@ def _write_down(
     now_s: float,
     ask: Ask,
 ) -> None:
-    known = ledger.read()
+    known = ledger.as_written()
     going_on = [one.at_s for one in known.incidents if not one.is_over]
     copied_s = ledger.copied_s() or now_s - FIRST_S
     since_s = min([now_s, copied_s, *going_on]) - MARGIN_S
@@ -137,17 +169,26 @@ def _write_down(
         [one for one in incidents if one.at_s >= since_s]
         for incidents in (known.incidents, found.incidents)
     )
+    older = [one for one in known.incidents if one.at_s < since_s]
+    older = [one for one in older if recent.lasts_into(one, since_s)]
+    after = [one for one in after if not entries.is_rest(one, older)]
     new = entries.news(before, after, not found.unasked)
     lines = [Line(now_s, seen.own, incident=one) for one in new]
     own = tuple(guest for guest in seen.guests if guest not in seen.away)
     if own != current(known):
         lines.append(Line(now_s, seen.own, guests=own))
+    if seen.served != _listed(known.served):
+        lines.append(Line(now_s, seen.own, served=seen.served))
     ledger.write(lines)
 
 
 def current(known: Book) -> tuple[str, ...]:
     """Return the guests that there are now, as far as the ledger has them."""
-    there = known.guests.items()
+    return _listed(known.guests)
+
+
+def _listed(guests: Mapping[str, Sequence[Span]]) -> tuple[str, ...]:
+    there = guests.items()
     return tuple(sorted(name for name, spans in there if spans[-1][1] == math.inf))
 
 
@@ -193,6 +234,8 @@ def _add_own_watch(ledger: Ledger, now_s: float) -> None:
     if "own" in notes and (now_s - changed_s < SETTLES_S or now_s - told_s > DAY_S):
         span = _number(notes, "began_s", now_s), _number(notes, "last_s", now_s)
         ledger.write([Line(now_s, str(notes["own"]), watched=span)])
+        if probed := ledger.last_probes():
+            ledger.write([probed])
         ledger.remember({**notes, "told_s": now_s})
 
 

@@ -1,20 +1,22 @@
 """Seconds of outage of each guest in a period, by cause, against what is allowed. Pure.
 
 Each second counts once: as an unplanned outage, else as a planned one, else as unknown
-if no node watched or lines are missing. Only the rest is up. A guest's period begins
-when the ledger first had it, or may have had it. What is planned is shown and not
-counted against the target.
+if no node watched, lines are missing, or its service was not observed. Only the rest is
+up. A guest's period begins when the ledger first had it, or may have had it. What is
+planned is shown and not counted against the target.
 """
 
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import PLANNED, Outage
 from vmha.heartbeat.history.spans import Span, joined, length_s, within, without
+from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.times import moment
 
 DAY_S = 86400.0
@@ -25,13 +27,17 @@ STALE_S = 7500.0
 
 
 class Account(NamedTuple):
-    """A guest's period: how long it was, and its seconds of outage by cause."""
+    """A guest's period: how long it was, and its seconds of outage by cause.
+
+    ``outages`` is their number by cause.
+    """
 
     guest: str
     period_s: float
     down_s: Mapping[str, float]
     unknown_s: float
     allowed_s: float
+    outages: Mapping[str, int] = {}
 
     @property
     def unplanned_s(self) -> float:
@@ -42,6 +48,17 @@ class Account(NamedTuple):
     def planned_s(self) -> float:
         """Seconds of outage that somebody wanted."""
         return sum(s for cause, s in self.down_s.items() if cause in PLANNED)
+
+    @property
+    def causes(self) -> str:
+        """The time of each cause in words, and how often it happened."""
+        parts = []
+        for cause, down_s in self.down_s.items():
+            count = self.outages.get(cause, 0)
+            times = f" ({count} times)" if count > 1 else ""
+            if down_s:
+                parts.append(f"{cause} {duration(down_s)}{times}")
+        return ", ".join(parts)
 
     @property
     def left_s(self) -> float:
@@ -69,16 +86,28 @@ def accounts(
     outages = found.outages
     missing = within([(-math.inf, found.missing_s)], period)
     unwatched = joined([*without([period], found.watched), *missing])
+    unobserved = _unobserved(found)
     made = []
     for guest, existed in sorted(found.guests.items()):
         own = within(existed, period)
         if own:
             own = joined([*own, *missing])
-            down, unknown_s = _counted(outages.get(guest, ()), own, unwatched)
+            its = outages.get(guest, ())
+            unknown = joined([*unwatched, *unobserved.get(guest, ())])
+            down, unknown_s = _counted(its, own, unknown)
+            counts = Counter(one.cause for one in its if within(own, one.span))
             length = length_s(own)
             allowed = allowed_s(target, days)
-            made.append(Account(guest, length, down, unknown_s, allowed))
+            made.append(Account(guest, length, down, unknown_s, allowed, counts))
     return made
+
+
+def _unobserved(found: Book) -> dict[str, list[Span]]:
+    """Return when the service of each guest is not known to have answered."""
+    spans = {guest: without(own, found.probed) for guest, own in found.served.items()}
+    for gap in found.gaps:
+        spans.setdefault(gap.guest, []).append(gap.span)
+    return spans
 
 
 def deletion(found: Book, now_s: float, days: float) -> str:
@@ -97,8 +126,7 @@ def _counted(
     """Return the seconds by cause, and those of which nothing is known."""
     spans: dict[str, list[Span]] = {}
     for one in sorted(outages, key=lambda outage: outage.is_planned):
-        ended_s = math.inf if one.ended_s is None else one.ended_s
-        spans.setdefault(one.cause, []).append((one.began_s, ended_s))
+        spans.setdefault(one.cause, []).append(one.span)
     counted: list[Span] = []
     down = {}
     for cause, own in spans.items():

@@ -14,6 +14,8 @@ from vmha.heartbeat.history.incident import (
     HANG,
     MAINTENANCE,
     MIGRATION,
+    PANIC,
+    SERVICE,
     STORAGE,
     Outage,
 )
@@ -26,6 +28,8 @@ VAGUE_S = 0.25
 """An error from which on a time is called "about"."""
 _FATES = {
     CRASH: "{} crashed",
+    PANIC: "{} had a kernel panic",
+    SERVICE: "{} {was} {restarted} for a silent service",
     HANG: "{} hung",
     STORAGE: "{} had no storage",
     ADMIN: "{} {was} stopped",
@@ -114,6 +118,19 @@ def by(why: Event | None) -> str:
     return f" (vmha {name})" if name else ""
 
 
+def retries(why: Event | None, failed_starts: Sequence[Event]) -> str:
+    """Return the sentence for an outage's failed starts, unless ``why`` says it all.
+
+    It has no count, because each change of an incident is a line of the ledger.
+    """
+    if not failed_starts or list(failed_starts) == [why]:
+        return ""
+    if failed_starts[0] == why:
+        return "Further starts failed."
+    further = " Further starts failed." if failed_starts[1:] else ""
+    return reason(failed_starts[0]) + further
+
+
 def reason(why: Event | None) -> str:
     """Return the sentence for what made a guest stop, fail or move; "" for nothing."""
     if why is None:
@@ -133,11 +150,13 @@ def reason(why: Event | None) -> str:
         kinds.PAUSED: {
             "io-error": "A disk error paused it.",
             "watchdog": "Its watchdog fired.",
-            "panicked": "Its kernel panicked.",
+            kinds.PANICKED: "Its kernel panicked.",
+            kinds.HUNG: f"Its monitor found no sign of life{told}.",
         }.get(why.result, ""),
         kinds.STOP: "Pacemaker stopped it. No failure and no command of vmha is on "
         "record.",
         kinds.START: f"Its start failed on {why.node}{told}.",
+        kinds.SERVICE_RESTART: f"Its service was silent{told}.",
         kinds.COMMAND: f"vmha {text} {did} it.",
         kinds.QUORUM: f"{node} had lost quorum.",
         kinds.MIGRATE_TO: f"Its migration from {why.node} failed{told}. Pacemaker "

@@ -129,6 +129,9 @@ def _operation(said: _Fields, at_s: float, error_s: float) -> Event | None:
     is_degraded = status == 0 and said.exit_code in event.DEGRADED_CODES
     is_done = is_degraded or (status == 0 and said.exit_code == said.expected)
     resource = said.resource.partition(":")[0]
+    if said.task == event.ASYNCMON:
+        reported = Event(at_s, event.MONITOR, resource, said.node, ALERT, error_s)
+        return reported._replace(result=said.exit_code)
     if said.task not in _OPERATIONS or status == _CANCELLED:
         return None
     is_monitor = said.task == event.MONITOR

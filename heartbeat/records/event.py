@@ -37,6 +37,8 @@ MIGRATE_TO, MIGRATE_FROM = "migrate_to", "migrate_from"
 MONITOR = "monitor"
 """An operation of a resource that has ended, with its result; of monitors only those
 that failed. These "took" their interval: they begin with the last proof of life."""
+ASYNCMON = "asyncmon"
+"""Pacemaker's operation for ``crm_resource --fail``; it is read as a MONITOR."""
 DEGRADED = "degraded"
 """A monitor says that the resource runs, but needs a look. It is no failure."""
 UNCHECKED = "unchecked"
@@ -45,6 +47,10 @@ EXECUTES, ENDED, ANSWERS = "executes", "ended", "answers"
 """A guest's emulator runs; it is gone; the agent inside the guest answers."""
 PAUSED = "paused"
 """The emulator exists and does not execute, because of ``result``."""
+PANICKED, HUNG = "panicked", "hung"
+"""Results of PAUSED: the emulator may run, but the guest's kernel does not."""
+SERVICE_RESTART = "service-restart"
+"""vmha is about to report a guest as failed, because its service is silent."""
 HEALTH = "health"
 """NodeHealth has a new verdict: ``result`` is good, no-new-guests or leave."""
 HARDWARE = "hardware"
@@ -133,6 +139,11 @@ class Event(NamedTuple):
         """Return whether an operation succeeded."""
         return self.result == OK
 
+    @property
+    def is_reported(self) -> bool:
+        """Return whether it is an ASYNCMON, which has no interval and no reason."""
+        return (self.kind, self.result, self.took_s, self.text) == (MONITOR, "1", 0, "")
+
 
 FORMAT = Record("event", Event)
 
@@ -177,7 +188,8 @@ def _both(one: Event, other: Event) -> Event:
     """Return the more exact one, with what only the other one knows."""
     best, rest = sorted((one, other), key=_rank)
     took_s, text = best.took_s or rest.took_s, best.text or rest.text
-    if best.source == ALERT and best.kind in (MIGRATE_TO, MIGRATE_FROM, START, STOP):
+    operations = (MIGRATE_TO, MIGRATE_FROM, START, STOP, MONITOR)
+    if best.source == ALERT and best.kind in operations:
         text = rest.text or text  # an alert has only the word for the exit code
     if best.kind == FENCED and rest.text == WATCHDOG:
         text = WATCHDOG

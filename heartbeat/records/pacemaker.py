@@ -12,15 +12,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 
+from vmha.agents.protocol import crashes
 from vmha.heartbeat.records.event import (
+    ASYNCMON,
     BOOTED,
     BY_HAND,
     ENDED,
+    EXECUTES,
     FAILED_THERE,
     FENCED,
     FENCING,
     HALTED,
     HUMAN,
+    HUNG,
     JOINED,
     LEFT,
     LOG,
@@ -30,6 +34,8 @@ from vmha.heartbeat.records.event import (
     MIGRATE_TO,
     MONITOR,
     OK,
+    PANICKED,
+    PAUSED,
     QUORUM,
     STANDBY,
     START,
@@ -120,6 +126,7 @@ class Reader:
         self._own = own
         self._reasons: dict[str, str] = {}
         self._reset: set[str] = set()
+        self._lifeless: set[tuple[str, str]] = set()
         self._begun: dict[tuple[str, str], float] = {}
 
     def read(self, lines: Iterable[Line]) -> list[Event]:
@@ -188,20 +195,33 @@ class Reader:
         said, _, details = rest.partition(" | ")
         outcome = _OUTCOME.fullmatch(said.strip())
         words, reason = outcome.groups("") if outcome else (said.strip(), "")
-        operation = MONITOR if operation == "asyncmon" else operation
+        operation = MONITOR if operation == ASYNCMON else operation
         is_monitor = operation == MONITOR
         lower = words.lower()  # Pacemaker 3 writes "OK" and "Not running"
         number = _CODE.search(details.rpartition(" | ")[2])
         code = number[1] if number else CODES.get(lower, words)
         code = OK if code in SUCCESSES else code
-        if lower == "cancelled" or (is_monitor and code == OK):
+        if lower == "cancelled":
             return None
         if not is_monitor and operation not in OPERATIONS:
             return None
         reason = "" if reason == REPORTED else reason
         interval = _INTERVAL.search(details) if is_monitor else None
         event = self._made(line, operation, resource, node, code, reason)
-        return event._replace(took_s=int(interval[1]) / 1000 if interval else 0.0)
+        event = event._replace(took_s=int(interval[1]) / 1000 if interval else 0.0)
+        return self._of_tolerated(event) if is_monitor and code == OK else event
+
+    def _of_tolerated(self, monitor: Event) -> Event | None:
+        """Return a panic or hang that a monitor only calls degraded, and its end."""
+        place = monitor.subject, monitor.node
+        if cause := crashes.cause_of(monitor.text):
+            self._lifeless.add(place)
+            result = PANICKED if cause == crashes.PANIC else HUNG
+            return monitor._replace(kind=PAUSED, result=result)
+        if place not in self._lifeless:
+            return None
+        self._lifeless.remove(place)
+        return monitor._replace(kind=EXECUTES, took_s=0.0, text="")
 
     def _of_executor(self, line: Line, text: str) -> Event | None:
         if begun := _BEGUN.search(text):
