@@ -9,22 +9,27 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from vmha.agents import pacemaker
-from vmha.agents.cib import Configuration, guest_nodes
+from vmha.agents.cib import INFINITY, Configuration, guest_nodes, number
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import (
+    connections,
+    failcounts,
     live,
     lockstep,
     mirrors,
     observed,
     pauses,
+    services,
     shutdown,
     sleepers,
 )
 from vmha.heartbeat.cluster.lockstep import GuestPair
 from vmha.heartbeat.cluster.mirrors import GuestMirror
+from vmha.heartbeat.cluster.services import Service
 from vmha.heartbeat.cluster.shutdown import Shutdown
 from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.history.alerts import news
+from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records import lags
 from vmha.heartbeat.render import alerts
 from vmha.heartbeat.render.marks import MAINTENANCE
@@ -32,7 +37,7 @@ from vmha.heartbeat.render.model import Alerts
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from vmha.heartbeat.cluster.observed import Observed
     from vmha.heartbeat.history.alerts.news import News
@@ -47,7 +52,8 @@ class State(NamedTuple):
     ``down`` are guests that are meant to run and do not, ``blocked`` those that
     Pacemaker does not touch any more after a failure. Nodes that are ``asleep`` are
     not ``offline``: vmha power has switched them off. ``failures`` have the agents'
-    reasons, which Pacemaker's alerts lack.
+    reasons, which Pacemaker's alerts lack. vmha tries the failed starts of the
+    ``retried`` resources again; ``running`` has each resource with its node.
     """
 
     alerts: Alerts = Alerts()
@@ -70,6 +76,24 @@ class State(NamedTuple):
     replicas: tuple[lags.Lag, ...] = ()
     lockstep: tuple[GuestPair, ...] = ()
     lockstep_guests: frozenset[str] = frozenset()  # also those that are down
+    retried: frozenset[str] = frozenset()
+    clones: frozenset[str] = frozenset()
+    with_threshold: frozenset[str] = frozenset()  # guests that crashes move
+    running: frozenset[tuple[str, str]] = frozenset()
+    services: tuple[Service, ...] = ()
+
+    def runs(self, resource: str, node: str = "") -> bool:
+        """Return whether a resource runs on a node, or on any."""
+        return any(name == resource and node in ("", at) for name, at in self.running)
+
+    def reason(self, event: kinds.Event) -> str:
+        """Return the agent's reason for a failed operation, if Pacemaker has it."""
+        task = kinds.MONITOR if event.kind == kinds.DEGRADED else event.kind
+        wanted = event.subject, task, event.node
+        for one in reversed(self.failures):
+            if (one.resource, one.operation, one.node) == wanted:
+                return one.reason
+        return ""
 
 
 class Cluster:
@@ -97,7 +121,7 @@ class Cluster:
         guests = {n for n, one in meant_to_run(known).items() if one.is_managed}
         seen = sleepers.marked(observed.look(deadline, self._environ), known)
         paused = pauses.of(known, seen).values()
-        return of(
+        state = of(
             State(
                 alerts.configured(cib),
                 known.options.get("cluster-name", ""),
@@ -115,6 +139,40 @@ class Cluster:
             ),
             seen,
         )
+        return with_recovery(state, known)
+
+
+def with_recovery(state: State, cib: Configuration) -> State:
+    """Return the state with what the CIB says of retries and services; pure."""
+    retried = {
+        name
+        for name in failcounts.retried(cib)
+        if cib.meta(name).get("target-role", "").lower() != "stopped"
+    }
+    clones = cib.root.iterfind("configuration/resources/clone//primitive")
+    thresholds = {g: cib.meta(g).get("migration-threshold", "") for g in state.guests}
+    return state._replace(
+        retried=frozenset(retried),
+        clones=frozenset(str(primitive.get("id")) for primitive in clones),
+        with_threshold=frozenset(
+            guest for guest, text in thresholds.items() if 0 < number(text) < INFINITY
+        ),
+        running=frozenset(_running(cib)),
+        services=tuple(s for s in services.of(cib).values() if s.guest in state.guests),
+    )
+
+
+def _running(cib: Configuration) -> Iterator[tuple[str, str]]:
+    """Yield resource and node; crm_mon has a node also for a start that will fail."""
+    online = set(connections.online(cib))
+    for state in cib.root.iterfind("status/node_state"):
+        node = state.get("uname", "")
+        for history in state.iterfind("lrm/lrm_resources/lrm_resource[lrm_rsc_op]"):
+            newest = max(history, key=lambda action: number(action.get("call-id", "")))
+            has_left = newest.get("operation") in (kinds.STOP, kinds.MIGRATE_TO)
+            is_well = newest.get("rc-code") in kinds.SUCCESSES
+            if node in online and is_well and not has_left:
+                yield history.get("id", "").partition(":")[0], node
 
 
 def of(state: State, seen: Observed) -> State:

@@ -12,8 +12,9 @@ from typing import NamedTuple
 
 from vmha.agents.lockstep import published
 from vmha.agents.protocol.text import one_line
-from vmha.heartbeat.cluster import mirrors
+from vmha.heartbeat.cluster import mirrors, services
 from vmha.heartbeat.cluster.mirrors import GuestMirror
+from vmha.heartbeat.history.alerts import lasting
 from vmha.heartbeat.history.alerts.lockstep import DOWN
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records import lags
@@ -39,6 +40,7 @@ _OPERATIONS = {
     kinds.DEGRADED: "{0} is degraded on {1}",
 }
 _STATES = (kinds.MIRROR, kinds.REPLICA, kinds.LOCKSTEP)
+_NEVER_CUT = (lasting.WARNING, lasting.LOOP, lasting.SILENCE)
 _MIGRATIONS = (kinds.MIGRATE_TO, kinds.MIGRATE_FROM)
 
 
@@ -69,11 +71,21 @@ def compose(
     if not notable and (is_open or not is_awaited):
         return None
     events = [one.event for one in notable]
+    # A silence keeps nothing open: it would hide the end of other troubles.
+    if silent := [e.subject for e in events if e.kind == lasting.SILENCE]:
+        troubles += (f"the service of {_names(silent)} is silent",)
     restarted = _restarted(reports)
     verdict = _verdict(state, troubles, _calm(events, restarted, state))
-    what = _headline(events, restarted, {one.guest for one in state.paused})
+    plain = [e for e in events if e.kind not in lasting.KINDS]
+    paused = {one.guest for one in state.paused}
+    what = _of_lasting(events) or _headline(plain, restarted, paused)
     name = f"[{state.name}] " if state.name else ""
     parts = [verdict]
+    if retried := _unstarted(events, state) & state.retried:
+        parts.append(
+            f"vmha tries to start {_names(retried)} again, at growing intervals. "
+            "Fix the cause; another message follows when the start has succeeded."
+        )
     if notable:
         parts.append("\n".join(["What happened:", *_happened(notable, state)]))
     # Pacemaker's start of a lockstep guest is only that of an instance.
@@ -91,15 +103,39 @@ def compose(
     )
 
 
+def _unstarted(events: Sequence[Event], state: State) -> set[str]:
+    """Return the resources whose start has failed, and that still do not run."""
+    return {
+        e.subject
+        for e in events
+        if e.kind == kinds.START
+        and not state.runs(e.subject, e.node if e.subject in state.clones else "")
+    }
+
+
+def _of_lasting(events: Sequence[Event]) -> str:
+    """Return the headline for what lasts; "" if anything else has happened too."""
+    own = [e for e in events if e.kind in lasting.KINDS]
+    explained = {(kinds.MONITOR, e.subject) for e in own if e.kind == lasting.LOOP}
+    others = {(e.kind, e.subject) for e in events if e.kind not in lasting.KINDS}
+    if not own or others - explained:
+        return ""
+    gravest = min(own, key=lambda event: lasting.KINDS.index(event.kind))
+    more = f" (and {len(own) - 1} more)" if own[1:] else ""
+    return gravest.text.partition(". ")[0].rstrip(".") + more
+
+
 def _about(event: Event) -> str:
     """Return what is equal in a repetition; a mirror's next state is none."""
+    if event.kind in lasting.KINDS:
+        return f"{event.kind} {event.subject} {event.at_s}"
     state = f" {event.result}" if event.kind in _STATES else ""
     return f"{event.kind} {event.subject}{state}"
 
 
 def _is_notable(event: Event, state: State) -> bool:
     """Return whether an event is worth a message; a node may be switched off."""
-    if event.kind == kinds.SHUTDOWN:
+    if event.kind in (kinds.SHUTDOWN, *lasting.KINDS):
         return True
     if event.kind == kinds.LOST:
         leaving = state.offline if state.shutdown and state.shutdown.is_whole else ()
@@ -125,6 +161,12 @@ def _calm(events: Sequence[Event], restarted: Collection[str], state: State) -> 
     """Return the first line for a cluster that has nothing left to repair."""
     if degraded := {e.subject for e in events if e.kind == kinds.DEGRADED}:
         return f"Check {_names(degraded)}: Pacemaker does not repair that."
+    if unstarted := _unstarted(events, state) & state.retried:
+        return f"All guests run, but the start of {_names(unstarted)} fails."
+    if looping := [e.subject for e in events if e.kind == lasting.LOOP]:
+        return f"All guests run now, but find out what crashes {_names(looping)}."
+    if any(e.kind == lasting.WARNING for e in events):
+        return "All guests run, but act on the warning below soon."
     if restarted:
         return (
             f"All guests run. {_names(restarted)} could not move live and "
@@ -134,6 +176,10 @@ def _calm(events: Sequence[Event], restarted: Collection[str], state: State) -> 
         return f"All guests run, but {'; '.join(alone[:MOST_NAMES])}."
     if behind := [lag.guest for lag in state.replicas if not lag.is_current]:
         return f"Check the replica of {_names(behind)}: vmha site status."
+    if silent := [s.guest for s in state.services if s.state == services.SILENT]:
+        return (
+            f"All guests run, but the service of {_names(silent)} does not answer yet."
+        )
     return "Nothing to do now: all guests run."
 
 
@@ -241,15 +287,18 @@ def _of_copies(is_exposed: Mapping[str, bool], replicated: Mapping[str, str]) ->
 
 
 def _happened(reports: Sequence[Report], state: State) -> Iterator[str]:
-    for one in reports[:MOST_LINES]:
+    """Yield a line for each report; a warning is sent once, so none is left out."""
+    once = [one for one in reports[MOST_LINES:] if one.event.kind in _NEVER_CUT]
+    shown = [*reports[:MOST_LINES], *once]
+    for one in shown:
         times = f" ({one.times} times)" if one.times > 1 else ""
         yield f"  {moment(one.event.at_s)}  {_sentence(one.event, state)}{times}"
-    if len(reports) > MOST_LINES:
-        yield f"  and {len(reports) - MOST_LINES} more"
+    if len(reports) > len(shown):
+        yield f"  and {len(reports) - len(shown)} more"
 
 
 def _sentence(event: Event, state: State) -> str:
-    if event.kind in (kinds.SHUTDOWN, *_STATES):
+    if event.kind in (kinds.SHUTDOWN, *_STATES, *lasting.KINDS):
         return event.text
     if event.kind == kinds.LOST:
         return f"{event.subject} left the cluster"
@@ -266,10 +315,10 @@ def _reason(event: Event, state: State) -> str:
     """Return the agent's reason, else Pacemaker's word for its exit code."""
     if event.kind == kinds.DEGRADED and event.text:  # a pause that is no failure
         return event.text
-    task = kinds.MONITOR if event.kind == kinds.DEGRADED else event.kind
-    for one in reversed(state.failures):
-        if (one.resource, one.operation, one.node) == (event.subject, task, event.node):
-            return one_line(one.reason)
+    if event.is_reported:
+        return f"for the cause, run vmha history {event.subject}"
+    if reason := state.reason(event):
+        return one_line(reason)
     return event.text or ("" if event.is_ok else event.result)
 
 

@@ -38,6 +38,8 @@ ALIVE_S, SILENT_S = 120.0, 420.0
 that hang delay the sign, and clocks differ."""
 ENDED = 0.0
 SEEN_BY_ALL = (LOST, JOINED, FENCED, MIRROR, REPLICA, LOCKSTEP)
+_LASTING = ("warnings", "told", "told_number")
+"""These fields are compressed too, because they may name every guest."""
 
 Sent = dict[str, dict[str, int]]
 """The highest number that was sent, by target and node."""
@@ -51,12 +53,24 @@ class Report(NamedTuple):
     event: Event
 
 
+class Told(NamedTuple):
+    """Something lasting that a target has heard of; ``marks`` say what exactly."""
+
+    kind: str
+    subject: str
+    node: str = ""
+    at_s: float = 0.0
+    marks: tuple[str, ...] = ()
+    is_over: bool = False
+
+
 class News(NamedTuple):
     """What one node publishes; ``last`` is the highest number it has given.
 
     ``alive_s`` is its sender's last sign of life: ENDED after its end, None from a
     version that gives none. ``failures`` has the reason for each target that did not
-    get this node's last message.
+    get this node's last message. ``warnings`` are those of its timers, by key. All
+    nodes take over the ``told`` of each target that has the highest ``told_number``.
     """
 
     last: int = 0
@@ -65,6 +79,9 @@ class News(NamedTuple):
     alive_s: float | None = None
     failures: dict[str, str] = {}  # noqa: RUF012
     problem: str = ""  # why the attribute cannot be read
+    warnings: dict[str, str] = {}  # noqa: RUF012
+    told: dict[str, tuple[Told, ...]] = {}  # noqa: RUF012
+    told_number: int = 0
 
     def is_alive(self, now_s: float) -> bool:
         """Return whether the sender runs; what it has published outlives it."""
@@ -111,6 +128,14 @@ def learned(news: News, node: str, sent: Sent) -> News:
     return news._replace(sent=both, last=last)
 
 
+def with_told(news: News, target: str, told: tuple[Told, ...], now_ms: int) -> News:
+    """Return the news with what a target knows now."""
+    if told == news.told.get(target, ()):
+        return news
+    number = max(news.told_number + 1, now_ms)
+    return news._replace(told={**news.told, target: told}, told_number=number)
+
+
 def unsent(
     published: Mapping[str, News], node: str, target: str, sent: Sent
 ) -> tuple[Report, ...]:
@@ -154,7 +179,7 @@ def _unpacked(raw: Any) -> Any:
     return {**raw, "last": last, "reports": rows, "sent": sent}
 
 
-FORMAT = Record("alert news", News, rows=(Report, Event), migrate=_unpacked)
+FORMAT = Record("alert news", News, rows=(Report, Event, Told), migrate=_unpacked)
 
 
 def text(news: News) -> str:
@@ -165,7 +190,11 @@ def text(news: News) -> str:
     """
     reports = [[one.number, one.times, *one.event] for one in news.reports]
     whole = json.dumps([news.last, reports, news.sent], separators=(",", ":"))
-    state = json.dumps({"alive_s": news.alive_s, "failures": news.failures})
+    lasting = json.dumps({name: getattr(news, name) for name in _LASTING})
+    short = base64.b64encode(zlib.compress(lasting.encode())).decode()
+    state = json.dumps(
+        {"alive_s": news.alive_s, "failures": news.failures, "lasting": short}
+    )
     packed = zlib.compress(whole.encode()) + state.encode()
     return base64.urlsafe_b64encode(packed).decode()
 
@@ -176,6 +205,10 @@ def parsed(value: str) -> News:
     try:
         whole = packed.decompress(base64.urlsafe_b64decode(value), LARGEST_BYTES)
         state = FORMAT.pairs(packed.unused_data or "{}", where)
+        if "lasting" in state:
+            short = base64.b64decode(str(state["lasting"]))
+            lasting = zlib.decompressobj().decompress(short, LARGEST_BYTES)
+            state = {**state, **FORMAT.pairs(lasting, where)}
         return FORMAT.of(state, where, compressed=FORMAT.parse(whole, where))
     except BadRecord as error:
         return News(problem=str(error))

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol import files
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.history.alerts import news, targets
+from vmha.heartbeat.history.alerts import lasting, news, targets
 from vmha.heartbeat.history.alerts.cluster import State
 from vmha.heartbeat.history.alerts.lockstep import LockstepWatch
 from vmha.heartbeat.history.alerts.message import compose
@@ -28,6 +28,8 @@ from vmha.heartbeat.history.alerts.mirrors import MirrorWatch
 from vmha.heartbeat.history.alerts.news import News
 from vmha.heartbeat.history.alerts.replicas import ReplicaWatch
 from vmha.heartbeat.history.alerts.spool import Spool
+from vmha.heartbeat.history.ledger import Ledger
+from vmha.heartbeat.records import warnings
 from vmha.heartbeat.records.alerts import FOLDERS
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.record import Record
@@ -53,7 +55,8 @@ ALONE_S = 120.0
 LOOKS_S = 6.0
 ELSEWHERE_S = 20.0
 REPEATS_S = 1800.0
-"""A guest that fails again and again is reported so often."""
+"""A failure that repeats is reported so often, unless ``lasting`` knows it."""
+LASTING_S = 30.0
 FIRST_PAUSE_S, LONGEST_PAUSE_S = 10.0, 900.0
 KEPT_MS = 24 * 3600 * 1000
 NEVER = math.inf
@@ -112,6 +115,7 @@ class Sender:
         self._told: dict[tuple[str, str], float] = {}  # what a target has heard, when
         self._opened_s: float | None = None  # since when a message is being collected
         self._looks_s = self._listens_s = self._signs_s = 0.0
+        self._reads_s = self._lasting_s = 0.0
         self._complaint = ""
 
     def step(self) -> None:
@@ -126,11 +130,15 @@ class Sender:
         if now_s >= self._signs_s:
             self._own = self._own._replace(alive_s=time.time())
             self._signs_s = now_s + news.ALIVE_S
+        if now_s >= self._reads_s:
+            self._own = self._own._replace(warnings=warnings.read())
+            self._reads_s = now_s + LASTING_S
         self._exchange(now_s)
         is_waiting = self._is_news_waiting()
         if not is_waiting:
             self._opened_s = None
-        if now_s >= self._looks_s and (is_waiting or self._awaited):
+        is_due = now_s >= self._looks_s and (is_waiting or self._awaited)
+        if is_due or self._is_lasting_due(now_s):
             self._report(now_s)
         self._remember()
 
@@ -163,6 +171,10 @@ class Sender:
             if theirs.last > self._published.get(node, News()).last:
                 self._collect(now_s)
             self._own = news.learned(self._own, self._node, theirs.sent)
+            if theirs.told_number > self._own.told_number:
+                self._own = self._own._replace(
+                    told=theirs.told, told_number=theirs.told_number
+                )
         self._present = {n for n, one in found.items() if one.is_alive(time.time())}
         self._publishers = set(found)
         self._published.update(found)
@@ -195,6 +207,24 @@ class Sender:
             for report in theirs.reports
             for name in names
         )
+
+    def _is_lasting_due(self, now_s: float) -> bool:
+        """Return whether to look for what begins and ends without an event."""
+        if self._opened_s is not None or now_s < self._lasting_s:
+            return False
+        self._lasting_s = now_s + LASTING_S
+        names = targets.of(self._state.alerts) or self._own.told or ("",)
+        return Ledger().last_probes() is not None or any(
+            lasting.needs_look(self._own.told.get(name, ()), self._warnings())
+            for name in names
+        )
+
+    def _warnings(self) -> lasting.Warnings:
+        return {
+            key: (node, text)
+            for node in sorted(self._publishers.intersection(self._published))
+            for key, text in self._published[node].warnings.items()
+        }
 
     def _report(self, now_s: float) -> None:
         """Send what is due if it is this node's turn; set the time of the next look."""
@@ -245,7 +275,9 @@ class Sender:
         if now_s < retry.at_s:
             return retry.at_s
         reports = news.unsent(self._published, self._node, target, self._own.sent)
-        message = compose(reports, self._state, target in self._awaited)
+        sieve = lasting.Sieve(self._own.told.get(target, ()), self._state, time.time())
+        sifted = sieve.sift(reports, self._warnings())
+        message = compose(sifted, self._state, target in self._awaited)
         if message is not None:
             due_s = self._repetition_s(target, message)
             if due_s > now_s:
@@ -271,6 +303,8 @@ class Sender:
         marks = {node: theirs.last for node, theirs in self._published.items()}
         sent = news.merged(self._own.sent, {target: marks})
         self._own = self._own._replace(sent=sent)
+        now_ms = int(time.time() * 1000)
+        self._own = news.with_told(self._own, target, sieve.told, now_ms)
         return NEVER
 
     def _repetition_s(self, target: str, message: Message) -> float:
