@@ -41,6 +41,8 @@ def primary(xml: str, monitor: str) -> str:
     devices = _child(root, "devices")
     for interface in devices.iterfind("interface"):
         _child(interface, "driver").set("name", "qemu")  # vhost bypasses the filters
+    for panic in devices.findall("panic"):  # it would stop one half of a checkpoint
+        devices.remove(panic)
     # libvirt and QEMU would add these, and a checkpoint does not reset them.
     if devices.find("controller[@type='usb']") is None:
         etree.SubElement(devices, "controller", type="usb", model="none")

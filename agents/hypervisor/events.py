@@ -77,21 +77,34 @@ class GuestEvent:
     """One event of a guest.
 
     ``problem`` is a clause that says what happened, "" after an ordinary event: a
-    start, a migration, a shutdown from inside. ``at_s`` is monotonic.
+    start, a migration, a shutdown from inside. ``at_s`` is monotonic. ``is_dumping``:
+    a crash dump in the guest begins, or none can be under way; else None.
     """
 
-    __slots__ = ("at_s", "name", "problem", "uuid")
+    __slots__ = ("at_s", "is_dumping", "name", "problem", "uuid")
 
-    def __init__(self, uuid: str, name: str, problem: str = "") -> None:
+    def __init__(
+        self, uuid: str, name: str, problem: str = "", is_dumping: bool | None = None
+    ) -> None:
         self.uuid = uuid
         self.name = name
         self.problem = problem
+        self.is_dumping = is_dumping
         self.at_s = time.monotonic()
 
 
 def lifecycle_problem(event: int, detail: int) -> str:
     """Return the clause for a lifecycle event, "" for an ordinary one."""
     return _PROBLEMS.get(event, {}).get(detail, "")
+
+
+def dumping(event: int, detail: int) -> bool | None:
+    """Return what a lifecycle event says of a crash dump, as in ``GuestEvent``."""
+    if event == libvirt.VIR_DOMAIN_EVENT_CRASHED:
+        return bool(detail == libvirt.VIR_DOMAIN_EVENT_CRASHED_CRASHLOADED)
+    if event in (libvirt.VIR_DOMAIN_EVENT_STARTED, libvirt.VIR_DOMAIN_EVENT_STOPPED):
+        return False
+    return None
 
 
 def life(event: int, detail: int) -> tuple[str, str] | None:
@@ -191,6 +204,7 @@ class Events:
             libvirt.VIR_DOMAIN_EVENT_ID_WATCHDOG: self._watchdog,
             libvirt.VIR_DOMAIN_EVENT_ID_MEMORY_FAILURE: self._memory,
             libvirt.VIR_DOMAIN_EVENT_ID_AGENT_LIFECYCLE: self._agent,
+            libvirt.VIR_DOMAIN_EVENT_ID_REBOOT: self._reboot,
         }
 
     def _lifecycle(
@@ -199,7 +213,10 @@ class Events:
         found = life(event, detail)
         if found:
             self._note(found[0], domain.UUIDString(), found[1])
-        self._pass_on(domain, lifecycle_problem(event, detail))
+        self._pass_on(domain, lifecycle_problem(event, detail), dumping(event, detail))
+
+    def _reboot(self, _handle: Any, domain: Any, _opaque: Any) -> None:
+        self._pass_on(domain, "", is_dumping=False)
 
     def _agent(
         self, _handle: Any, domain: Any, state: int, _reason: int, _opaque: Any
@@ -207,6 +224,7 @@ class Events:
         """Note that the agent inside the guest answers; its silence says nothing."""
         if state == libvirt.VIR_CONNECT_DOMAIN_EVENT_AGENT_LIFECYCLE_STATE_CONNECTED:
             self._note("answers", domain.UUIDString(), "ok")
+            self._pass_on(domain, "", is_dumping=False)
 
     def _io_error(
         self, _handle: Any, domain: Any, _path: str, alias: str, action: int, *_: Any
@@ -223,8 +241,12 @@ class Events:
         fatal = action in _MEMORY_FAILURES
         self._pass_on(domain, "it used broken memory of this node" if fatal else "")
 
-    def _pass_on(self, domain: Any, problem: str) -> None:
-        self._handler(GuestEvent(domain.UUIDString(), domain.name(), problem))
+    def _pass_on(
+        self, domain: Any, problem: str, is_dumping: bool | None = None
+    ) -> None:
+        self._handler(
+            GuestEvent(domain.UUIDString(), domain.name(), problem, is_dumping)
+        )
 
     def _end(self, _handle: Any, _reason: int, _opaque: Any) -> None:
         self._lost = True

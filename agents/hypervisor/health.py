@@ -1,7 +1,7 @@
 """The health of a running guest as libvirt reports it: agent, counters, jobs.
 
-Called by monitors from check level 10 on, never by one of level 0. Each call has a time
-limit, and the answer may be "unknown".
+Called by monitors from check level 10 on, and for an unexplained pause. Each call has a
+time limit, and the answer may be "unknown".
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 
 PING = '{"execute":"guest-ping"}'
+STATUS = '{"execute":"query-status"}'
 _SILENT = (
     libvirt.VIR_ERR_AGENT_UNRESPONSIVE,
     libvirt.VIR_ERR_AGENT_UNSYNCED,
@@ -136,6 +137,34 @@ def occupied_s(connection: Connection, deadline: Deadline, domain: Any) -> float
     what = "read the state of the emulator's connection"
     state, _, since_ms = connection.call(what, deadline, domain.controlInfo, 0)
     return since_ms / 1000 if state == libvirt.VIR_DOMAIN_CONTROL_OCCUPIED else 0.0
+
+
+def registers(connection: Connection, deadline: Deadline, domain: Any) -> str:
+    """Return the registers of all vCPUs, as QEMU prints them."""
+    import libvirt_qemu
+
+    send = libvirt_qemu.qemuMonitorCommand
+    flag = libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
+    what = "read the guest's registers"
+    return str(connection.call(what, deadline, send, domain, "info registers -a", flag))
+
+
+def has_panicked(connection: Connection, deadline: Deadline, domain: Any) -> bool:
+    """Return whether QEMU says that a panic has paused the guest.
+
+    libvirt drops a panic if a backup lasts for 30 s more, and shows a pause without a
+    reason (processGuestPanicEvent in qemu_driver.c needs a job of its own).
+    """
+    import json
+
+    import libvirt_qemu
+
+    send = libvirt_qemu.qemuMonitorCommand
+    try:
+        reply = connection.call("ask QEMU", deadline, send, domain, STATUS, 0)
+    except AgentError:
+        return False
+    return bool(json.loads(reply).get("return", {}).get("status") == "guest-panicked")
 
 
 def _code(error: AgentError) -> int | None:

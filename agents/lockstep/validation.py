@@ -43,6 +43,7 @@ DEVICES = {
     "graphics": (".[@type='vnc']",),
     "video": ("model[@type='vga']", "model[@type='cirrus']", "model[@type='none']"),
     "input": (".[@bus='ps2']",),
+    "panic": (".[@model='isa']",),  # the halves run without it
     "audio": (".[@type='none']",),
     "memballoon": (".[@model='none']",),
     "controller": (

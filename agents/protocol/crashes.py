@@ -12,7 +12,7 @@ is in the event log of that node, written at about the same time:
     dead emulator   kind "ended", result "crashed"
     hang            kind "paused", result "watchdog"; only monitors find other hangs
 
-With on_crash=destroy and no GuestWatch, a panic looks like any other guest that is gone.
+With on_crash=destroy and no GuestWatch, a panic looks like a dead emulator.
 """
 
 from __future__ import annotations

@@ -4,19 +4,19 @@ Called by ``checkup`` with the current check and the history of earlier monitors
 sources are the guest agent, the disks, the packets sent, and the vCPUs. The invariants,
 for any history of monitors:
 
-1. A guest is never hung if its agent has not answered since its emulator was started
-   here, or since a process inside last opened the agent's channel.
+1. A guest is hung only while its agent's channel is open, or during a crash dump. If
+   its registers cannot be read, the agent must also have answered this emulator since
+   it opened the channel.
 2. It is hung only after SILENCES checks in a row without a sign of life, over at least
    ``hang_timeout`` seconds.
 3. A sign of life ends that row: an answer of the agent, a disk request, a packet sent,
-   or a vCPU that is partly busy (a hung guest is either saturated or idle all the time;
-   the agent of a busy guest still gets processor time).
+   a program that runs, or a vCPU that is partly busy and not stuck.
 4. A source without an answer proves nothing, and a check in which one is missing
    changes nothing.
 5. A restart or a migration starts a new history.
-
-So a busy guest is not mistaken for a hung one, and an idle guest without an agent is
-never hung.
+6. Where registers can be read, SILENCES checks in a row must show stuck vCPUs. An idle
+   kernel may wait for its storage or a thaw, or only its agent is stuck: that is shown,
+   and restarts nothing. An idle crash dump is stuck.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ import enum
 from collections.abc import Sequence
 
 from vmha.agents.protocol import exitcodes
+from vmha.agents.vm.processors import Processors
 
 SILENCES = 3
 IDLE = 0.05  # of one CPU, summed over the vCPUs: less is no work
@@ -48,9 +49,20 @@ class Look:
 
     ``epoch`` names the emulator that executes the guest. ``at_s`` is the monotonic
     clock. ``job`` is a job's kind and progress in one text, "" where there is none.
+    ``processors`` are only read if the guest is silent.
     """
 
-    __slots__ = ("agent", "at_s", "cpu_ns", "disk", "epoch", "job", "net")
+    __slots__ = (
+        "agent",
+        "at_s",
+        "cpu_ns",
+        "disk",
+        "epoch",
+        "is_dumping",
+        "job",
+        "net",
+        "processors",
+    )
 
     def __init__(
         self,
@@ -69,12 +81,26 @@ class Look:
         self.disk = disk
         self.net = net
         self.job = job
+        self.processors: Processors | None = Processors.UNREADABLE
+        self.is_dumping = False
+
+    @property
+    def is_silent(self) -> bool:
+        """Return whether an answer is missing; a crash kernel has no agent."""
+        is_absent = self.agent in (Agent.AWAY, Agent.NONE)
+        return self.agent is Agent.SILENT or (self.is_dumping and is_absent)
+
+    @property
+    def is_stuck(self) -> bool:
+        """Return whether the registers show a kernel that does not get on."""
+        is_idle = self.processors is Processors.IDLE
+        return self.processors is Processors.STUCK or (self.is_dumping and is_idle)
 
     @property
     def is_whole(self) -> bool:
         """Return whether every source has answered."""
-        known = self.cpu_ns is not None and self.disk is not None
-        return known and self.net is not None and self.agent is not Agent.UNKNOWN
+        known = None not in (self.cpu_ns, self.disk, self.net, self.processors)
+        return known and self.agent is not Agent.UNKNOWN
 
 
 class History:
@@ -85,6 +111,8 @@ class History:
     ``trusted``     the agent has answered, and its channel has stayed open since
     ``counted_s``   when the counters were read
     ``job_s``       when the job last moved
+    ``stuck``       how many of the last silences in a row had stuck vCPUs
+    ``is_hung``     the last check found the guest hung, whatever the policy says
     """
 
     __slots__ = (
@@ -94,11 +122,13 @@ class History:
         "cpu_ns",
         "disk",
         "epoch",
+        "is_hung",
         "job",
         "job_s",
         "net",
         "seen_s",
         "silences",
+        "stuck",
         "trusted",
     )
 
@@ -116,6 +146,8 @@ class History:
         disk: int = 0,
         net: int = 0,
         job: str = "",
+        stuck: int = 0,
+        is_hung: bool = False,
     ) -> None:
         self.epoch = epoch
         self.seen_s = seen_s
@@ -129,16 +161,19 @@ class History:
         self.disk = disk
         self.net = net
         self.job = job
+        self.stuck = stuck
+        self.is_hung = is_hung
 
 
 class Finding:
     """A problem: an exit code and a clause that describes it."""
 
-    __slots__ = ("clause", "code")
+    __slots__ = ("clause", "code", "is_hang")
 
-    def __init__(self, code: int, clause: str) -> None:
+    def __init__(self, code: int, clause: str, is_hang: bool = False) -> None:
         self.code = code
         self.clause = clause
+        self.is_hang = is_hang
 
 
 class Rules:
@@ -174,12 +209,6 @@ def judge(
     return after, found
 
 
-def had_hung(history: History, hang_timeout_s: int) -> bool:
-    """Return whether the last check found the guest hung, whatever the policy says."""
-    long = history.seen_s - history.alive_s >= hang_timeout_s > 0
-    return history.trusted and long and history.silences >= SILENCES
-
-
 def worst(found: Sequence[Finding]) -> int:
     """Return the exit code for all findings together."""
     codes = [finding.code for finding in found]
@@ -199,10 +228,13 @@ def _after(before: History, look: Look) -> History:
     """Return the history with a new check added."""
     shows_life = _shows_life(before, look)
     counted = look.cpu_ns is not None and not _too_soon(before, look)
-    silent = look.is_whole and counted and look.agent is Agent.SILENT
+    silent = look.is_whole and counted and look.is_silent
     answered = look.agent is Agent.ANSWERED
     lost = look.agent in (Agent.AWAY, Agent.NONE)
     moved = look.job is not None and look.job != before.job
+    stuck = before.stuck
+    if silent:
+        stuck = stuck + 1 if look.is_stuck else 0
     return History(
         before.epoch,
         look.at_s,
@@ -216,15 +248,19 @@ def _after(before: History, look: Look) -> History:
         before.disk if look.disk is None else look.disk,
         before.net if look.net is None else look.net,
         before.job if look.job is None else look.job,
+        0 if shows_life else stuck,
     )
 
 
 def _shows_life(before: History, look: Look) -> bool:
     """Return whether there was any sign of life since the last check."""
-    if look.agent in (Agent.ANSWERED, Agent.AWAY, Agent.NONE):
+    if not look.is_silent and look.agent is not Agent.UNKNOWN:
         return True  # without a working agent a guest never counts as hung
     moved = look.disk not in (None, before.disk) or look.net not in (None, before.net)
-    return moved or _works(before, look)
+    if moved or look.processors is Processors.WORKING:
+        return True
+    # A dead kernel that spins on a shared processor looks partly busy.
+    return look.processors is not Processors.STUCK and _works(before, look)
 
 
 def _works(before: History, look: Look) -> bool:
@@ -252,15 +288,20 @@ def _too_soon(before: History, look: Look) -> bool:
 def _hang(after: History, look: Look, rules: Rules) -> list[Finding]:
     still_s = look.at_s - after.alive_s
     long = after.silences >= SILENCES and still_s >= rules.hang_timeout_s
-    if not (rules.hang_timeout_s and after.trusted and look.is_whole and long):
+    if not (rules.hang_timeout_s and look.is_whole and long):
         return []
-    return [
-        Finding(
-            rules.hang_code,
-            f"it is hung: its agent has been silent for {still_s:.0f} s, and neither "
-            "its disks nor its network cards have been active since",
-        )
-    ]
+    what = "its crash dump" if look.is_dumping else "its agent"
+    text = (
+        f"{what} has been silent for {still_s:.0f} s, and neither its disks nor its "
+        "network cards have been active since"
+    )
+    is_unreadable = look.processors is Processors.UNREADABLE
+    if after.stuck >= SILENCES or (is_unreadable and after.trusted):
+        return [Finding(rules.hang_code, f"it is hung: {text}", is_hang=True)]
+    if not after.trusted:
+        return []
+    code = exitcodes.OK if rules.hang_code == exitcodes.OK else exitcodes.DEGRADED
+    return [Finding(code, f"{text}; its kernel may live, so it is not restarted")]
 
 
 def _missing_agent(after: History, look: Look, rules: Rules) -> list[Finding]:

@@ -15,7 +15,7 @@ from vmha.agents.vm.health import History
 from vmha.agents.vm.presence.record import HEALTH, RecordStore
 
 _TIMES = ("seen_s", "alive_s", "answered_s", "counted_s", "job_s")
-_NUMBERS = ("silences", "disk", "net")
+_NUMBERS = ("silences", "disk", "net", "stuck")
 _YES = "yes"
 
 
@@ -51,6 +51,7 @@ class HistoryStore:
 def _text(history: History) -> str:
     values = {field: getattr(history, field) for field in (*_TIMES, *_NUMBERS)}
     values["trusted"] = _YES if history.trusted else "no"
+    values["hung"] = _YES if history.is_hung else "no"
     values["cpu_ns"] = ",".join(str(ns) for ns in history.cpu_ns)
     values |= {"epoch": history.epoch, "job": history.job}
     return "".join(f"{name}={value}\n" for name, value in values.items())
@@ -73,4 +74,6 @@ def _parsed(text: str) -> History:
         int(pairs["disk"]),
         int(pairs["net"]),
         pairs["job"],
+        int(pairs.get("stuck", 0)),
+        pairs.get("hung") == _YES,
     )

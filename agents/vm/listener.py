@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import sys
 
-from vmha.agents.vm.watch_socket import RUNS, SOCKET, ask, question
+from vmha.agents.vm.watch_socket import NOTHING_INSIDE, RUNS, SOCKET, ask, question
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,7 +28,9 @@ def main() -> int:
     """Run the action; GuestWatch may answer a monitor, and run other actions."""
     if is_recurring(sys.argv, os.environ):
         answer = ask(SOCKET, question(os.environb))
-        if answer == RUNS and needs_state_only(os.environ):
+        if answer == NOTHING_INSIDE or (
+            answer == RUNS and needs_state_only(os.environ)
+        ):
             os._exit(0)  # without destructors, as the agent itself ends
     elif (code := _delegated()) is not None:
         os._exit(code)
@@ -52,6 +54,12 @@ def is_recurring(argv: Sequence[str], environ: Mapping[str, str]) -> bool:
     """Return whether this is a recurring monitor; a probe has the interval 0."""
     is_monitor = argv[1:2] in (["monitor"], ["status"])
     return is_monitor and environ.get(_INTERVAL, "0") not in ("", "0")
+
+
+def may_skip_inside(environ: Mapping[str, str]) -> bool:
+    """Return whether the listener may answer NOTHING_INSIDE; level 10 always checks."""
+    is_plain = needs_state_only({**environ, "OCF_CHECK_LEVEL": ""})
+    return is_plain and environ.get("OCF_CHECK_LEVEL") == "20"
 
 
 def needs_state_only(environ: Mapping[str, str]) -> bool:

@@ -12,10 +12,12 @@ with VirtualDomain. A probe always checks the state only.
 
 from __future__ import annotations
 
+from vmha.agents.hypervisor import uri as uris
 from vmha.agents.hypervisor.state import State
-from vmha.agents.protocol import exitcodes
+from vmha.agents.protocol import crashes, exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.formats import Newer
+from vmha.agents.vm import inside
 from vmha.agents.vm.policies import policies
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.identity import Identity, Known
@@ -28,7 +30,6 @@ from vmha.agents.vm.presence.record import (
     MOVES,
     PAUSED,
     STARTS,
-    STILL,
     UNCHECKED,
     Record,
     RecordStore,
@@ -47,12 +48,11 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.vm.presence.claims import Claims
 
-INSIDE_LEVEL = 10
-SCRIPTS_LEVEL = 20
 TRANSIENT_S = 0.5
 ENDING_POLL_S = 0.05
 MOVES_S = 5.0
-THAWED_S = 5.0  # a container gets so long to answer again
+QEMU_ANSWERS_S = 2.5
+_CAUSES = {State.CRASHED: crashes.PANIC, State.WATCHDOG: crashes.HANG}
 # A paused guest, if its policy accepts it, cannot pass a check from inside.
 _WORKING = (State.RUNNING, State.POSTCOPY, State.SILENT)
 
@@ -106,7 +106,7 @@ def _is_held(operation: Operation, store: RecordStore) -> bool:
 def _monitor(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
     known_well = identities.recorded(operation.values, store, operation.instance)
     if known_well is not None and not operation.is_probe:
-        table = _looks_inside(operation)  # the check needs the emulator's process
+        table = _needs_table(operation, known_well)
         seen = observer.look(known_well, operation.deadline, with_processes=table)
         if _code(operation, store, seen) in LIVES:
             return _answer(operation, store, known_well, seen)
@@ -152,14 +152,19 @@ def _monitor_one(
 def _answer(
     operation: Operation, store: RecordStore, guest: Identity, seen: Observation
 ) -> Outcome:
+    if seen.state is State.HALTED:
+        _find_panic(operation, seen)
     code = _code(operation, store, seen)
-    sentence = f"{guest} on {host_name()}: {seen}"
+    cause = _CAUSES.get(seen.state, "")
+    sentence = crashes.labelled(cause, f"{guest} on {host_name()}: {seen}")
     if code not in LIVES:
-        return Outcome(code, _why(operation, code, guest, seen))
+        return Outcome(
+            code, crashes.labelled(cause, _why(operation, code, guest, seen))
+        )
     if seen.silence:
         operation.log.warning(f"{sentence}; the guest counts as running")
     _adopt(operation, store, guest, seen)
-    if _looks_inside(operation) and seen.state is not State.RUNNING:
+    if inside.is_due(operation) and seen.state is not State.RUNNING:
         store.forget(operation.instance, HEALTH)
     if operation.is_probe and seen.connection:
         from vmha.agents.vm import leftovers  # a recurring monitor does not pay for it
@@ -176,54 +181,24 @@ def _answer(
         )
     if operation.is_probe or seen.state not in _WORKING:
         return Outcome(code, sentence)
-    if not _stood_still(operation, store):
-        outcome = _check_inside(operation, store, seen, sentence)
-        if outcome.exit_code == exitcodes.OK or not _stood_still(operation, store):
-            return outcome
-    store.forget(operation.instance, HEALTH)
-    return Outcome(code, f"{sentence}; it is frozen for a backup, snapshot or mirror")
+    return inside.check(operation, store, seen, sentence)
 
 
-def _stood_still(operation: Operation, store: RecordStore) -> bool:
-    """Return whether a container, or a mirror, was frozen during this monitor."""
-    is_checked = _looks_inside(operation) or operation.values.given("monitor_scripts")
-    if operation.values.given("mirror") and is_checked:
-        from vmha.agents.vm import role
+def _find_panic(operation: Operation, seen: Observation) -> None:
+    """Correct the state of a guest whose panic libvirt shows as a mere pause."""
+    if seen.connection is None or seen.identity.driver != uris.QEMU:
+        return
+    from vmha.agents.hypervisor.health import has_panicked
 
-        if role.was_frozen(operation):
-            return True
-    since_s = operation.deadline.elapsed_s() + THAWED_S
-    return store.is_marked_since(operation.instance, STILL, since_s)
-
-
-def _check_inside(
-    operation: Operation, store: RecordStore, seen: Observation, sentence: str
-) -> Outcome:
-    """Run the checks of the check level for a running guest."""
-    code = exitcodes.OK
-    if _looks_inside(operation) and seen.state is State.RUNNING:
-        from vmha.agents.vm.checkup import check_up
-        from vmha.agents.vm.health import worst
-        from vmha.agents.vm.history import HistoryStore
-
-        found = check_up(operation, seen, HistoryStore(store))
-        code = worst(found)
-        sentence = "; ".join([sentence, *(finding.clause for finding in found)])
-        if found and code == exitcodes.OK:
-            operation.log.warning(sentence)
-    scripts = not operation.has_level or operation.check_level >= SCRIPTS_LEVEL
-    if code == exitcodes.GENERIC or not (
-        scripts and operation.values.given("monitor_scripts")
-    ):
-        return Outcome(code, sentence)
-    from vmha.agents.vm.scripts import run_scripts
-
-    outcome = run_scripts(operation, seen, sentence)
-    return outcome if outcome.exit_code != exitcodes.OK else Outcome(code, sentence)
+    limit = operation.deadline.part(QEMU_ANSWERS_S)
+    if has_panicked(seen.connection, limit, seen.sight.domain):
+        seen.sight.state = State.CRASHED
+        seen.sight.reason = "(its kernel panicked)"
 
 
-def _looks_inside(operation: Operation) -> bool:
-    return not operation.is_probe and operation.check_level >= INSIDE_LEVEL
+def _needs_table(operation: Operation, guest: Identity) -> bool:
+    """Return whether only the process table gives ``checkup`` the guest's process."""
+    return inside.is_due(operation) and uris.is_session(guest.uri)
 
 
 def _code(operation: Operation, store: RecordStore, seen: Observation) -> int:
@@ -287,7 +262,7 @@ def _settled(operation: Operation, observer: Observer, guest: Identity) -> Obser
     is just ending makes the process table unreadable for as long. A guest that an
     administrator migrates is paused for a moment at the end.
     """
-    table = _looks_inside(operation)
+    table = _needs_table(operation, guest)
     seen = observer.look(guest, operation.deadline, with_processes=table)
     moving = operation.deadline.part(MOVES_S)
     while seen.state is State.MIGRATING and not moving.expired():

@@ -9,6 +9,7 @@ guest is gone.
 from __future__ import annotations
 
 import signal
+import time
 
 from vmha.agents.hypervisor import domains, health
 from vmha.agents.hypervisor.state import State
@@ -24,7 +25,7 @@ from vmha.agents.protocol.errors import (
 from vmha.agents.vm import attributes, configuration, leftovers, storage
 from vmha.agents.vm.escalation import DESTROYS_S, Plan
 from vmha.agents.vm.monitor import unclaimed
-from vmha.agents.vm.policies import number
+from vmha.agents.vm.policies import HANG_POLICY, chosen
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
 POLL_S = 0.2
 LATE_START_S = 1.0
 ASK_S = 10.0
+RECOVERY_S = 60.0  # a stop so soon after a failed monitor is its consequence
 TERM_SHARE = 0.4  # of the remaining time: wait after SIGTERM
 REST_SHARE = 0.7  # of the rest: wait after SIGKILL; then prove that it is gone
 
@@ -277,7 +279,11 @@ class _Stop:
         elif self.silent_since_s is None:
             self.silent_since_s = self.deadline.elapsed_s()
         if self.is_hung is None:
-            self.is_hung = self._was_hung(seen)
+            ago_s = self._found_hung_s(seen)
+            self.is_hung = ago_s is not None
+            is_recent = ago_s is not None and 0 <= ago_s < RECOVERY_S
+            if is_recent and chosen(self.operation, HANG_POLICY, "degraded") == "fail":
+                self.plan = Plan(self.deadline.remaining_s(), force_at_once=True)
         return self.plan.phase(
             self.deadline.remaining_s(),
             self._since(self.silent_since_s),
@@ -285,18 +291,17 @@ class _Stop:
             self._since(self.forced_since_s),
         )
 
-    def _was_hung(self, seen: Observation) -> bool:
-        """Return whether monitors of level 10 found the guest hung."""
+    def _found_hung_s(self, seen: Observation) -> float | None:
+        """Return the age of the last check, if it found the guest hung."""
         store, instance = self.store, self.operation.instance
         if not (store and seen.emulator and store.is_marked(instance, HEALTH)):
-            return False
-        from vmha.agents.vm.health import had_hung
+            return None
         from vmha.agents.vm.history import HistoryStore
 
         history = HistoryStore(store).read(instance)
         if history is None or str(seen.emulator.pid) not in history.epoch.split():
-            return False
-        return had_hung(history, number(self.operation, "hang_timeout", 120))
+            return None
+        return time.monotonic() - history.seen_s if history.is_hung else None
 
     def _since(self, moment_s: float | None) -> float:
         return 0.0 if moment_s is None else self.deadline.elapsed_s() - moment_s

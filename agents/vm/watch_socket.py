@@ -13,6 +13,7 @@ FOLDER = "/run/vmha/watch"
 SOCKET = f"{FOLDER}/socket"
 ANSWERS_S = 0.5
 RUNS = b"it runs"
+NOTHING_INSIDE = b"it runs, and needs no check inside"
 STARTED, WATCHED = b"started\0", b"it is watched"
 """Begins the environment of a start; the promise to check its guest after STAYS_S."""
 STAYS_S = 0.5  # a guest must keep running for this time after its start

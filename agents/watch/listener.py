@@ -16,7 +16,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
-from vmha.agents.hypervisor import domains, migration
+from vmha.agents.hypervisor import domains, health, migration
 from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.hypervisor.events import Events, GuestEvent
 from vmha.agents.hypervisor.logins import Logins
@@ -27,6 +27,7 @@ from vmha.agents.protocol.agent import PREFIX
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.log import Log
+from vmha.agents.vm.listener import may_skip_inside
 from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
 from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.presence import identity as identities
@@ -34,6 +35,7 @@ from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.vm.presence.record import HALTED, RecordStore
 from vmha.agents.vm.watch_socket import (
     FOLDER,
+    NOTHING_INSIDE,
     PEER,
     RUNS,
     SOCKET,
@@ -42,6 +44,7 @@ from vmha.agents.vm.watch_socket import (
     WATCHED,
 )
 from vmha.agents.watch import relay
+from vmha.agents.watch.checkups import Checkups
 from vmha.agents.watch.lives import Lives
 from vmha.agents.watch.parameters import NAME, PARAMETERS
 from vmha.agents.watch.queue import EventQueue
@@ -99,6 +102,7 @@ class Listener:
         self._queue = EventQueue()
         self._running = Running(ProcessTable())
         self._lives = Lives(self._store)
+        self._checkups = Checkups(self._store)
         self._events = Events(self._notice, self._lives.note)
         self._recheck = Recheck(self._store, node, log)
         self._logins = Logins()
@@ -143,11 +147,13 @@ class Listener:
     def _notice(self, event: GuestEvent) -> None:
         """Queue an event; also called in libvirt's thread."""
         self._running.doubt(event.uuid)
+        self._checkups.notice(event.uuid, event.is_dumping)
         self._queue.add(event)
 
     def _connect(self) -> None:
         """Connect if necessary, then check all guests: earlier events are lost."""
         self._is_complete = False
+        self._checkups.forget()
         deadline = Deadline(LIBVIRT_ANSWERS_S)
         try:
             if not self._events.is_connected():
@@ -194,6 +200,11 @@ class Listener:
 
     def _handle(self, event: GuestEvent, pool: ThreadPoolExecutor) -> None:
         self._check({event.uuid})
+        if event.is_dumping:
+            self._log.warning(f"guest {event.name} has crashed, and writes a dump")
+        if not event.problem and self._has_hidden_panic(event):
+            event.problem = "its kernel panicked"
+            self._lives.note("paused", event.uuid, "panicked")
         if not event.problem:
             self._end_pause(event)
             return
@@ -208,6 +219,24 @@ class Listener:
         else:
             text = "its state is still unclear, so its next monitor decides"
             self._log.warning(f"guest {event.name}: {event.problem}; {text}")
+
+    def _has_hidden_panic(self, event: GuestEvent) -> bool:
+        """Return whether the guest panicked during a backup, which delays the event."""
+        if self._running.has(event.uuid, event.name):
+            return False
+        if not any(claim.record.uuid == event.uuid for claim in self._store.claims()):
+            return False  # a guest in lockstep pauses at each checkpoint
+        deadline = Deadline(LIBVIRT_ANSWERS_S)
+        try:
+            connection = self._connected()
+            seen = domains.look(connection, deadline, "", event.uuid)
+            if seen.state is not State.HALTED:
+                return False
+            job = migration.job_under_way(connection, deadline, seen.domain)
+        except AgentError:
+            return False
+        is_backup = job == migration.BACKUP
+        return is_backup and health.has_panicked(connection, deadline, seen.domain)
 
     def _end_pause(self, event: GuestEvent) -> None:
         """Tell the cluster at once that a paused guest executes again."""
@@ -274,9 +303,15 @@ class Listener:
             problem = "it did not keep running after its start"
             self._started[guest.uuid] = GuestEvent(guest.uuid, guest.name, problem)
             return WATCHED
+        self._checkups.tell_of_dump(resource, guest.uuid)
         if self._running.has(guest.uuid, guest.name):
-            # If the end of a pause is not reported yet, the monitor does it.
-            return UNKNOWN if self._store.is_marked(resource, HALTED) else RUNS
+            if self._store.is_marked(resource, HALTED):
+                return UNKNOWN  # the monitor reports the end of the pause
+            if may_skip_inside(environ) and self._checkups.may_skip(
+                resource, guest, environ
+            ):
+                return NOTHING_INSIDE
+            return RUNS
         self._queue.add(GuestEvent(guest.uuid, guest.name))  # so that it is checked
         return UNKNOWN
 

@@ -12,7 +12,7 @@ from typing import Callable
 
 import pytest
 from lab.checkout import ocf_root
-from lab.hosts import cluster, guests
+from lab.hosts import cluster, guests, pacemaker
 from lab.hosts.backups import CHANNEL, DEFINED, SIZE, STORE, configure
 from lab.hosts.host import Host
 from lab.hosts.operation import Resource
@@ -175,3 +175,16 @@ def copies_storage(
     own.work()
     own.end()
     alpha.run("umount", STORE)
+
+
+@pytest.fixture
+def watch(alpha: Host, agent: Path) -> Iterator[Resource]:
+    """A listener on alpha, where Pacemaker's tools are replaced."""
+    resource = Resource(agent.with_name("GuestWatch"), "guest-watch")
+    pacemaker.replace_tools(alpha)
+    pacemaker.expect(alpha)
+    assert resource.call(alpha, "start").code == 0
+    yield resource
+    assert resource.call(alpha, "stop").code == 0
+    assert resource.call(alpha, "monitor").code == 7
+    pacemaker.restore_tools(alpha)

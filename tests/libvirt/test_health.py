@@ -17,6 +17,8 @@ from lab.hosts.pool import Pool
 from lab.images.guest import Guest
 from lab.waiting import ENDLESS_S, until
 
+from vmha.agents.protocol import crashes
+
 Running = Callable[..., tuple[Resource, Guest]]
 Admitted = tuple[Resource, Patient]
 
@@ -89,7 +91,7 @@ def test_a_kernel_that_panics_is_seen(alpha: Host, patient: Admitted) -> None:
     seen = resource.call(alpha, "monitor", interval_s=10)
 
     assert seen.code == 1
-    assert "panicked" in seen.reason
+    assert crashes.cause_of(seen.reason) == crashes.PANIC
     assert codes(alpha, resource, "panic_policy") == EACH
     assert resource.call(alpha, "stop").code == 0
     assert alpha.emulators(ill.guest.uuid) == []
@@ -106,7 +108,7 @@ def test_an_administrators_pause_is_left_alone(alpha: Host, running: Running) ->
     assert resource.call(alpha, "stop").code == 0
 
 
-def test_a_guest_in_which_nothing_happens_is_hung_and_a_busy_one_is_not(
+def test_an_idle_guest_whose_agent_is_stuck_is_shown_and_not_restarted(
     alpha: Host, patient: Admitted
 ) -> None:
     resource, ill = patient
@@ -120,10 +122,9 @@ def test_a_guest_in_which_nothing_happens_is_hung_and_a_busy_one_is_not(
     assert [inside() for _ in range(4)] == [0] * 4
 
     ill.order("stall")
-    until(30, lambda: inside() == 190, "the stalled guest is not seen to be hung")
-    hung = hasty.call(alpha, "monitor", interval_s=60)
-    assert "hung" in hung.reason
-    assert inside(hang_policy="fail") == 1
+    until(30, lambda: inside() == 190, "the stalled guest is not noticed")
+    assert inside(hang_policy="fail") != 1
+    assert inside(guest_agent="required") == 1
     assert inside(hang_policy="ok") == 0
     assert inside(guest_agent="ignore") == 0
     assert resource.call(alpha, "monitor", interval_s=10).code == 0

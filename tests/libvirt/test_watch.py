@@ -6,7 +6,6 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Callable
 
@@ -38,19 +37,6 @@ for thread in threads: thread.start()
 for thread in threads: thread.join()
 print(len(changes))
 """
-
-
-@pytest.fixture
-def watch(alpha: Host, agent: Path) -> Iterator[Resource]:
-    """A listener on alpha, where Pacemaker's tools are replaced."""
-    resource = Resource(agent.with_name("GuestWatch"), "guest-watch")
-    pacemaker.replace_tools(alpha)
-    pacemaker.expect(alpha)
-    assert resource.call(alpha, "start").code == 0
-    yield resource
-    assert resource.call(alpha, "stop").code == 0
-    assert resource.call(alpha, "monitor").code == 7
-    pacemaker.restore_tools(alpha)
 
 
 def monitored(host: Host, resource: Resource) -> int:

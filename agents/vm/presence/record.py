@@ -35,6 +35,8 @@ PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume i
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
 FROZEN = "frozen"  # a backup or a snapshot may have left its file systems frozen
 STILL = "still"  # renewed while a backup or a snapshot keeps a container frozen
+QUIET = "quiet"  # the last check inside found no guest agent and no problem
+DUMPS = "dumps"  # renewed for each monitor while the guest writes a crash dump
 HALTED = "halted"  # the node may have an attribute that says it does not execute
 UNCHECKED = "unchecked"  # the node may have an attribute that says it was started so
 FAILED = "failed"  # a monitor has failed, and no start has waited for the guest since
@@ -143,7 +145,8 @@ class RecordStore:
 
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
-        for kind in (HEALTH, NOTE, LEFT, UNNAMED, PAUSED, BROKEN, FROZEN, STILL, GUEST):
+        marks = (LEFT, UNNAMED, PAUSED, BROKEN, FROZEN, STILL, QUIET, DUMPS)
+        for kind in (HEALTH, NOTE, *marks, GUEST):
             self.forget(instance, kind)
 
     def forget(self, instance: str, kind: str) -> None:

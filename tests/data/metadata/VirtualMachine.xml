@@ -69,6 +69,13 @@ Starts inactive virtual networks and storage pools that the guest's definition n
 <shortdesc lang="en">Start the networks and storage pools that the guest uses</shortdesc>
 <content type="boolean" default="false"/>
 </parameter>
+<parameter name="panic_device" required="0" reloadable="1">
+<longdesc lang="en">
+Without a panic device, a guest whose kernel has panicked counts as running. defined: the guest has the devices of its definition. add: from its next start on, a guest without one gets pvpanic, and on_crash=preserve instead of destroy; its stored definition is not changed. That needs an x86 guest of QEMU with ACPI, without a TPM, and with a machine type of QEMU 5.2 or later.
+</longdesc>
+<shortdesc lang="en">Whether a start adds a panic device</shortdesc>
+<content type="select" default="defined"><option value="defined"/><option value="add"/></content>
+</parameter>
 <parameter name="autostart" required="0" reloadable="1">
 <longdesc lang="en">
 libvirt starts a persistent guest that is marked autostart when the node boots, without the cluster, and the guest may then run twice. clear: start and migration remove the mark. refuse: they fail until an administrator removes it (virsh autostart --disable).

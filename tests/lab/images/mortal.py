@@ -64,7 +64,7 @@ def await_agent(virsh: Callable[..., str], name: str) -> None:
 
 
 def order(virsh: Callable[..., str], name: str, *scripts: str) -> None:
-    """Have it run these scripts, after ``await_agent``; it may die before it replies."""
+    """Have it run these scripts, after ``await_agent``; no reply is certain."""
     script = "; ".join(("sleep 0.1", *scripts))
     arguments = {"path": "/bin/sh", "arg": ["-c", script]}
     command = json.dumps({"execute": "guest-exec", "arguments": arguments})

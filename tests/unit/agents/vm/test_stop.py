@@ -197,6 +197,7 @@ def test_a_guest_that_the_monitors_found_hung_is_not_waited_for_as_long(
     """Its storage may never answer; another emulator's history is none of it."""
     times = (900, 700, 700, 900, 900)  # seen, alive, answered, counted, its job
     kept = History(f"7 {pid} 1", *times, silences=silences, trusted=True)
+    kept.is_hung = silences == 5
     HistoryStore(RecordStore(str(tmp_path / "records"))).write("vm1", kept)
     code, _, took_s = carried_out(tmp_path, 87.0, obeys_s=NEVER)
     assert code == 0
