@@ -27,12 +27,21 @@ def node_recover(context: Context) -> list[str]:
         problems.append(f"failures cannot be cleared: {error}")
     try:
         if services.is_in_use(cib):
-            from vmha.heartbeat.api.services import look
-
-            look(context, Configuration(context.cluster.read(context.deadline())))
+            _watch_services(context)
     except (AgentError, OSError) as error:
         problems.append(f"the guests' services cannot be watched: {error}")
     return problems
+
+
+def _watch_services(context: Context) -> None:
+    """Each step reads the CIB anew, because the one before may have changed it."""
+    from vmha.heartbeat.api.services import look
+    from vmha.heartbeat.history import recorder
+    from vmha.heartbeat.history.ledger import Ledger
+
+    look(context, Configuration(context.cluster.read(context.deadline())))
+    cib = Configuration(context.cluster.read(context.deadline()))
+    recorder.keep_services(Ledger(), cib, context.nodes.own, context.now_s())
 
 
 def _is_dc(context: Context, cib: Configuration) -> bool:

@@ -23,7 +23,7 @@ from vmha.heartbeat.text.answers import HTTPS, PORTS, TCP, Probe
 
 MOST_ADDRESSES = 3
 SHORTEST_S = 0.01  # a timeout of 0 would make the socket non-blocking
-STATUS_BYTES = len("HTTP/1.1 200")
+STATUS_BYTES = 12  # "HTTP/1.1 200"
 _STATUS = re.compile(rb"HTTP/1\.\d ([1-5]\d\d)")
 # A timeout has no number. Other errors, such as a lack of descriptors, are the node's.
 _OF_NETWORK = (None, errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH)

@@ -96,7 +96,7 @@ def test_a_guest_leaves_a_dead_network_and_is_down_until_it_answers(pair, figure
     (target,) = {node.name for node in pair.nodes} - {source}
     with pair.watch() as watch, pair.recovery_timer() as journal:
         reached = ["attrd_updater", "-Q", "-n", f"vmha-service-{GUEST}"]
-        await_service(pair, "answers", journal)
+        healthy = await_service(pair, "answers", journal)
         until(
             120,
             lambda: "remotely" in pair.node(target).run(reached, check=False).stdout,
@@ -126,4 +126,6 @@ def test_a_guest_leaves_a_dead_network_and_is_down_until_it_answers(pair, figure
         drill = ask(pair, "drill", "crash", GUEST, "--yes")
         assert [stage["kind"] for stage in drill["stages"]] == ["started", "answers"]
         figures.append(f"drill: {drill['stages']}")
-    assert counted_s == pytest.approx(answering["since_s"] - silent["since_s"], abs=2)
+    # The ledger counts from its last proof of an answer, before the first miss.
+    counted_from = answering["since_s"] - round(counted_s)
+    assert healthy["since_s"] <= counted_from <= silent["since_s"]

@@ -23,7 +23,7 @@ from vmha.heartbeat.text.answers import Probe, parse
         ("tcp/5432", Probe("tcp", "", 5432)),
         ("tcp/[2001:db8::7]:25", Probe("tcp", "2001:db8::7", 25)),
         ("https://shop.example", Probe("https", "shop.example", 443, "/")),
-        ("http://192.0.2.7:81/a%20b", Probe("http", "192.0.2.7", 81, "/a%20b")),
+        ("http://[2001:db8::7]:81/a%20b", Probe("http", "2001:db8::7", 81, "/a%20b")),
         ("/bin/check 'a b'", Probe("command", argv=("/bin/check", "a b"))),
     ],
 )
@@ -36,7 +36,11 @@ def test_each_form_is_read(text, wanted):
     [
         *("", "5432", "udp/53", "tcp/0", "tcp/65536", "tcp/:80", "tcp/db:", "tcp/80\n"),
         *("tcp/::1:80", "tcp/10.1:80", "tcp/a..b:80", "http://", "http://[x/"),
-        *("http://me:hunter2@a/", "http://a/?key=hunter2", "http://a/b c"),
+        *(
+            "http://me:hunter2@a.example/",
+            "http://a.example/?key=hunter2",
+            "http://a.example/b c",
+        ),
         *("check", "/bin/a | b", "/bin/a 'hunter2", "/bin/a $VMHA_ADDRESS"),
     ],
 )
@@ -85,13 +89,13 @@ def result(text):
 )
 def test_the_status_of_a_url_decides(response, wanted):
     with serving(response) as (port, requests):
-        assert result(f"http://127.0.0.1:{port}/up") == wanted
-    assert requests[0].startswith(b"GET /up HTTP/1.1\r\nHost: 127.0.0.1:%d\r\n" % port)
+        assert result(f"http://localhost:{port}/up") == wanted
+    assert requests[0].startswith(b"GET /up HTTP/1.1\r\nHost: localhost:%d\r\n" % port)
 
 
 def test_a_server_that_accepts_and_hangs_fails():
     with socket.create_server(("127.0.0.1", 0)) as server:
-        url = parse(f"http://127.0.0.1:{server.getsockname()[1]}")
+        url = parse(f"http://localhost:{server.getsockname()[1]}")
         assert probe.connect(url, [], Deadline(0.2, lambda: 0.0)).result == FAILS
 
 
@@ -107,14 +111,14 @@ def test_a_service_may_listen_on_the_second_address():
 def test_a_certificate_must_be_trusted(tmp_path, monkeypatch):
     make = (
         "openssl req -x509 -newkey ed25519 -nodes -keyout key -out crt -subj /CN=shop "
-        "-addext subjectAltName=IP:127.0.0.1"
+        "-addext subjectAltName=DNS:localhost"
     )
     subprocess.run(make.split(), cwd=tmp_path, check=True, timeout=60)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "crt", tmp_path / "key")
     for wanted in (services.UNTRUSTED, ANSWERS):
         with serving(b"HTTP/1.1 200 OK\r\n\r\n", tls) as (port, _):
-            assert result(f"https://127.0.0.1:{port}") == wanted
+            assert result(f"https://localhost:{port}") == wanted
         monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "crt"))
 
 
