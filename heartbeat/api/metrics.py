@@ -93,7 +93,7 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
         problems.append(str(error))
     if is_kept:
         _fetch_file(context, cib)
-        _look_ahead(context, cib, seen.own, problems)
+        _look_ahead(context, cib, seen, problems)
     tolerates = ledger.remembered().get("tolerates") if seen.is_dc else None
     mirrored = context.mirrors(cib)
     if tolerates and mirrors.unprotected(mirrored):
@@ -116,12 +116,13 @@ def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
 
 
 def _look_ahead(
-    context: Context, cib: Configuration, node: str, problems: list[str]
+    context: Context, cib: Configuration, seen: Observation, problems: list[str]
 ) -> None:
     deadline = context.deadline(lookout.LOOK_S)
     try:
-        lookout.keep(Cib(cib.root), node, context.now_s(), deadline)
-    except OSError as error:
+        nodes = context.nodes if seen.is_dc and cib.remote_hosts else None
+        lookout.keep(Cib(cib.root), seen.own, context.now_s(), deadline, nodes)
+    except (OSError, AgentError) as error:
         problems.append(f"the early warnings cannot be noted: {error}")
 
 

@@ -65,26 +65,31 @@ def of(outlook: Outlook, node: str) -> Iterator[Concern]:
 
 
 def messages(
-    outlook: Outlook, node: str, topic: str, before: Mapping[str, str]
+    outlooks: Mapping[str, Outlook], topic: str, before: Mapping[str, str]
 ) -> dict[str, str]:
-    """Return a topic's warnings by key. Each new key is one message.
+    """Return these nodes' warnings by key. Each new key is one message.
 
     So a former key stays for what could not be looked at. That of a hint stays until
     the concern is over: getting better is no news.
     """
-    current = {c.name: c for c in of(outlook, node) if c.topic == topic}
-    parts = outlook.spaces + outlook.certificates + outlook.devices
-    observed = {_name(part, node) for part in parts}
+    current: list[Concern] = []
+    observed = set()
+    for node, outlook in outlooks.items():
+        current += [concern for concern in of(outlook, node) if concern.topic == topic]
+        for part in outlook.spaces + outlook.certificates + outlook.devices:
+            observed.add(_name(part, node))
+    lasting = {concern.name for concern in current}
+    has_gaps = any(outlook.unknown.get(topic) for outlook in outlooks.values())
     texts = {}
     for key, text in before.items():
         severity, _, name = key.partition(" ")
-        is_unknown = name not in observed and outlook.unknown.get(topic)
-        if is_unknown or (name in current and severity == Severity.INFO.value):
+        is_unknown = name not in observed and has_gaps
+        if is_unknown or (name in lasting and severity == Severity.INFO.value):
             texts[key] = text
-    for name, concern in current.items():
+    for concern in current:
         subject = concern.subject[0].upper() + concern.subject[1:]
         text = f"{subject}: {concern.text}. {REMEDIES[topic]}"
-        texts[f"{concern.severity.value} {name}"] = text
+        texts[f"{concern.severity.value} {concern.name}"] = text
     return texts
 
 

@@ -6,6 +6,7 @@ import os
 import ssl
 import subprocess
 import time
+from types import SimpleNamespace
 
 import pytest
 from lab.clusters.patient import Patient
@@ -135,6 +136,20 @@ def test_absent_devices_are_announced_until_the_guest_is_banned(node):
     node.close("web1", ("n1",))
     look(node, 300)
     assert warnings.read() == {}
+
+
+def test_the_dc_announces_for_a_remote_host_and_remembers_for_a_silent_one(node):
+    full = Space(THIN_DATA, "vg/pool", 99, 1, stage="urgent")
+    empty = Space(THIN_DATA, "vg/pool", 1, 99)
+    texts = [outlook.FORMAT.text(outlook.Outlook(1.0, (s,))) for s in (full, empty)]
+    answers = iter([texts[0], "", texts[1]])
+    nodes = SimpleNamespace(run=lambda *_: next(answers))
+    cib = Cib(node.cib)
+    cib.remote_hosts = ["r1"]
+    key = "warning thin-data:vg/pool@r1"
+    for now_s, keys in ((1000, [key]), (2000, [key]), (3000, [])):
+        lookout.keep(cib, "n1", now_s, Deadline(ENDLESS_S), nodes)
+        assert list(warnings.of("storage")) == keys
 
 
 def test_a_bad_address_is_unknown(node):

@@ -270,9 +270,6 @@ FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
             "target-role is Stopped by default",
         ),
     ],
-    "failed-actions": [
-        (lambda ill: ill.failure("web1", "n1", "start", "no such disk"), "no such disk")
-    ],
     "libvirt-guests": [(racing, "does not wait")],
     "placement-strategy": [
         (lambda ill: ill.option("placement-strategy", "default"), "is default"),

@@ -41,6 +41,9 @@ def stopped_timer(ill):
 
 
 RECOVERY = {
+    "failed-actions": [
+        (lambda ill: ill.failure("web1", "n1", "start", "no such disk"), "no such disk")
+    ],
     "guest-defaults": [
         (without("migration_transport"), "vmha edit"),
         (without("panic_device"), "no panic device"),

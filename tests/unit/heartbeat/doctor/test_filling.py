@@ -21,7 +21,7 @@ def announced(usage):
             space = SHARE._replace(used_bytes=used, free_bytes=SIZE - used)
             seen = Outlook(hour * 3600, (space,))
         before = filling.judged(seen, before)
-        new = concerns.messages(before, "n1", STORAGE, texts)
+        new = concerns.messages({"n1": before}, STORAGE, texts)
         sent += [(hour, key.split()[0]) for key in new if key not in texts]
         texts = new
     assert len(before.usage[SHARE.key]) <= filling.WEEK_H + 1
@@ -68,7 +68,7 @@ def test_shared_storage_is_one_finding_and_one_message(is_shared, count):
     keys = {
         key
         for node, outlook in ill.evidence().outlooks()
-        for key in concerns.messages(outlook, node, STORAGE, {})
+        for key in concerns.messages({node: outlook}, STORAGE, {})
     }
     assert len(ill.found()) == len(keys) == count
 
