@@ -12,8 +12,10 @@ What they stand on:
 - ``presence``       does the guest run here, and is it the right one?
 - ``parameters``     what users may set, declared by topic in ``declared``; ``policies``
                      reads those that a monitor needs, and never fails over a typo
+- ``inside``         which checks a check level runs
 - ``checkup``        is a running guest alive inside? Judged by ``health`` with what
                      ``history`` kept; ``scripts`` are the user's own checks
+- ``processors``     what its vCPUs do; ``threads``: what its QEMU does
 - ``configuration``  the definition, written back to its file
 - ``leftovers``      what libvirt keeps of a guest: definition, autostart, memory image
 - ``firmware``       UEFI variables and TPM state that do not move with the guest

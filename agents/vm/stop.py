@@ -278,7 +278,7 @@ class _Stop:
             self.silent_since_s = None
         elif self.silent_since_s is None:
             self.silent_since_s = self.deadline.elapsed_s()
-        if self.is_hung is None:
+        if self.is_hung is None and seen.emulator:
             ago_s = self._found_hung_s(seen)
             self.is_hung = ago_s is not None
             is_recent = ago_s is not None and 0 <= ago_s < RECOVERY_S

@@ -9,6 +9,7 @@ this monitor finds.
 - ``listener``   its work: handles events, answers the monitors of guests
 - ``queue``      events that are not handled yet, one entry for each guest
 - ``running``    the guests that are known to run
+- ``checkups``   which deep monitors it may answer; who writes a crash dump
 - ``lives``     records when guests begin to execute, end or answer
 - ``recheck``    repeats a guest's monitor and reports a failure to Pacemaker
 - ``relay``      asks other nodes for a start, over shared logins

@@ -25,7 +25,7 @@ POLICY = {
     "agent_timeout": "1",
     "migration_transport": "tcp",
 }
-NO_AGENT = "read -r pid < /run/agent; kill -KILL $pid"
+NO_AGENT = "kill -KILL $PPID"
 
 
 class Linux:
@@ -58,8 +58,13 @@ class Linux:
             answers.append(self.monitor())
             return answers[-1].code == 1
 
-        until(180, fails, "no monitor fails")
+        until(90, fails, "no monitor fails")
         return crashes.cause_of(answers[-1].reason)
+
+    def is_left_alone_though_silent(self) -> None:
+        assert {self.monitor().code for _ in range(SILENCES + 2)} <= {0, 190}
+        self.resource = self.resource.but(guest_agent="required")
+        assert self.monitor().code == 1, "the agent was not stuck"
 
     def stop_without_shutdown(self) -> None:
         assert self.resource.call(self.host, "stop", ENDLESS_S).code == 0
@@ -106,15 +111,11 @@ def test_a_panic_during_a_backup_is_reported(alpha, agent, fresh, watch, tmp_pat
     linux.stop_without_shutdown()
 
 
-@pytest.mark.parametrize(
-    "death",
-    [mortal.HANG, pytest.param(mortal.HALT, marks=pytest.mark.long)],
-    ids=["spins", "halts"],
-)
 def test_a_dead_kernel_is_hung_also_on_a_node_that_it_never_answered(
-    alpha, beta, linux, death
+    alpha, beta, linux
 ) -> None:
-    linux.order(death)
+    linux.order(mortal.HANG)
+    until(60, lambda: "Kernel panic" in guests.console(alpha, linux.guest), "it lives")
     assert linux.resource.migrate_to(alpha, beta).answer().code == 0
     assert "<panic model='isa'" in beta.virsh("dumpxml", linux.guest.name)
     linux.host = beta
@@ -126,9 +127,7 @@ def test_a_dead_kernel_is_hung_also_on_a_node_that_it_never_answered(
 @pytest.mark.parametrize("work", [mortal.BUSY, ":"], ids=["busy", "idle"])
 def test_a_living_kernel_whose_agent_is_stuck_is_not_restarted(linux, work) -> None:
     linux.order(mortal.IDLE, mortal.STUCK_AGENT, work)
-    assert {linux.monitor().code for _ in range(SILENCES + 2)} <= {0, 190}
-    linux.resource = linux.resource.but(guest_agent="required")
-    assert linux.monitor().code == 1, "the agent was not stuck"
+    linux.is_left_alone_though_silent()
 
 
 @pytest.mark.long
@@ -139,7 +138,7 @@ def test_a_guest_that_waits_for_its_disk_is_not_restarted(alpha, agent, fresh) -
     linux = Linux(alpha, agent, guest, guests.disk(disk))
     alpha.virsh("blkdeviotune", guest.name, "vda", "--total-bytes-sec", "1")
     linux.order(mortal.IDLE, mortal.STUCK_AGENT, "dd if=/dev/vda of=/dev/null")
-    assert {linux.monitor().code for _ in range(SILENCES + 2)} <= {0, 190}
+    linux.is_left_alone_though_silent()
 
 
 @pytest.mark.long

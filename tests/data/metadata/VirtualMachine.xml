@@ -201,7 +201,7 @@ Result of the monitor for a guest that its own power management has suspended. f
 </parameter>
 <parameter name="guest_agent" required="0" reloadable="1">
 <longdesc lang="en">
-From check level 10 on, the monitor asks the guest agent for an answer. auto: only if the definition has its channel and the agent has answered since the guest started here. required: the monitor fails if there is no answer for hang_timeout seconds; a missing channel is only shown as degraded. ignore: the agent is not asked, and hangs are not detected.
+From check level 10 on, the monitor asks the guest agent for an answer. auto: only if the definition has its channel and the agent has opened it in the guest. required: the monitor fails if there is no answer for hang_timeout seconds; a missing channel is only shown as degraded. ignore: the agent is not asked, and hangs are not detected.
 </longdesc>
 <shortdesc lang="en">Whether the guest agent must answer</shortdesc>
 <content type="select" default="auto"><option value="auto"/><option value="required"/><option value="ignore"/></content>
@@ -215,7 +215,7 @@ Seconds the guest agent may take to answer a check.
 </parameter>
 <parameter name="hang_timeout" required="0" reloadable="1">
 <longdesc lang="en">
-From check level 10 on: a guest counts as hung if its agent has answered before and is silent now, if its disks and network cards have been idle for this many seconds, and if its vCPUs do no useful work. So does one whose QEMU has not answered libvirt for this long and does not execute. A libvirt job without progress for the same time is shown as degraded. 0 disables the detection of hangs.
+From check level 10 on: a guest counts as hung if its agent is connected but silent, its disks and network cards have been idle for this many seconds and three monitors, and its vCPUs are stuck in its kernel. So does one whose QEMU has not answered libvirt for this long and does not execute, unless it may wait for storage. A silent guest whose kernel idles is shown as degraded, as is a libvirt job without progress. 0 disables the detection of hangs.
 </longdesc>
 <shortdesc lang="en">Seconds without a sign of life before a guest counts as hung</shortdesc>
 <content type="integer" default="120"/>

@@ -21,11 +21,9 @@ if TYPE_CHECKING:
 
 PANIC = "echo c > /proc/sysrq-trigger"
 HANG = f"rmmod pvpanic_mmio; {PANIC}"  # the dead kernel spins, and tells nobody
-HALT = "halt -f"  # the processor stops, with interrupts off
 BUSY = "while :; do :; done"
-STUCK_AGENT = "read -r pid < /run/agent; kill -STOP $pid"
+STUCK_AGENT = "kill -STOP $PPID"
 IDLE = "echo > /rest"  # it stops counting
-REBOOT = "echo b > /proc/sysrq-trigger"
 # What a kernel does before its crash dump: bit 1 to pvpanic's port 0x505.
 ANNOUNCE_DUMP = r"printf '\2' | dd of=/dev/port bs=1 seek=1285"
 

@@ -22,6 +22,7 @@ from vmha.agents.vm.health import (
 )
 from vmha.agents.vm.history import HistoryStore
 from vmha.agents.vm.presence.record import RecordStore
+from vmha.agents.vm.processors import Processors, activity
 
 HANGS = Rules(120, 190)
 IDLES, WORKS, SPINS = 0.01, 0.4, 1.0
@@ -46,12 +47,16 @@ class Monitors:
         epoch: str = "1",
         job: str | None = "",
         blind: bool = False,
+        processors: Processors | None = Processors.UNREADABLE,
+        is_dumping: bool = False,
     ) -> list[Finding]:
         self.at_s += self.step_s
         self.cpu_ns += int(share * self.step_s * 1e9)
         self.disk += disk
         self.net += net
         look = Look(epoch, self.at_s, agent, job=job)
+        look.processors = processors
+        look.is_dumping = is_dumping
         if not blind:
             look.cpu_ns, look.disk, look.net = (self.cpu_ns,), self.disk, self.net
         self.history, found = judge(self.history, look, self.rules)
@@ -91,7 +96,7 @@ def test_one_witness_that_speaks_for_life_is_enough(life: dict[str, float]) -> N
 
 @pytest.mark.parametrize("agent", [Agent.NONE, Agent.AWAY, Agent.SILENT, Agent.UNKNOWN])
 @pytest.mark.parametrize("share", [0.0, IDLES, WORKS, SPINS])
-def test_a_guest_whose_agent_never_answered_is_never_hung(
+def test_without_registers_a_guest_whose_agent_never_answered_is_never_hung(
     agent: Agent, share: float
 ) -> None:
     monitors = Monitors()
@@ -258,3 +263,71 @@ def test_a_damaged_or_foreign_history_counts_as_none(tmp_path: Path) -> None:
     assert store.read("vm1") is None
     records.remove("vm1")
     assert not path.exists()
+
+
+def test_the_history_of_an_older_version_is_read(tmp_path: Path) -> None:
+    records = RecordStore(str(tmp_path))
+    HistoryStore(records).write("vm1", trusted().history)
+    path = Path(records.beside("vm1", "health"))
+    path.write_text(path.read_text().replace("stuck=0\n", "").replace("hung=no\n", ""))
+    assert HistoryStore(records).read("vm1").trusted
+
+
+@pytest.mark.parametrize(
+    ("agent", "processors", "seen", "code"),
+    [
+        (Agent.SILENT, Processors.STUCK, {"share": SPINS}, 1),
+        (Agent.SILENT, Processors.STUCK, {"share": WORKS}, 1),
+        (Agent.SILENT, Processors.STUCK, {"epoch": "migrated"}, 1),
+        (Agent.SILENT, Processors.STUCK, {"disk": 1}, 0),
+        (Agent.SILENT, Processors.STUCK, {"net": 1}, 0),
+        (Agent.SILENT, Processors.WORKING, {"share": SPINS}, 0),
+        (Agent.SILENT, Processors.IDLE, {}, 190),
+        (Agent.SILENT, None, {}, 0),
+        (Agent.AWAY, Processors.STUCK, {}, 0),
+        (Agent.NONE, Processors.STUCK, {}, 0),
+        (Agent.NONE, Processors.STUCK, {"is_dumping": True}, 1),
+        (Agent.AWAY, Processors.IDLE, {"is_dumping": True}, 1),
+        (Agent.AWAY, Processors.WORKING, {"is_dumping": True}, 0),
+        (Agent.SILENT, Processors.STUCK, {"is_dumping": True, "disk": 1}, 0),
+        (Agent.ANSWERED, Processors.IDLE, {"is_dumping": True}, 0),
+    ],
+)
+def test_only_a_stuck_kernel_or_dump_is_restarted(
+    agent, processors, seen, code
+) -> None:
+    monitors = trusted(Rules(120, 1))
+    codes = [
+        worst(monitors.see(agent, processors=processors, **seen)) for _ in range(5)
+    ]
+    assert codes == [0, 0, code, code, code]
+
+
+def test_a_kernel_that_idles_in_between_is_not_hung() -> None:
+    monitors = trusted(Rules(120, 1))
+    for processors in [Processors.STUCK, Processors.STUCK, Processors.IDLE] * 4:
+        assert worst(monitors.see(Agent.SILENT, processors=processors)) != 1
+
+
+# The first is recorded from QEMU 7.2 after "halt -f"; the others vary it.
+STOPPED = "RIP=ffffffff8103d4b3 RFL=00000092 [--S-A--] CPL=0 II=0 A20=1 SMM=0 HLT=1\r\n"
+WAITING = STOPPED.replace("00000092", "00000292")
+KERNEL = WAITING.replace("HLT=1", "HLT=0")
+PROGRAM = KERNEL.replace("CPL=0", "CPL=3")
+
+
+@pytest.mark.parametrize(
+    ("samples", "expected"),
+    [
+        ([KERNEL + STOPPED] * 2, Processors.STUCK),
+        ([KERNEL + WAITING] * 2, Processors.STUCK),
+        ([STOPPED + STOPPED] * 2, Processors.STUCK),
+        ([WAITING + STOPPED] * 2, Processors.IDLE),
+        ([KERNEL + WAITING, WAITING + KERNEL], Processors.IDLE),
+        ([KERNEL + KERNEL, KERNEL + PROGRAM], Processors.WORKING),
+        ([KERNEL, "unknown command"], Processors.UNREADABLE),
+        ([], Processors.UNREADABLE),
+    ],
+)
+def test_the_registers_tell_a_dead_kernel_from_a_living_one(samples, expected) -> None:
+    assert activity(samples) is expected
