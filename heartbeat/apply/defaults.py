@@ -58,7 +58,7 @@ def fitted(
     """
     entries = {guest.name: guest for guest in file.guests}
     usual = transport(cib)
-    obstacles = dict(_obstacles(cib)) if completes else {}
+    obstacles = dict(disturbed(cib)) if completes else {}
     resources, waiting = [], []
     for resource in wanted.resources:
         name = resource.id
@@ -160,7 +160,7 @@ def _without(pairs: Mapping[str, str], *names: str) -> dict[str, str]:
     return {name: value for name, value in pairs.items() if name not in names}
 
 
-def _obstacles(cib: Cib) -> Iterator[tuple[str, str]]:
+def disturbed(cib: Cib) -> Iterator[tuple[str, str]]:
     """Yield the resources that new defaults would disturb now, with the reason."""
     for state in cib.root.iterfind("status/node_state"):
         node = str(state.get("uname"))

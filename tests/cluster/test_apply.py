@@ -357,7 +357,7 @@ def test_older_guests_get_the_defaults_without_a_restart(empty: Lab) -> None:
             empty.cluster.run(["crm_resource", f"--{verb}", "--resource", guest])
             empty.wait_idle()
         before = places(empty)
-        print(applied(empty).stdout)
+        applied(empty)
         assert places(empty) == before
         assert configured(empty).count('name="hang_policy"') >= 2
         empty.cluster.run(["crm_resource", "--ban", "--resource", "web2"])
