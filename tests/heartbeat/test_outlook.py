@@ -107,14 +107,15 @@ def test_a_file_that_never_answers_does_not_hang_the_timer(node):
 
 
 def test_a_thin_pool_has_data_and_metadata():
+    """The first line is recorded: Debian 13's kernel, 56 of 64 MiB written."""
     spaces, unknown = space.read_pools(
-        "my--vg-pool-tpool: 0 131072 thin-pool 1 11/1024 896/1024 - rw "
-        "discard_passdown queue_if_no_space - 256 \n"
+        "my--vg-pool-tpool: 0 131072 thin-pool 0 116/1024 896/1024 - rw "
+        "no_discard_passdown queue_if_no_space - 256 \n"
         "vg-dead-tpool: 0 1048576 thin-pool Fail\n"
     )
     assert spaces == [
         Space(THIN_DATA, "my-vg/pool", 56 << 20, 8 << 20),
-        Space(THIN_METADATA, "my-vg/pool", 11 * 4096, 1013 * 4096),
+        Space(THIN_METADATA, "my-vg/pool", 116 * 4096, 908 * 4096),
     ]
     assert unknown == ["thin pool vg/dead has the state Fail"]
 
