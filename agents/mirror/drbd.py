@@ -37,6 +37,12 @@ def create_metadata(mirror: Mirror, volume: Volume, deadline: Deadline) -> None:
     _run(deadline, "drbdadm", "--force", "create-md", _named(mirror, volume))
 
 
+def blank_metadata(volume: Volume, deadline: Deadline) -> None:
+    """Do the same for a volume that is in no file yet."""
+    place = (str(volume.minor), "v08", volume.metadata, "flex-external")
+    _run(deadline, "drbdmeta", "--force", *place, "create-md")
+
+
 def up(mirror: Mirror, deadline: Deadline) -> None:
     """Attach and connect what is not yet; a failed disk does not prevent the rest."""
     load(deadline)
@@ -68,9 +74,8 @@ def down(mirror: Mirror, deadline: Deadline) -> None:
 def add_volume(mirror: Mirror, volume: Volume, deadline: Deadline) -> None:
     """Attach an empty volume that is not in the mirror's file yet."""
     minor, meta = str(volume.minor), volume.metadata
-    new = ("--force", minor, "v08", meta, "flex-external", "create-md")
     options = (f"--{option.replace(' ', '=')}" for option in resource.DISK)
-    _run(deadline, "drbdmeta", *new)
+    blank_metadata(volume, deadline)
     _run(deadline, "drbdsetup", "new-minor", mirror.resource, minor, str(volume.number))
     _each([volume], deadline, "attach", volume.backing, meta, "flexible", *options)
 

@@ -102,7 +102,11 @@ def names() -> list[str]:
 
 def read(name: str) -> Mirror:
     """Return a mirror; raises NotInstalled without its file, or BadOnThisNode."""
-    content = _content(name)
+    return parse(name, _content(name))
+
+
+def parse(name: str, content: str) -> Mirror:
+    """Return the mirror of either node's file; raises BadOnThisNode."""
     volumes = [Volume(int(n), int(m), *lvs) for n, m, *lvs in _VOLUME.findall(content)]
     hosts = _HOST.findall(content)
     if len(hosts) != 2 or not 0 < len(volumes) == content.count("meta-disk "):
@@ -113,7 +117,12 @@ def read(name: str) -> Mirror:
 
 def secret_of(name: str) -> str:
     """Return a mirror's shared secret; raises as ``read`` does."""
-    match = _SECRET.search(_content(name))
+    return secret_in(name, _content(name))
+
+
+def secret_in(name: str, content: str) -> str:
+    """Return the shared secret in either node's file; raises BadOnThisNode."""
+    match = _SECRET.search(content)
     if not match:
         raise BadOnThisNode(f"{path_of(name)} has no shared-secret")
     return match[1]

@@ -12,9 +12,9 @@ from vmha.agents.cib import Configuration
 from vmha.agents.mirror import handler, resource
 from vmha.agents.mirror.state import NO_DISK, UP_TO_DATE
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import mirrors
+from vmha.heartbeat.cluster import local_files, mirrors
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.mirror import repair, steps, verification
+from vmha.heartbeat.mirror import adoption, repair, steps, verification
 from vmha.heartbeat.mirror.repair import Copies, Repair
 from vmha.heartbeat.mirror.steps import Request
 from vmha.heartbeat.operation import runner
@@ -61,7 +61,7 @@ def keep(
 def rebuild(
     context: Context, node: str, consent: Consent
 ) -> Outcome[Names, list[Copies]]:
-    """Copy all that a node's failed disk held from the other node."""
+    """Copy all that a node has lost, with its disk or system, from the other node."""
     return runner.run(RebuildCopies(node), context, consent)
 
 
@@ -156,10 +156,19 @@ class RebuildCopies(Operation[Names, list[Copies]]):
     node: str
 
     def plan(self, context: Context) -> Plan[Names]:
-        """Find the mirrors without a disk there, of which the peer has all data."""
+        """Find the mirrors or disks that it lacks, of which the peer has all data."""
         node, peer = self.node, _peer(context.view().cib, self.node)
         names, refusals = [], []
-        for name, side in steps.take(context, node, Request(steps.LOOK)).sides.items():
+        own = steps.take(context, node, Request(steps.LOOK)).sides
+        theirs = steps.look(context, [peer])[peer]
+        known = {*theirs.sides, *mirrors.configured(context.view().cib).values()}
+        self._unknown = sorted(known - own.keys())
+        for name in self._unknown:
+            if against := adoption.against_source(peer, name, theirs.side(name)):
+                refusals.append(against)
+            else:
+                names.append(name)
+        for name, side in own.items():
             sources = {v.peer_disk for v in side.state.volumes if v.disk in NO_DISK}
             if sources == {UP_TO_DATE}:
                 names.append(name)
@@ -193,9 +202,15 @@ class RebuildCopies(Operation[Names, list[Copies]]):
         """Make the volumes that the peer has; the resync continues by itself."""
         peer = str(plan.facts["source"])
         parts = steps.take(context, peer, Request(steps.PARTS)).parts
+        if self._unknown:
+            cib = context.view().cib
+            local_files.copy_definitions(context.nodes, peer, self.node, cib)
         for name in plan.details:
             context.progress(f"making the volumes of {name} on {self.node}")
-            steps.take(context, self.node, Request(steps.REBUILD, name, parts))
+            if name in self._unknown:
+                adoption.adopt(context.nodes, self.node, peer, name)
+            else:
+                steps.take(context, self.node, Request(steps.REBUILD, name, parts))
         _confirm(context, self.node, plan.details)
         return show(context)
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.nodes import stranded
 from vmha.heartbeat.nodes.unblock import Blocked, execute, look, refusals
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
@@ -39,7 +40,10 @@ class Unblock(Operation[Blocked, str]):
         """Ask for the power of the absent nodes."""
         context.require_member(self.name)
         context.progress("asking the fence devices of the absent nodes")
-        self.blocked = blocked = look(context)
+        blocked = look(context)
+        if blocked.has_quorum and not blocked.absent:
+            blocked = blocked._replace(stranded=stranded.look(context, wait_s=0))
+        self.blocked = blocked
         self._fresh = context.deadline(FRESH_S)
         against = refusals(blocked, self._seen_off)
         question = "" if against else f"Go on without {self._absent()}?"
@@ -57,6 +61,7 @@ class Unblock(Operation[Blocked, str]):
         """Act on the latest answers of the devices."""
         context.progress(f"waiting until {self._absent()} counts as off")
         if execute(context, self.blocked):
+            self.blocked = self.blocked._replace(stranded=stranded.look(context))
             return ""
         return f"{self._absent()} is not yet proven off: see vmha status"
 

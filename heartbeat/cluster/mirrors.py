@@ -29,8 +29,8 @@ URGENT = (SPLIT_BRAIN, FROZEN, NO_DATA, DISK_FAILED, DIFFERS)
 STATES = (IN_SYNC, RESYNC, DEGRADED, *URGENT, UNFENCED, UNMIRRORED, UNKNOWN)
 ANSWERS_S = 10.0
 WITHOUT_PEER = (
-    "warning: a mirrored guest stays down if the missing node may have newer data: "
-    "vmha mirror shows that, and the way out"
+    "warning: unless a mirrored guest was running without the missing node, it stays "
+    "down until you accept this node's copy with vmha mirror keep"
 )
 
 _AHEAD = {Condition.SYNC_SOURCE, Condition.ALONE, Condition.PEER_DISKLESS}
@@ -243,6 +243,23 @@ def caveat(mirrors: Iterable[GuestMirror]) -> str:
     guests = [mirror.guest for mirror in exposed]
     more = f" and of {len(guests) - 1} more" if guests[1:] else ""
     return f"the mirror of {guests[0]}{more} is not in sync" if guests else ""
+
+
+def loss(guest: str, node: str, peer: str, is_unconfirmed: bool) -> str:
+    """Say what it costs to run a guest on a node's copy without the peer's.
+
+    An unconfirmed copy was in sync until its node went down.
+    """
+    if is_unconfirmed:
+        return (
+            "Nothing is lost if both nodes went down together, as in a power cut. If "
+            f"{guest} ran on {peer} after {node} went down, all that it wrote then is "
+            "lost, confirmed writes too. vmha cannot tell which is the case."
+        )
+    return (
+        f"All that {guest} has written on {peer} since {node} was last in sync is "
+        "lost, confirmed writes too. The amount is unknown."
+    )
 
 
 def _present(cib: Configuration) -> list[str]:

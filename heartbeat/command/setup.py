@@ -32,7 +32,8 @@ another one, which proves the fencing; vmha asks before each. The result is an o
 cluster for pcs, and its cluster file.
 
 The nodes must accept root's ssh key from here. If the command was interrupted, run it
-again: it does only what is still missing.
+again: it does only what is still missing. The same command replaces a lost server:
+install the new one under its name and addresses.
 
 With --join or --leave a running cluster gets a node, or loses one. With --witness it
 gets a vote from a machine outside. Its guests keep running.

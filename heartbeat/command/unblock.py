@@ -55,15 +55,22 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     outcome = unblock(context, arguments.off, terminal.consent(arguments, streams))
     problem = outcome.refusals[0].text if outcome.refusals else outcome.result or ""
     is_done = outcome.result == ""
+    stranded = outcome.plan.details.stranded
     if arguments.json:
         absent = [node._asdict() for node in outcome.plan.details.absent]
-        streams.json({"absent": absent, "refused": problem, "done": is_done})
+        answer = {"absent": absent, "refused": problem, "done": is_done}
+        streams.json({**answer, "stranded": [guest._asdict() for guest in stranded]})
     elif outcome.refusals:
         terminal.refused(outcome.refusals, streams)
     elif problem:
         streams.say(problem)
+    elif stranded:
+        streams.line("The cluster has quorum, but mirrored guests need your decision.")
     elif is_done:
         streams.line("The cluster has quorum and starts its guests: vmha status.")
     else:
         streams.line("The absent nodes are off: vmha unblock would go on without them.")
+    if not arguments.json:
+        for guest in stranded:
+            streams.line(f"{guest.text}\n  {guest.command}")
     return terminal.NO if problem else 0

@@ -14,7 +14,7 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.storage.side import Side
 from vmha.heartbeat.text.sizes import size
 
-INCONSISTENT = "Inconsistent"
+CONSISTENT, INCONSISTENT = "Consistent", "Inconsistent"
 
 
 class Copies(NamedTuple):
@@ -132,10 +132,8 @@ def _trusting(copies: Copies, node: str, peer: str, is_peer_off: bool) -> Repair
             "blocks, and you will have to restore a backup"
         )
         refusals.append(Refusal("inconsistent", text, "--force"))
-    loses = (
-        f"All that {guest} has written on {peer} since {node} was last in sync is "
-        "lost, confirmed writes too. The amount is unknown."
-    )
+    is_unconfirmed = all(volume.disk == CONSISTENT for volume in kept.state.volumes)
+    loses = mirrors.loss(guest, node, peer, is_unconfirmed and not kept.is_split)
     step = steps.CONNECT if kept.state.is_up_to_date else steps.TRUST
     return Repair([(node, step)], loses, refusals)
 
@@ -143,7 +141,7 @@ def _trusting(copies: Copies, node: str, peer: str, is_peer_off: bool) -> Repair
 def remedies(copies: Copies) -> Iterator[tuple[str, str]]:
     """Yield each command that repairs the mirror, with what to know before."""
     for node, side in copies.sides.items() if len(copies.sides) == 2 else ():
-        if is_diskless(side):
+        if is_diskless(side) or side.is_missing:
             first = "If the disk is new, first run vmha setup with --mirror again."
             yield shlex.join(["vmha", "mirror", "rebuild", node]), first
         elif (repair := keeping(copies, node, is_peer_off=True)).steps:

@@ -12,28 +12,31 @@ from typing import NamedTuple
 
 from vmha.agents.mirror import drbd, marks, resource, state
 from vmha.agents.mirror.resource import Mirror
+from vmha.agents.protocol import daemon
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import side, volumes
+from vmha.heartbeat.storage import half, side, volumes
 from vmha.heartbeat.storage.side import Side
 from vmha.heartbeat.storage.volumes import LogicalVolume
 from vmha.heartbeat.text.record import SAME_VERSION, Record
+from vmha.heartbeat.text.sizes import size
 
-LOOK, PARTS, REBUILD = "look", "parts", "rebuild"
+LOOK, PARTS, REBUILD, ADOPT = "look", "parts", "rebuild", "adopt"
 DISCARD, CONNECT, OVERWRITE, TRUST = "discard", "connect", "overwrite", "trust"
 VERIFY, VERIFIED = "verify", "verified"
 LOOK_S, STEP_S = 45.0, 180.0
 
 
 class Request(NamedTuple):
-    """A step on the mirror ``name``; ``parts`` are the other node's, for REBUILD."""
+    """A step on the mirror ``name``; the rest is the peer's, for REBUILD and ADOPT."""
 
     step: str
     name: str = ""
     parts: tuple[LogicalVolume, ...] = ()
+    peer_file: str = ""
 
 
 class Reply(NamedTuple):
@@ -46,7 +49,8 @@ class Reply(NamedTuple):
     def side(self, name: str) -> Side:
         """Return a mirror's side, or why it is unknown."""
         why = self.refused or f"it has no {resource.path_of(name)}"
-        return self.sides.get(name, Side(problem=why))
+        absent = Side(problem=why, is_missing=not self.refused)
+        return self.sides.get(name, absent)
 
 
 REQUEST = Record("mirror request", Request, remedy=SAME_VERSION)
@@ -103,6 +107,9 @@ def answered(request: Request) -> Reply:
             return Reply({name: side.look(name) for name in resource.names()})
         if request.step == PARTS:
             return Reply(parts=tuple(volumes.listing(deadline)))
+        if request.step == ADOPT:
+            _adopt(request, deadline)
+            return Reply()
         if request.step not in changes:
             raise Refused(f"there is no step {request.step}: {SAME_VERSION}")
         changes[request.step](resource.read(request.name), deadline)
@@ -160,6 +167,37 @@ def _rebuild(parts: Iterable[LogicalVolume], mirror: Mirror, limit: Deadline) ->
     for volume in lost:
         drbd.create_metadata(mirror, volume, limit)
     drbd.up(mirror, limit)
+
+
+def _adopt(request: Request, limit: Deadline) -> None:
+    """Make an empty half. The file comes last, so nothing attaches former metadata."""
+    name, theirs = request.name, resource.parse(request.name, request.peer_file)
+    mirror = theirs._replace(own=theirs.peer, peer=theirs.own)
+    secret = resource.secret_in(name, request.peer_file)
+    if half.link() != (mirror.own, mirror.peer):
+        text = f"it is not set up for mirrors at {mirror.own.address}"
+        raise Refused(f"{text}: run vmha setup with --mirror again")
+    drbd.load(limit)
+    _require(mirror, not state.read(mirror).is_up)
+    paths = {path for v in mirror.volumes for path in (v.backing, v.metadata)}
+    wanted = [part for part in request.parts if part.path in paths]
+    former = [part for part in volumes.listing(limit) if part.mirror == name]
+    needed_bytes = sum(part.size_bytes for part in wanted)
+    free_bytes = volumes.free_bytes(limit) + sum(part.size_bytes for part in former)
+    if needed_bytes > free_bytes:
+        raise Refused(
+            f"its disk for mirrors has {size(free_bytes)} free, but {name} needs "
+            f"{size(needed_bytes)}: add a disk with vgextend {volumes.GROUP}"
+        )
+    resource.remove(name)
+    volumes.remove(former, limit)
+    for part in wanted:
+        volumes.create(part, limit)
+    for volume in mirror.volumes:
+        drbd.blank_metadata(volume, limit)
+    resource.write(mirror, secret)
+    if daemon.holder(marks.FOLDER):  # otherwise the start of the clone does it
+        drbd.up(mirror, limit)
 
 
 def _note_verified(mirror: Mirror, _: Deadline) -> None:

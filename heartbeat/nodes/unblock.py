@@ -25,6 +25,7 @@ from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.nodes import held_starts
+from vmha.heartbeat.nodes.stranded import Stranded
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 
@@ -68,6 +69,7 @@ class Blocked(NamedTuple):
     waits: bool
     present: tuple[str, ...]
     absent: tuple[Absent, ...]
+    stranded: tuple[Stranded, ...] = ()
 
 
 def look(context: Context) -> Blocked:
@@ -182,6 +184,8 @@ def refusals(blocked: Blocked, seen_off: Collection[str]) -> list[Refusal]:
     """
     if blocked.has_quorum and not blocked.absent:
         text = "the cluster has quorum: nothing keeps it from starting guests"
+        if blocked.stranded:
+            text = "the cluster has quorum already, but mirrored guests need a decision"
         return [Refusal("has-quorum", text)]
     absent = [node.name for node in blocked.absent]
     if strange := sorted(set(seen_off) - set(absent)):

@@ -11,9 +11,9 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import Damaged
 from vmha.heartbeat.corosync import timing
-from vmha.heartbeat.setup import plan
+from vmha.heartbeat.setup import plan, starting
 from vmha.heartbeat.setup.fencing import RESULT
-from vmha.heartbeat.setup.steps import CLUSTER_S, START, first_timers
+from vmha.heartbeat.setup.steps import CLUSTER_S, first_timers
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,18 +21,20 @@ if TYPE_CHECKING:
     from vmha.heartbeat.setup.plan import Site
 
 STEP = plan.Step("timing", (), "measure how long a healthy server may be silent")
+WORTH_A_RESTART = 1.1
+"""The advised token has a reserve of ``timing.SAFETY``, so a tenth less is enough."""
 # With any exit code there is an answer.
 MEASURE = "vmha timing --seconds 10 --json {} || :"
 # pcs changes the links of a stopped cluster only. The token comes last: a later run
 # knows by it that all is done.
-LENGTHEN = f"""\
+LENGTHEN = """\
 set -eu
 pcs cluster stop --all
-for link in $(seq 0 {{last}}); do
-    pcs cluster link update "$link" options ping_timeout={{ping_ms}}
+for link in $(seq 0 {last}); do
+    pcs cluster link update "$link" options ping_timeout={ping_ms}
 done
-pcs cluster config update totem token={{token_ms}}
-{START}
+pcs cluster config update totem token={token_ms}
+pcs cluster start --all
 """
 
 
@@ -55,10 +57,11 @@ def fit(nodes: Nodes, site: Site) -> None:
     except (Damaged, ValueError, KeyError) as error:
         text = f'the timing cannot be measured: "vmha timing" on {first} says why'
         raise Refused(text) from error
-    if wanted.token_ms > site.timers.token_ms:
+    if wanted.token_ms > site.timers.token_ms * WORTH_A_RESTART:
         script = LENGTHEN.format(
             last=len(site.addresses[first]) - 1,
             ping_ms=wanted.ping_timeout_ms,
             token_ms=wanted.token_ms,
         )
-        nodes.run(first, script, deadline)
+        nodes.run(first, script, Deadline(CLUSTER_S))
+        nodes.run(first, starting.awaiting(site.member_names), Deadline(CLUSTER_S))

@@ -40,6 +40,8 @@ REMOTE, REMOTE_UNIT = "pacemaker-remote", "pacemaker_remote"
 REMOTE_PACKAGES = (REMOTE, *PACKAGES[3:])  # in place of pacemaker, corosync and pcs
 HELD = "/var/lib/vmha/joining"
 """Marks a remote host; PCMK_node_start_state would apply again at each reconnect."""
+REPLACING = "/var/lib/vmha/replacing"
+"""Marks a machine that takes a lost member's place, until that is complete."""
 TIME_KEEPERS = ("chrony", "systemd-timesyncd", "ntpsec", "ntp", "openntpd")
 READS_CONTROLLERS = "ipmitool"
 BRIDGES = "bridge-utils"
@@ -92,6 +94,7 @@ for name in {names}; do
 done
 part held; grep '^PCMK_node_start_state=standby$' /etc/default/pacemaker
 ls /var/lib/vmha/joining
+part replacing; ls /var/lib/vmha/replacing
 part remote-key; [ ! -s /etc/pacemaker/authkey ] || sha256sum </etc/pacemaker/authkey
 part controlled; ss -Htn state established sport = :3121
 part corosync; cat /etc/corosync/corosync.conf
@@ -173,11 +176,19 @@ class Machine(NamedTuple):
     is_controlled: bool = False
     features: str = ""
     is_remote: bool = False
+    is_replacing: bool = False
 
     @property
     def plain_addresses(self) -> tuple[str, ...]:
         """Its addresses without the prefix length."""
         return tuple(one.partition("/")[0] for one in self.addresses)
+
+    def knows_another(self, other: Machine) -> bool:
+        """Return whether it has the host key of a former machine of that name."""
+        known = self.keys.known.get(other.name, frozenset())
+        kind = other.keys.host.partition(" ")[0]
+        has_kind = any(key.startswith(f"{kind} ") for key in known)
+        return has_kind and other.keys.host not in known
 
     def is_active(self, unit: str) -> bool:
         """Return whether a service runs."""
@@ -253,6 +264,7 @@ def parse(name: str, text: str, asked_s: float = 0.0, error_s: float = 0.0) -> M
         parts.get("remote-key", ""),
         bool(parts.get("controlled")),
         parts.get("features", ""),
+        is_replacing=bool(parts.get("replacing")),
     )
 
 

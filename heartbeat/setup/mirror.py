@@ -278,4 +278,9 @@ def against_new_members(site: Site) -> Iterator[Refusal]:
         cib = cibs.parse(site.machines[0].cib)
         if guests := [n for n in cib.primitives if KIND in (cib.parameters(n) or {})]:
             text = f"the disks of {listed(guests)} are mirrored between two nodes"
-            yield Refusal(KIND, f"{text}, so the cluster must keep exactly these")
+            yield Refusal(
+                KIND,
+                f"{text}, so the cluster must keep exactly these. To replace a server, "
+                "install the new one under its name, and run vmha setup with both "
+                "nodes and --mirror",
+            )

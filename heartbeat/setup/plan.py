@@ -20,23 +20,19 @@ from vmha.heartbeat.setup.machine import (
     TIME_KEEPERS,
     Machine,
 )
-from vmha.heartbeat.setup.site import Site, cluster_of, is_whole
+from vmha.heartbeat.setup.site import Site, cluster_of, has_resources, is_whole
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
 
-__all__ = ["Site", "cluster_of", "is_whole"]  # the terms of a plan
+__all__ = ["Site", "cluster_of", "has_resources", "is_whole"]  # the terms of a plan
 
 SYSTEMS = {"debian 12": "3.16.1", "debian 13": "3.20.0"}
 """Each with the feature set of the Pacemaker that it would install."""
 WATCHERS = ("GuestWatch", "Mirror", "NodeCapacity", "NodeHealth", "StorageGuard")
 WITNESSED = "a witness needs an even number of nodes: first run vmha setup --no-witness"
-FOREIGN = (
-    "{} belongs to another cluster. To take it out and delete its configuration, run "
-    '"pcs cluster destroy" there'
-)
 INSTALL, NAMES, KEYS, TRUST, GUESTS, CLUSTER, JOIN, START, FENCING = (
     "install",
     "names",
@@ -66,7 +62,7 @@ def obstacles(site: Site, has_packages: bool) -> list[Refusal]:
     return [
         *_of_machines(site.machines, has_packages),
         *_of_names(site.machines),
-        *_of_host_keys(site.machines),
+        *_of_host_keys(site),
         *_of_members(site._replace(machines=site.members)),
         *_of_versions(site),
     ]
@@ -100,7 +96,12 @@ def _features(machine: Machine) -> list[int]:
 
 
 def _of_members(site: Site) -> Iterator[Refusal]:
-    if not site.newcomer:
+    if replacements := site.replacements:
+        if site.newcomer:
+            text = f"{replacements[0].name} is a member that was installed again"
+            command = f"vmha setup {' '.join(sorted(site.names))}"
+            yield Refusal("replacement", f"{text}: {command} brings it back")
+    elif not site.newcomer:
         yield from _of_clusters(site)
     elif site.newcomer in site.names:
         yield from _of_newcomer(site)
@@ -140,27 +141,24 @@ def _of_names(machines: Sequence[Machine]) -> Iterator[Refusal]:
     for one in machines:
         found = hosts.addresses(one.hosts)
         for other in machines:
-            foreign = [
+            wrong = [
                 address
                 for address in found.get(other.name, ())
                 if not (hosts.is_local(address) or address in other.plain_addresses)
             ]
-            if foreign:
+            if wrong:
                 yield Refusal(
                     "name",
                     f"/etc/hosts of {one.name} gives {other.name} the address "
-                    f"{foreign[0]}, which {other.name} does not have: correct it",
+                    f"{wrong[0]}, which {other.name} does not have: correct it",
                 )
 
 
-def _of_host_keys(machines: Sequence[Machine]) -> Iterator[Refusal]:
-    for one in machines:
-        for other in machines:
-            known = one.keys.known.get(other.name, frozenset())
-            kind = other.keys.host.partition(" ")[0]
-            if other.keys.host not in known and any(
-                key.startswith(f"{kind} ") for key in known
-            ):
+def _of_host_keys(site: Site) -> Iterator[Refusal]:
+    replacements = site.replacements
+    for one in site.machines:
+        for other in site.machines:
+            if one.knows_another(other) and other not in replacements:
                 yield Refusal(
                     "host-key",
                     f"{one.name} knows another ssh host key of {other.name}. If "
@@ -190,10 +188,7 @@ def _of_clusters(site: Site) -> Iterator[Refusal]:
                 "one node at a time with vmha setup --join NODE"
             )
         else:
-            text = (
-                f"{one.name} belongs to another cluster, with {others}. To take it out "
-                'and delete its configuration, run "pcs cluster destroy" there'
-            )
+            text = foreign(one, f", with {others}")
         yield Refusal("other-cluster", text)
         return
     if is_whole(site.machines):
@@ -203,8 +198,8 @@ def _of_clusters(site: Site) -> Iterator[Refusal]:
         yield Refusal(
             "resources",
             f"{listed(busy)} has a cluster with resources, which a new cluster would "
-            "delete. Either make /etc/corosync/corosync.conf and authkey the same on "
-            f'{listed([*site.names])}, or run "pcs cluster destroy" there',
+            "delete. If these nodes are one cluster, copy /etc/corosync/corosync.conf "
+            "and authkey from a node that runs it to the others",
         )
     if not site.links:
         yield Refusal(
@@ -237,7 +232,7 @@ def _of_newcomer(site: Site) -> Iterator[Refusal]:
             'the quorum: run "pcs cluster start" there first',
         )
     if cluster_of(newcomer) not in (None, wanted) or has_resources(newcomer):
-        yield Refusal("other-cluster", FOREIGN.format(newcomer.name))
+        yield Refusal("other-cluster", foreign(newcomer))
     rings = site.addresses
     if len(rings[newcomer.name]) < len(rings[members[0].name]):
         yield Refusal(
@@ -248,9 +243,15 @@ def _of_newcomer(site: Site) -> Iterator[Refusal]:
         )
 
 
-def has_resources(machine: Machine) -> bool:
-    """Return whether its CIB has any; a stopped cluster has it on disk."""
-    return bool(machine.cib) and bool(cibs.parse(machine.cib).primitives)
+def foreign(machine: Machine, partners: str = "") -> str:
+    """Say that a machine is in another cluster; only an unused one may be deleted."""
+    text = f"{machine.name} belongs to another cluster{partners}"
+    if machine.guests or any(workload(machine)):
+        return f"{text}, which is in use: let it leave that one first (docs/nodes.md)"
+    return (
+        f"{text}. To take it out and delete its configuration, run "
+        '"pcs cluster destroy" there'
+    )
 
 
 def workload(machine: Machine) -> Iterator[str]:
@@ -279,7 +280,7 @@ def steps(site: Site) -> list[Step]:
         START: [
             one.name
             for one in site.members
-            if not (_is_started(one) and (is_one or one.name not in newcomers))
+            if not (is_started(one) and (is_one or one.name not in newcomers))
         ],
         FENCING: unfenced(site) if is_one else site.newcomers,
     }
@@ -337,7 +338,8 @@ def _trusts_all(machine: Machine, machines: Sequence[Machine]) -> bool:
     )
 
 
-def _is_started(machine: Machine) -> bool:
+def is_started(machine: Machine) -> bool:
+    """Return whether its cluster runs, and starts at boot."""
     units = ("corosync", "pacemaker")
     return all(
         machine.is_active(unit) and machine.at_boot(unit) == "enabled" for unit in units
@@ -361,16 +363,19 @@ def unproven(site: Site) -> list[str]:
     One that has just joined may have the name of a former node, and is another machine.
     A record from before the change of an address says nothing about the new one.
     """
-    names, again = [*site.newcomers], {m.name for m in site.machines if m.is_held}
+    names = [*site.newcomers]
+    again = {m.name for m in site.machines if m.is_held or m.is_replacing}
+    proven = {node for m in site.machines for node in m.proven if node != m.name}
     if site.machines[0].cib.strip():
         cib = cibs.parse(site.machines[0].cib)
         names = [n for n in names if not proof.is_by_watchdog(cib, n)]
+        proven.update(n for n in site.names if has_proof(cib, n))
         single = (name for name in site.names if len(fencing.ways(cib, name)) == 1)
         again.update(name for name in single if proof.is_outdated(cib, name))
     again.update(*(one.failed_proofs for one in site.machines))
-    seen = {(one.name, node) for one in site.machines for node in one.proven}
-    return [
-        name
-        for name in names
-        if name in again or not any(node == name and by != name for by, node in seen)
-    ]
+    return [name for name in names if name in again or name not in proven]
+
+
+def has_proof(cib: cibs.Configuration, name: str) -> bool:
+    """Return whether the CIB records its proof, which outlasts another node's log."""
+    return any(proof.is_proven(cib, name, way) for way in fencing.ways(cib, name))

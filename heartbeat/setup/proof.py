@@ -25,7 +25,7 @@ from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup.machine import fenced
-from vmha.heartbeat.setup.plan import Site, unproven
+from vmha.heartbeat.setup.plan import Site, has_proof, unproven
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -227,7 +227,10 @@ def at_risk(site: Site, node: str) -> dict[str, tuple[str, ...]]:
     devices = [name for way in fencing.ways(cib, node)[:1] for name in way]
     addresses = {(cib.parameters(name) or {}).get("ip") for name in devices}
     own = {one.controller for one in site.machines if one.name == node}
-    names = {node} if addresses == own else {node, *unproven(site)}
+    suspects = {node, *unproven(site)}
+    if site.replacements:
+        suspects.update(m.name for m in site.survivors if not has_proof(cib, m.name))
+    names = {node} if addresses == own else suspects
     return {m.name: m.guests for m in site.machines if m.guests and m.name in names}
 
 

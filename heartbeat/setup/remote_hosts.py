@@ -99,7 +99,7 @@ def obstacles(site: Site) -> Iterator[Refusal]:
     for host in site.machines:
         wanted, other = ("pacemaker", REMOTE)[:: -1 if host.is_remote else 1]
         if host.is_remote and (plan.cluster_of(host) or plan.has_resources(host)):
-            yield Refusal("other-cluster", plan.FOREIGN.format(host.name))
+            yield Refusal("other-cluster", plan.foreign(host))
         elif other in host.packages:
             yield Refusal(
                 "packages",
@@ -113,7 +113,8 @@ def obstacles(site: Site) -> Iterator[Refusal]:
         yield Refusal("watchdog", connections.NO_WATCHDOG)
     if mirror.configured(cib.root):
         yield Refusal("mirror", connections.NO_MIRROR)
-    keys = {m.remote_key for m in site.members if m.name != site.newcomer}
+    new = {site.newcomer, *(machine.name for machine in site.replacements)}
+    keys = {m.remote_key for m in site.members if m.name not in new}
     if (cib.remote_hosts or guest_nodes.of(cib.root)) and (len(keys) > 1 or "" in keys):
         text = f"the members do not have the same {KEY}: copy the one in use to all"
         yield Refusal("remote-key", text)

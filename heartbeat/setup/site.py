@@ -51,8 +51,36 @@ class Site(NamedTuple):
 
     @property
     def newcomers(self) -> tuple[str, ...]:
-        """The names of those that are set up: all, or the one that joins."""
-        return (self.newcomer,) if self.newcomer else self.names
+        """Those that are set up: the one that joins, the replacements, or all."""
+        if self.newcomer:
+            return (self.newcomer,)
+        return tuple(machine.name for machine in self.replacements) or self.names
+
+    @property
+    def survivors(self) -> tuple[Machine, ...]:
+        """The members that have this cluster with its resources, and are not new."""
+        wanted = frozenset(self.member_names)
+        return tuple(
+            m
+            for m in self.members
+            if cluster_of(m) == wanted and has_resources(m) and not m.is_replacing
+        )
+
+    @property
+    def replacements(self) -> tuple[Machine, ...]:
+        """The other members, if each is a new machine in the place of a lost one."""
+        survivors = self.survivors
+        rest = tuple(machine for machine in self.members if machine not in survivors)
+        if not rest or len({(m.corosync, m.authkey) for m in survivors}) != 1:
+            return ()
+        known = cibs.parse(survivors[0].cib).members
+
+        def is_new(machine: Machine) -> bool:
+            is_blank = not (has_resources(machine) or machine.is_held)  # held: --join
+            is_free = cluster_of(machine) in (None, cluster_of(survivors[0]))
+            return is_free and (is_blank or machine.is_replacing)
+
+        return rest if all(m.name in known and is_new(m) for m in rest) else ()
 
     @property
     def witness(self) -> str | None:
@@ -85,7 +113,7 @@ class Site(NamedTuple):
     @property
     def rings(self) -> Mapping[str, tuple[str, ...]]:
         """The addresses of each member, link by link: Corosync's if it has them."""
-        if is_whole(self.machines) or self.newcomer:
+        if is_whole(self.machines) or self.newcomer or self.replacements:
             rings = reading.addresses(reading.parse(self.machines[0].corosync))
             if self.newcomer in rings or self.newcomer not in self.member_names:
                 return rings
@@ -107,6 +135,11 @@ def cluster_of(machine: Machine) -> frozenset[str] | None:
         return frozenset()
     rings = [address for own in found.values() for address in own]
     return None if all(map(hosts.is_local, rings)) else frozenset(found)
+
+
+def has_resources(machine: Machine) -> bool:
+    """Return whether its CIB has any; a stopped cluster has it on disk."""
+    return bool(machine.cib) and bool(cibs.parse(machine.cib).primitives)
 
 
 def is_whole(machines: Sequence[Machine]) -> bool:

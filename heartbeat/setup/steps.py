@@ -22,7 +22,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import cards, timing
 from vmha.heartbeat.records.unproven import FOLDER
-from vmha.heartbeat.setup import hosts, links, machine, plan
+from vmha.heartbeat.setup import hosts, links, machine, plan, starting
 from vmha.heartbeat.setup.plan import Site
 
 TYPE_CHECKING = False
@@ -39,6 +39,7 @@ LOOK_S = 60.0
 INSTALL_S = 3600.0
 SHORT_S = 60.0
 CLUSTER_S = 300.0
+PCS_S = 900.0
 ONLINE_S = 120
 
 PING = "for a in {}; do (ping -c 2 -W 2 $a >/dev/null 2>&1 && echo $a) & done; wait"
@@ -126,13 +127,15 @@ cat >"$token"
 pcs pcsd accept_token "$token"
 """
 DESTROY = "pcs cluster destroy"
-# The first attempt fails where another node knows newer tokens, and fetches them.
+# The first attempt fails where another node knows newer tokens, and fetches them. On a
+# busy machine pcsd needs more than the usual minute for some requests.
 AUTHORISE = """\
 set -eu
 umask 077
 token=$(mktemp)
 trap 'rm -f "$token"' EXIT
 cat >"$token"
+pcs() { command pcs --request-timeout=240 "$@"; }
 authorise() { pcs host auth {hosts} --token "$token"; }
 authorise || authorise
 """
@@ -161,7 +164,6 @@ WARN_NO_MORE = f"cd {FOLDER} && rm -f {{}} && sync ."
 RELOAD = "corosync-cfgtool -R"
 RELEASE = "crm_attribute --type nodes --node {} --name standby --delete"
 NOT_HELD = "sed -i '/^PCMK_node_start_state=/d' /etc/default/pacemaker"
-START = f"pcs cluster enable --all && pcs cluster start --all --wait={ONLINE_S}"
 
 
 class Steps:
@@ -223,7 +225,7 @@ class Steps:
             plan.GUESTS: lambda s, _: self._on_all(s, LEAVE_GUESTS),
             plan.CLUSTER: self._make_cluster,
             plan.JOIN: self._join,
-            plan.START: lambda s, _: self._start(),
+            plan.START: self._start,
         }
         does[step.kind](step, site)
 
@@ -290,7 +292,7 @@ class Steps:
 
         It may also ask the machines ``outside``, which it knows by their addresses.
         """
-        deadline, rings = Deadline(CLUSTER_S), site.rings
+        deadline, rings = Deadline(PCS_S), site.rings
         token, (first, *_) = secrets.token_urlsafe(48), site.names
         every = [*site.member_names, *outside]
         self.run(every, ACCEPT, deadline, dict.fromkeys(every, token))
@@ -317,10 +319,12 @@ class Steps:
         self.run(silent, WARN.format(shlex.join(unproven)), Deadline(SHORT_S))
         self.run(wrong, WARN_NO_MORE.format(shlex.join(proven)), Deadline(SHORT_S))
 
-    def _start(self) -> None:
+    def _start(self, step: Step, site: Site) -> None:
         if self._newcomer:  # the others may not have read its name yet
             self.run(self._names[:1], RELOAD, Deadline(SHORT_S))
-        self.run(self._names[:1], START, Deadline(CLUSTER_S))
+        self.run(step.nodes, starting.START, Deadline(CLUSTER_S))
+        script = starting.awaiting(site.member_names)
+        self.run(self._names[:1], script, Deadline(CLUSTER_S))
 
     def _on_all(self, step: Step, script: str) -> None:
         self.run(step.nodes, script, Deadline(SHORT_S))

@@ -38,7 +38,7 @@ STOP = "systemctl stop pacemaker"
 # With their tokens the nodes could still configure each other.
 DESTROY = f"""\
 set -eu
-rm -rf /var/lib/vmha/unproven
+rm -rf /var/lib/vmha/unproven /var/lib/vmha/replacing
 pcs cluster destroy
 rm -f /etc/systemd/system/sbd.service.d/vmha.conf
 {NOT_HELD}

@@ -80,7 +80,7 @@ before=$(there "$boot")
 said=$(there {configure} 2>&1) || fail "$said"
 said=$(there {expire} 2>&1) || [ $? = 255 ] || fail "$said"
 end=$(($(date +%s) + {boot_s}))
-until now=$(there "systemctl is-active --quiet sbd && $boot" 2>/dev/null) &&
+until now=$(there "systemctl {is_ready} --quiet sbd && $boot" 2>/dev/null) &&
     [ "$now" != "$before" ]; do
     [ "$(date +%s)" -lt $end ] ||
         fail "it is not back with sbd: see its console, and journalctl -u sbd there"
@@ -100,15 +100,22 @@ def reset(steps: Steps, site: Site, node: str, state: Sbd, timeout_s: int) -> No
         steps.install({node: ["sbd"]})
         steps.run([node], DISABLE, Deadline(CLUSTER_S))
     partner = next(name for name in site.names if name != node)
-    text = script(node, state.driver or SOFTDOG, timeout_s, bool(waits_s(site)))
+    is_new = any(machine.name == node for machine in site.replacements)
+    is_relied_on = is_new or bool(waits_s(site))
+    text = script(node, state.driver or SOFTDOG, timeout_s, is_relied_on, is_new)
     steps.run([partner], text, Deadline(BOOT_S + CLUSTER_S + timeout_s))
 
 
-def script(node: str, driver: str, timeout_s: int, is_relied_on: bool) -> str:
-    """Return the partner's script. If it fails, a node that is relied on stays out."""
+def script(
+    node: str, driver: str, timeout_s: int, is_relied_on: bool, is_new: bool = False
+) -> str:
+    """Return the partner's script. If it fails, a node that is relied on stays out.
+
+    A node that ``is_new`` has not joined yet, and boots without the cluster.
+    """
     delay_s = watchdog.wait_s(timeout_s) + timeout_s
     configure = CONFIGURE.format(
-        start=qdevice.START_NODE,
+        start="" if is_new else qdevice.START_NODE,
         timeout_s=timeout_s,
         delay_s=delay_s,
         start_s=delay_s + round(CLUSTER_S),
@@ -126,6 +133,7 @@ def script(node: str, driver: str, timeout_s: int, is_relied_on: bool) -> str:
         node=name,
         configure=shlex.quote(configure),
         expire=shlex.quote(expire),
+        is_ready="is-enabled" if is_new else "is-active",
         boot_s=round(BOOT_S),
         mark=f"crm_attribute --type nodes --node {name} --name {WATCHDOG_PROVEN}",
         proof=shlex.quote(sbd.proof(driver, timeout_s)),

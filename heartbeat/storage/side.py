@@ -35,6 +35,7 @@ class Side(NamedTuple):
     size_bytes: int = 0
     read_bytes: int = 0
     problem: str = ""
+    is_missing: bool = False  # the node answers, and does not know the mirror
 
     @property
     def report(self) -> published.Report | None:

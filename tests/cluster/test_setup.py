@@ -101,6 +101,7 @@ def test_a_guest_survives_either_server_of_a_new_cluster_and_also_with_a_witness
     remove_guest(nodes, desk)
     # What a measurement of slow servers leads to.
     typed(nodes[0], LENGTHEN.format(last=0, ping_ms=900, token_ms=2000))
+    Cluster(nodes).wait_online()
     running = typed(nodes[1], "corosync-cmapctl runtime.config.totem")
     assert "token (u32) = 2000" in running
     assert "knet_ping_timeout (u32) = 900" in running

@@ -1,12 +1,19 @@
 """What operations on guests and nodes do while a mirror is not in sync."""
 
+import json
+
 import pytest
 from lab.clusters.examples import live
 from lab.clusters.mirrored import mirrored
-from lab.operations import balance, drill, lifecycle, shutdown, unblock
+from lab.operations import balance, drill, lifecycle, mirror, shutdown, unblock
 
+from vmha.agents.cib import Configuration
 from vmha.agents.mirror.published import Condition, Report
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import local_files
 from vmha.heartbeat.cluster.mirrors import WITHOUT_PEER, GuestMirror
+from vmha.heartbeat.cluster.observed import NodeState, Observed
+from vmha.heartbeat.guests.resize.mirrored import require_both_nodes
 
 IN_SYNC, RESYNC = ("in-sync", "in-sync"), ("sync-source", "sync-target")
 APART = ("unconfirmed", "unconfirmed")
@@ -62,5 +69,72 @@ def test_unblock_warns_that_a_mirrored_guest_may_stay_down(monkeypatch, is_mirro
     if is_mirrored:
         mirrored(cib, "a")
     context.cluster.read = lambda _: cib
+    context.mirrors = lambda _: ()
     assert context.vmha("unblock", "--yes")[0] == 0
     assert (WITHOUT_PEER in [event.text for event in context.events]) == is_mirrored
+
+
+def after_a_blackout(monkeypatch, *course):
+    """Return the context of n1, which reports these conditions one after the other."""
+    context, left = unblock.alone(monkeypatch), list(course)
+
+    def look(_):
+        word = left.pop(0) if left[1:] else left[0]
+        report = Report(Condition(word)) if word else None
+        return (GuestMirror("a", "a", {"n1": report, "n2": None}),)
+
+    context.mirrors = look
+    return context
+
+
+@pytest.mark.parametrize(
+    ("condition", "last_line", "may_be_complete"),
+    [
+        ("alone", "starts its guests", False),
+        ("unconfirmed", "vmha mirror keep a n1", True),
+        ("outdated", "vmha mirror keep a n1", False),
+        ("inconsistent", "vmha mirror show a", False),
+        ("", "vmha mirror show a", False),
+    ],
+)
+def test_unblock_promises_a_start_only_on_a_current_copy(
+    monkeypatch, condition, last_line, may_be_complete
+):
+    context = after_a_blackout(monkeypatch, "", "", condition)
+    code, text, _ = context.vmha("unblock", "--yes")
+    assert code == 0
+    assert last_line in text.splitlines()[-1]
+    assert ("starts its guests" in text) == (condition == "alone")
+    assert ("Nothing is lost" in text) == may_be_complete
+
+
+def test_a_repeated_unblock_names_the_waiting_guest_again(monkeypatch):
+    context = after_a_blackout(monkeypatch, "unconfirmed")
+    context.vmha("unblock", "--yes")
+    answer = json.loads(context.vmha("unblock", "--yes", "--json")[1])
+    assert [row["command"] for row in answer["stranded"]] == ["vmha mirror keep a n1"]
+    assert "nothing keeps it" not in answer["refused"]
+
+
+@pytest.mark.parametrize("disk", ["UpToDate", "Consistent", "Outdated"])
+def test_rebuild_gives_a_node_the_current_mirrors_of_its_peer(monkeypatch, disk):
+    alone = mirror.side("WFConnection", f"{disk}/DUnknown")
+    pair, copied = mirror.Mirrored(monkeypatch, alone, None), []
+    monkeypatch.setattr(local_files, "copy", lambda *given: copied.extend(given[-1]))
+    monkeypatch.setattr(local_files, "copy_definitions", lambda *_: None)
+    assert "vmha mirror rebuild n2" in pair.context.vmha("mirror")[1]
+    code, _, _ = pair.context.vmha("mirror", "rebuild", "n2", "--yes")
+    if disk == "UpToDate":
+        assert (code, pair.context.effects) == (0, [("n2", "adopt")])
+        assert "/var/lib/libvirt/images/vmha/web1.xml" in copied
+    else:
+        assert (code, pair.context.effects, copied) == (1, [], [])
+
+
+def test_a_resize_names_the_mirror_when_a_node_is_offline():
+    cib = live(2, shutdown.guest("a"))
+    state = Observed("n1", "", True, {"n2": NodeState("n2", False)}, {}, (), ())
+    require_both_nodes(Configuration(cib), "a", state)
+    mirrored(cib, "a")
+    with pytest.raises(Refused, match=r"n2 is offline.* must be in sync"):
+        require_both_nodes(Configuration(cib), "a", state)

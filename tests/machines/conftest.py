@@ -7,6 +7,7 @@ import pytest
 from lab import Progress
 from lab.checkout.builds import ROOT, built_once
 from lab.machines import disk
+from lab.machines.bare import opened_bare
 from lab.machines.cluster import Cluster
 from lab.machines.machine import Machine
 from lab.machines.room import Room, on_each, opened
@@ -52,11 +53,15 @@ def pytest_runtest_makereport(item):
 
 @pytest.fixture(scope="module")
 def room(request, tmp_path_factory, pytestconfig):
-    """Its machines are emulated, unless the test's module has ``USER_MODE = True``."""
+    """Its machines are emulated, unless the test's module has ``USER_MODE = True``.
+
+    With ``BARE = True`` they are freshly installed.
+    """
     progress = pytestconfig.stash[PROGRESS]
     debs = list(built_once(tmp_path_factory.getbasetemp()).values())
     system = disk.cached(debs, progress, getattr(request.module, "USER_MODE", False))
-    with progress.step("machines"), opened(system, progress) as empty:
+    opening = opened_bare if getattr(request.module, "BARE", False) else opened
+    with progress.step("machines"), opening(system, progress) as empty:
         yield empty
 
 

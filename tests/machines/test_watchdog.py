@@ -1,4 +1,4 @@
-"""Two servers without a controller, and a witness: sbd on the kernel's softdog.
+"""Two bare servers without a controller, and a witness: sbd on the kernel's softdog.
 
 The tests are one story. The order of a reset and a start is seen from the host.
 """
@@ -9,40 +9,19 @@ import time
 import pytest
 import yaml
 from lab.checkout import guide
-from lab.commands import run
 from lab.images import bootsector
-from lab.machines import guest
-from lab.machines.cluster import COROSYNC, NODE, Cluster
+from lab.machines import bare, guest
 from lab.machines.machine import Machine
 from lab.machines.room import on_each
 from lab.machines.usermode import OUTSIDE
 
 pytestmark = pytest.mark.long
-USER_MODE = True
-SETUP_S = 3000
+USER_MODE = BARE = True
 FAILOVER_S = 900
-# Timers, sessions and reloads of systemd would take most of these machines' time.
-QUIET = """
-    cd /lib/systemd/system
-    for unit in vmha-*.timer vmha-alerts.*; do
-        ln -sf /dev/null /etc/systemd/system/$unit
-    done
-    sed -i -E '/_(systemd|motd)/d' /etc/pam.d/common-session /etc/pam.d/sshd
-    rm -f /etc/init.d/*"""
-DEVICE = """device {
-        model: net
-        votes: 1
-        net {
-            host: nas
-            algorithm: ffsplit
-            tls: off
-        }
-    }"""
-# An idle libvirtd ends, and here it starts more slowly than the agent waits.
+# libvirt's first look at QEMU takes longer here than the agent waits.
 PREPARE = """
     truncate -s 16M /srv/web.raw
     sync
-    systemd-run -q virsh event --all --loop
     virsh capabilities >/dev/null"""
 WEB = """
 <primitive id="web" class="ocf" provider="vmha" type="VirtualMachine">
@@ -58,6 +37,7 @@ WEB = """
     <op id="monitor" name="monitor" interval="600" timeout="300"/>
   </operations>
 </primitive>"""
+LIFE = "cat /proc/sys/kernel/random/boot_id; pidof corosync; virsh domid web"
 DEAD_CONTROLLER = {
     "agent": "fence_vmha_ipmi",
     "ip": "192.0.2.11",
@@ -74,28 +54,19 @@ def documented():
 
 def set_up(room, words):
     """Run vmha setup on the administrator's machine."""
-    command = f"vmha setup {words} --yes --file /tmp/vmha.yaml".split()
-    return run(room.inside("chroot", str(room.programs), *command), SETUP_S, False)
+    return bare.at_desk(room, f"vmha setup {words} --yes")
+
+
+def cluster_file(room):
+    return yaml.safe_load(bare.at_desk(room, "cat vmha.yaml").stdout)
 
 
 @pytest.fixture(scope="module")
 def nodes(room):
-    """Setup finds a cluster without fencing: pcs needs too long here to make one."""
     room.boot("node1", "node2", "nas")
-    on_each(room.machines, Machine.wait_booted)
-    *pair, witness = room.machines
-    witness.run("mkdir -p /run/corosync-qnetd; systemd-run corosync-qnetd -f -s off")
-    listed = "".join(NODE.format(n.name, i, n.address) for i, n in enumerate(pair, 1))
-    conf = COROSYNC.format(nodes=listed, two=0).replace("two_node: 0", DEVICE)
-    conf = conf.replace("20000", "10000").replace("24000", "12000")
-
-    def start(node):
-        node.write("/etc/corosync/corosync.conf", conf)
-        node.run(f"{QUIET}; systemctl enable --now corosync corosync-qdevice pacemaker")
-
-    on_each(pair, start)
-    Cluster(room, pair).wait_members()
-    return pair
+    for machine in room.machines:
+        bare.greet(room, machine)
+    return room.machines[:2]
 
 
 def test_setup_resets_each_node_once(room, nodes):
@@ -153,7 +124,7 @@ def test_a_guest_starts_elsewhere_only_after_its_node_has_reset(room, nodes):
 def test_the_commands_know_the_watchdog(room, nodes):
     lost, node = sorted(nodes, key=Machine.is_on)
     assert f"{lost.name} counts as reset" in node.call("vmha history --stages").stdout
-    written = yaml.safe_load(room.shell(f"cat {room.programs}/tmp/vmha.yaml"))
+    written = cluster_file(room)
     assert (
         yaml.safe_load(node.call("vmha import").stdout)["watchdog"]
         == written["watchdog"]
@@ -167,9 +138,26 @@ def test_the_commands_know_the_watchdog(room, nodes):
     assert "sbd does not" not in report
 
 
+def test_a_replacement_proves_its_watchdog_before_it_joins(room, nodes):
+    lost, survivor = sorted(nodes, key=Machine.is_on)
+    life, resets = survivor.run(LIFE), len(lost.resets())
+    bare.break_down(lost)
+    bare.reinstall(room, lost)
+    assert "add --softdog" in set_up(room, documented()).stderr
+    done = set_up(room, documented().replace("--watchdog", "--softdog"))
+    assert done.ok, done
+    lost.hang_up()
+    assert len(lost.resets()) == resets + 1
+    lost.run("systemctl is-active sbd; test -s /srv/web.xml")
+    lost.until("[ $(corosync-quorumtool -s | grep -c A,V,) = 2 ]")
+    assert survivor.run(LIFE) == life, "the survivor and its guest were left alone"
+    lost.run("systemctl stop pacemaker")
+    lost.cut_power()
+
+
 def test_it_is_the_second_level_behind_a_dead_controller(room, nodes):
     lost, survivor = sorted(nodes, key=Machine.is_on)
-    file = yaml.safe_load(room.shell(f"cat {room.programs}/tmp/vmha.yaml"))
+    file = cluster_file(room)
     file["nodes"][lost.name]["fencing"] = [[DEAD_CONTROLLER]]
     survivor.run("umask 077; echo any >/etc/pacemaker/bmc")
     survivor.write("vmha.yaml", yaml.safe_dump(file))

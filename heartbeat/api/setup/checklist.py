@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple, Protocol, TypeVar
 
+from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.operation.refusal import Refusal
@@ -86,10 +87,17 @@ def shells(context: Context, names: Sequence[str]) -> Shells:
 
 @contextmanager
 def timed(context: Context, step: Step) -> Iterator[None]:
-    """Announce a step, and report afterwards how long it took."""
+    """Announce a step, and report afterwards how long it took, or that it failed."""
     context.progress(f"{step.text} ...")
     began_s = time.monotonic()
-    yield
+    try:
+        yield
+    except AgentError:
+        context.notice(
+            f"This step has failed: {step.text}. Run the same command again when the "
+            "cause is fixed: it does only what is still missing."
+        )
+        raise
     context.stage(f"{time.monotonic() - began_s:5.0f} s  {step.text}", step)
 
 

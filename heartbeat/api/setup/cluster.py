@@ -1,17 +1,19 @@
-"""Makes bare servers a cluster, or adds one to it, and proves their fencing."""
+"""Makes bare servers a cluster, adds or replaces one, and proves their fencing."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple
 
 from vmha.heartbeat.api.setup import checklist, private_copy, watchdog
 from vmha.heartbeat.api.setup.checklist import Checklist, Person, ServerOperation
+from vmha.heartbeat.api.setup.proving import Proving
+from vmha.heartbeat.api.setup.replacing import Replacing
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.clusterfile import reading
+from vmha.heartbeat.clusterfile import reading, writing
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
@@ -26,15 +28,15 @@ from vmha.heartbeat.setup import (
     fencing,
     mirror,
     notes,
+    passwords,
     remote_hosts,
+    storage,
     tiebreak,
 )
 from vmha.heartbeat.setup import plan as needs
 from vmha.heartbeat.setup.plan import Site
-from vmha.heartbeat.setup.proof import Proof, at_risk
 from vmha.heartbeat.setup.steps import Steps
 from vmha.heartbeat.setup.watchdog import against_joining
-from vmha.heartbeat.text.durations import duration
 
 
 class Options(NamedTuple):
@@ -143,18 +145,12 @@ class SetUp(ServerOperation[Built]):
         """Find what the servers lack."""
         self._nodes: Nodes = checklist.shells(context, self.names)
         debs = sorted(self.options.packages.glob("vmha*.deb"))
-        self._steps = Steps(
-            self._nodes,
-            self.names,
-            self.options.cluster,
-            debs,
-            self.newcomer,
-            self._remote,
-        )
-        site = self._steps.look()
+        site = self._look(debs)
         refusals = needs.obstacles(site, bool(debs))
         if refusals := refusals or list(remote_hosts.obstacles(site)):
             return Checklist(site).planned(refusals)
+        if site.replacements:
+            return self._plan_replacement(context, site)
         disks, refusals = mirror.planned(self.options.mirroring, site, self._steps)
         self._disks: list[needs.Step] = [*disks]
         if refusals := refusals or self._plan_watchdogs(context, site):
@@ -166,6 +162,35 @@ class SetUp(ServerOperation[Built]):
             return Checklist(site).planned(refusals)
         self._checklist: Checklist = Checklist(site, self._missing(site) + disks)
         return self._checklist.planned()
+
+    def _look(self, debs: Sequence[Path]) -> Site:
+        """Look at the servers; the first speaks for the cluster, so it must have it."""
+        rest = (self.options.cluster, debs, self.newcomer, self._remote)
+        self._steps: Steps = Steps(self._nodes, self.names, *rest)
+        site = self._steps.look()
+        if self.newcomer or site.machines[0] not in site.replacements:
+            return site
+        first = site.survivors[0].name
+        self.names = sorted(self.names, key=lambda name: name != first)
+        if mirroring := self.options.mirroring:
+            swapped = mirroring._replace(devices=mirroring.devices[::-1])
+            self.options = self.options._replace(mirroring=swapped)
+        self._steps = Steps(self._nodes, self.names, *rest)
+        return self._steps.look()
+
+    def _plan_replacement(self, context: Context, site: Site) -> Plan[Checklist]:
+        options, given = self.options, {}
+        if options.controllers is not None:
+            given = controllers.read(
+                options.controllers, site.names, context.deadline()
+            )
+        accepts_softdog = bool(options.watchdogs and options.watchdogs.softdog)
+        self._replacing = Replacing(
+            self._nodes, self._steps, given, options.mirroring, accepts_softdog
+        )
+        todo, refusals = self._replacing.planned(context, site)
+        self._checklist = Checklist(site, todo)
+        return self._checklist.planned(refusals)
 
     def _plan_watchdogs(self, context: Context, site: Site) -> list[Refusal]:
         """Use them if a flag or the cluster file asks for it; return the refusals."""
@@ -196,13 +221,15 @@ class SetUp(ServerOperation[Built]):
         return self.person.accepts_risk("Make the bridge?")
 
     def _missing(self, site: Site) -> list[needs.Step]:
-        steps = remote_hosts.among(needs.steps(site), site)
+        steps = remote_hosts.among(needs.steps(site), site) + passwords.missing(site)
         if self._watchdogs:
             steps = self._watchdogs.among(steps, site)
         return bridge.among(steps, site) if self._wants_bridge else steps
 
     def execute(self, context: Context, plan: Plan[Checklist]) -> Built:
         """Do what is missing, then prove the fencing."""
+        if plan.details.site.replacements:
+            return self._replace(context, plan.details.todo)
         site = self._build(context) if plan.details.todo else plan.details.site
         self._take_disks(context, site)
         if self._unreset:
@@ -221,6 +248,19 @@ class SetUp(ServerOperation[Built]):
         for machine in waiting:
             context.notice(f"{bridge.in_use(site, machine)}.")
         return Built(site, unproven, wait_s, [machine.name for machine in waiting])
+
+    def _replace(self, context: Context, todo: Sequence[needs.Step]) -> Built:
+        self._replacing.execute(context, todo)
+        site = self._steps.look()
+        if unproven := self._prove(context, site):
+            context.notice(f"{', '.join(site.newcomers)} stays on standby until then.")
+        else:
+            self._replacing.release(context, site)
+        return Built(site, unproven, None, [])
+
+    def _prove(self, context: Context, site: Site) -> list[str]:
+        proving = Proving(self._nodes, self._steps, self.person, self.consent)
+        return proving.run(context, site)
 
     def _take_disks(self, context: Context, site: Site) -> None:
         """Prepare the mirror, before a reboot can rename its devices."""
@@ -262,6 +302,8 @@ class SetUp(ServerOperation[Built]):
             # Somebody else may have configured something meanwhile.
             for refusal in needs.obstacles(site, has_packages=True):
                 raise CannotDo(refusal.text)
+            if site.replacements:  # the steps for a new cluster would delete this one
+                raise CannotDo("the nodes have changed meanwhile: run this again")
             step = missing[0]
             if step.kind in done:
                 raise CannotDo(f"this was done, but is still missing: {step.text}")
@@ -277,16 +319,21 @@ class SetUp(ServerOperation[Built]):
                         detection.fit(self._nodes, site)
                     site = self._steps.look()
             with checklist.timed(context, step):
-                if step.kind == needs.FENCING:
-                    self._fence(context, site)
-                elif step.kind == bridge.KIND:
-                    bridge.make(step, site, self._steps, self._nodes)
-                elif step.kind in remote_hosts.TEXTS:
-                    remote_hosts.take(step, site, self._steps)
-                else:
-                    if step.kind == needs.JOIN:
-                        remote_hosts.reach(site, self._steps)
-                    self._steps.take(step, site)
+                self._take(context, step, site)
+
+    def _take(self, context: Context, step: needs.Step, site: Site) -> None:
+        if step.kind == needs.FENCING:
+            self._fence(context, site)
+        elif step.kind == passwords.KIND:
+            passwords.copy(site, self._nodes)
+        elif step.kind == bridge.KIND:
+            bridge.make(step, site, self._steps, self._nodes)
+        elif step.kind in remote_hosts.TEXTS:
+            remote_hosts.take(step, site, self._steps)
+        else:
+            if step.kind == needs.JOIN:
+                remote_hosts.reach(site, self._steps)
+            self._steps.take(step, site)
 
     def _fence(self, context: Context, site: Site) -> None:
         """Add the missing nodes to the cluster file, and configure fence devices."""
@@ -296,70 +343,21 @@ class SetUp(ServerOperation[Built]):
         ):
             context.notice(note)
         file, text = accounts.file_of(site, self._accounts, ready, self.options.path)
+        if self._accounts.file is None and not self.options.mirroring:
+            file = replace(file, storage=storage.of_guests(site, self._steps))
+            text = writing.text_of(file)
         if self._watchdogs:
             path = self.options.path
             text = self._watchdogs.completed(site, text or reading.read_text(path))
             file = reading.parse(text, path)
         fencing.check_addresses(file, site.machines)
-        passwords = {name: controller.password for name, controller in ready.items()}
+        secrets = {name: controller.password for name, controller in ready.items()}
         devices = fencing.Fencing(self._nodes, site.member_names, file)
-        devices.log_in(passwords)
-        devices.give_passwords(passwords)
+        devices.log_in(secrets)
+        devices.give_passwords(secrets)
         devices.reach()
         servers = {node.name: (*node.addresses, node.name)[0] for node in file.nodes}
         remote_hosts.reach(site, self._steps, servers)
         if text:
             accounts.save(self.options.path, text)
         devices.apply(text or reading.read_text(self.options.path))
-
-    def _prove(self, context: Context, site: Site) -> list[str]:
-        """Switch each node off that never was; return those that are not proven."""
-        left = needs.unproven(site)
-        self._steps.warn(site, left)
-        # This machine comes last: the command ends with it.
-        for name in sorted(left, key=lambda name: name == self._nodes.own):
-            if not self._is_agreed(context, name):
-                continue
-            needed = tuple(dict.fromkeys([*site.member_names, name]))
-            proof = Proof(self._nodes, needed, self._steps.look().machines[0].cib)
-            if name in self._remote:  # members connect only once a minute
-                proof.await_return(name)
-            proven = proof.of(name, context.progress)
-            left.remove(name)
-            self._steps.warn(self._steps.look(), left)
-            back = f"back after {duration(round(proven.back_s))}"
-            context.stage(f"{name}: off after {duration(proven.off_s)}, {back}", proven)
-        if left:
-            names = ", ".join(left)
-            context.notice(f"The fencing of {names} is not proven: do not rely on it.")
-            context.notice(
-                "Run vmha setup again when a server may be off for some minutes."
-            )
-        return left
-
-    def _is_agreed(self, context: Context, name: str) -> bool:
-        """Ask whether a node may go off, and again if its guests have changed since."""
-        agreed = None
-        while (guests := at_risk(self._steps.look(), name)) != agreed:
-            if not self._may_switch_off(context, name, guests):
-                return False
-            agreed = guests
-        return True
-
-    def _may_switch_off(
-        self, context: Context, name: str, guests: Mapping[str, Sequence[str]]
-    ) -> bool:
-        """Ask a person; --yes speaks only if no guest can stop."""
-        for node, running in guests.items():
-            swapped = f"if the controller given for {name} is really that of {node}"
-            when = "when it is switched off" if node == name else swapped
-            context.notice(f"{node} runs {', '.join(running)}. They stop {when}.")
-        if guests:
-            return self.person.accepts_risk(f"Switch {name} off all the same?")
-        if name == self._nodes.own:
-            context.notice(
-                f"{name} is this machine, and this command ends with it. Afterwards "
-                "run it again: it says whether all is well."
-            )
-        question = f"Switch {name} off and on again, to prove its fencing?"
-        return self.consent.agrees(question)

@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from vmha.agents.cib import Configuration
 from vmha.agents.mirror.resource import Volume
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.guests.resize.change import HardwareRequest
 from vmha.heartbeat.guests.resize.edits import edit as kinds
@@ -53,6 +54,18 @@ class Room:
             self._pair.require_room(node, stock, self._needed[node])
         name = f"{self._pair.name}/{volume.number}/{volume.minor}"
         return Edit(" and ".join(self._pair.names), kind, name, before, str(size_bytes))
+
+
+def require_both_nodes(cib: Configuration, guest: str, state: Observed) -> None:
+    """Raise Refused while a node of the guest's mirror is offline."""
+    offline = [
+        n for n, s in state.nodes.items() if n in cib.members and not s.is_online
+    ]
+    if offline and (cib.parameters(guest) or {}).get("mirror"):
+        raise Refused(
+            f"{offline[0]} is offline, and the mirror of {guest} must be in sync for a "
+            f"resize: bring {offline[0]} back, and see vmha mirror"
+        )
 
 
 def room(

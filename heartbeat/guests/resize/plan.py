@@ -129,6 +129,7 @@ def look(
     where = place(guest, view, may_be_stopped=asked.limits is None)
     against = view.refusals("a resize", context.cluster.is_idle(deadline))
     sleepers.check_awake(connections.hosts(cib), view.state)  # each has the definition
+    mirrored.require_both_nodes(cib, guest, view.state)
     presences = ask(where, connections.hosts(cib), nodes, deadline.part(ANSWERS_S))
     running = _running(guest, where, presences)
     definitions = {n: s.definition for n, s in presences.items() if s.definition}

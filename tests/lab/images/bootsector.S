@@ -57,6 +57,15 @@ second: mov $18, %cx                    /* the BIOS's timer has 18.2 Hz */
         test $POWER_BUTTON, %ax
         jnz off
         incl COUNT
+#ifdef BLOCKS
+        mov COUNT, %eax
+        lea 2048(,%eax,8), %eax         /* 4 KiB for each count, behind the first MiB */
+        mov %eax, packet + 8
+        mov $0x4300, %ax
+        mov $block, %di
+        call transfer
+        movl $1, packet + 8
+#endif
         mov $0x4300, %ax
         mov $wrote, %di
         call transfer
@@ -131,6 +140,9 @@ put:    push %ax
 packet: .word 16, 1, COUNT, 0
         .quad 1
 drive:  .byte 0
+#ifdef BLOCKS
+block:  .asciz "block "
+#endif
 found:  .asciz "found "
 wrote:  .asciz "wrote "
 failed: .asciz "failed "

@@ -28,15 +28,24 @@ ASSEMBLE = (
 )
 
 
-def image(takes_keys: bool = False) -> bytes:
+def image(takes_keys: bool = False, keeps_blocks: bool = False) -> bytes:
     """Return the beginning of a disk: the program, and a count of 0.
 
     With ``takes_keys`` it shows what is typed, and keeps it on the disk: see ``typed``.
+    With ``keeps_blocks`` each count also gets a block of its own: see ``has_block``.
     """
+    wanted = {"-DKEYS": takes_keys, "-DBLOCKS": keeps_blocks}
+    flags = [flag for flag, is_set in wanted.items() if is_set]
     with tempfile.TemporaryDirectory() as folder:
         sector = Path(folder, "sector")
-        run([*ASSEMBLE, *["-DKEYS"] * takes_keys, "-o", str(sector), str(SOURCE)], 120)
+        run([*ASSEMBLE, *flags, "-o", str(sector), str(SOURCE)], 120)
         return sector.read_bytes() + bytes(512)
+
+
+def has_block(disk: bytes, count: int) -> bool:
+    """Return whether the block of a count has reached a disk."""
+    start = 1024**2 + 4096 * count
+    return int.from_bytes(disk[start : start + 4], "little") == count
 
 
 def typed(disk: bytes) -> str:

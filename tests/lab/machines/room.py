@@ -84,7 +84,7 @@ class Room:
 
     def connect_bmc(self, machine: Machine) -> None:
         """Give a node its BMC, at the address that the documentation has for it."""
-        address = f"{disk.NETWORK}.{10 + disk.NUMBERS[machine.name]}"
+        address = bmc_address(machine.name)
         self.shell(f"ip address add {address}/24 dev switch")
         bmc = Controller(machine.name, [address], machine.hand)
         own = machine.folder / "bmc"
@@ -100,6 +100,11 @@ class Room:
             shutil.copy(machine.folder / "console", place / f"{machine.name}.console")
             with suppress(LabError):
                 (place / f"{machine.name}.journal").write_text(machine.run(LOGS))
+
+
+def bmc_address(name: str) -> str:
+    """The address of a node's BMC."""
+    return f"{disk.NETWORK}.{10 + disk.NUMBERS[name]}"
 
 
 @contextmanager

@@ -9,6 +9,7 @@ profile would be most of each guest's start.
 
 from __future__ import annotations
 
+import os
 import shlex
 from typing import TYPE_CHECKING
 
@@ -67,7 +68,10 @@ class UserModeMachine(Machine):
             ip link set {self.name} master switch up""")
         files, command = self._room.disk, shlex.join(self._kernel())
         script = RUN.format(root=files / KERNEL, disk=files, command=command)
-        argv = [*TOGETHER, "bash", "-ec", script]
+        # On one processor of the host, the kernel and its processes switch faster.
+        processors = sorted(os.sched_getaffinity(0))
+        processor = processors[disk.NUMBERS[self.name] % len(processors)]
+        argv = ["taskset", "-c", str(processor), *TOGETHER, "bash", "-ec", script]
         (self.folder / "qemu").write_text(f"exec {shlex.join(argv)}\n")
 
     def _kernel(self) -> list[str]:

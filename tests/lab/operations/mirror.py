@@ -46,10 +46,13 @@ class Mirrored(Cluster):
         reply = self.answer(node, steps.REQUEST.read(text, "the request"))
         return SimpleNamespace(stdout=steps.REPLY.text(reply))
 
+    def run(self, node, script, deadline, text=""):
+        return self.call(node, (), deadline, text).stdout if text else "a file"
+
     def answer(self, node, request):
         step, sides = request.step, self.sides
         if step in (steps.LOOK, steps.PARTS):
-            return steps.Reply({"web1": sides[node]}, PARTS)
+            return steps.Reply({"web1": sides[node]} if sides[node] else {}, PARTS)
         self.context.effect((node, step))
         if step == steps.DISCARD:
             sides[node] = side("WFConnection", "Outdated/DUnknown")

@@ -6,7 +6,7 @@ from vmha.agents.mirror import drbd, marks, netlink, resource, state
 from vmha.agents.mirror.resource import Host, Mirror
 from vmha.heartbeat.mirror import steps
 from vmha.heartbeat.mirror.steps import Request, answered
-from vmha.heartbeat.storage import side, volumes
+from vmha.heartbeat.storage import half, side, volumes
 from vmha.heartbeat.storage.volumes import LogicalVolume
 
 HOSTS = Host("n1", "192.0.2.1"), Host("n2", "192.0.2.2")
@@ -88,3 +88,41 @@ def test_the_kept_side_of_a_split_brain_is_usable_without_its_peer(node, step, d
     marks.put("m", marks.SPLIT)
     assert not answered(Request(step, "m")).refused
     assert not side.look("m").is_split
+
+
+PARTS = tuple(LogicalVolume(k, n, "m", 10) for k in ("disk", "meta") for n in (0, 1))
+PEER_FILE = resource.text(MIRROR._replace(own=HOSTS[1], peer=HOSTS[0]), "theirs", "n2")
+ADOPT = Request(steps.ADOPT, "m", PARTS, PEER_FILE)
+
+
+@pytest.fixture
+def new_node(node, monkeypatch):
+    """Return the effects on a node that is set up for mirrors, and runs none."""
+    monkeypatch.setattr(half, "link", lambda: half.Link(*HOSTS))
+    monkeypatch.setattr(volumes, "free_bytes", lambda _: 40)
+    return node("Unconfigured", "Unconfigured")
+
+
+def test_an_adopted_half_is_blank_and_stays_down_outside_the_cluster(new_node):
+    resource.remove("m")
+    assert not answered(ADOPT).refused
+    assert new_node[:4] == [part.path for part in PARTS]
+    assert [line.split()[-1] for line in new_node[4:]] == ["create-md"] * 2
+    assert (resource.read("m"), resource.secret_of("m")) == (MIRROR, "theirs")
+
+
+def test_no_file_names_a_half_whose_metadata_may_be_old(new_node, monkeypatch):
+    def fail(*_):
+        raise OSError("no disk")
+
+    monkeypatch.setattr(drbd, "blank_metadata", fail)
+    assert answered(ADOPT).refused
+    assert resource.names() == []
+
+
+def test_a_mirror_that_is_up_or_too_large_is_not_adopted(node, new_node, monkeypatch):
+    monkeypatch.setattr(volumes, "free_bytes", lambda _: 39)
+    assert "vgextend" in answered(ADOPT).refused
+    node(GOOD, GOOD)
+    assert "has changed" in answered(ADOPT).refused
+    assert (new_node, resource.secret_of("m")) == ([], "secret")

@@ -48,6 +48,7 @@ class Servers:
         self.changes = True
         self.newcomer = ""
         self.needs_ms = 1000
+        self.is_writable = False
 
     def look(self) -> Site:
         return site(*self.now)._replace(newcomer=self.newcomer)
@@ -67,6 +68,8 @@ class Servers:
         self.given.append(stdin)
         if "vmha apply" in script:
             self.now = [member(n, proven=frozenset()) for n in (1, 2)]
+        if "test -w" in script and self.is_writable:
+            return "yes"
         if "vmha timing" in script:
             return json.dumps({"token_ms": self.needs_ms})
         if "totem token=" in script:
@@ -284,6 +287,7 @@ def test_names_that_no_cluster_can_have_are_refused(
         (1000, "", 500, []),
         (1000, GUEST, 2000, []),
         (3000, "", 1000, ["6600"]),
+        (3000, "", 3050, ["6600"]),
         (3500, "", 4000, ["7700"]),
     ],
 )
@@ -342,3 +346,21 @@ def test_an_old_cluster_file_does_not_start_a_guest_that_was_removed(
         servers.now, servers.newcomer = [*servers.now, bare(3)], "node3"
     assert "would start web" in ran(*words, "--yes")[1]
     assert servers.taken + servers.scripts == []
+
+
+@pytest.mark.parametrize(
+    ("shares", "is_writable", "written"),
+    [
+        ({"/srv/guests"}, True, ["[/srv/guests]"]),
+        ({"/srv/guests"}, False, []),
+        ({"/srv/guests", "/srv/backup"}, True, []),
+    ],
+)
+def test_a_new_file_names_the_only_shared_storage(
+    servers, shares, is_writable, written
+):
+    servers.now = [member(n, cib="", shares=frozenset(shares)) for n in (1, 2)]
+    servers.is_writable = is_writable
+    assert said("--controllers", "controllers", "--yes")[0] == 0
+    with open("vmha.yaml") as file:
+        assert re.findall(r"storage: (.*)", file.read()) == written

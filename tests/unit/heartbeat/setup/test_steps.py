@@ -97,3 +97,10 @@ def test_a_failure_names_its_machine(shells: Shells) -> None:
     todo = Step(plan.GUESTS, ("node2",), "")
     with pytest.raises(Refused, match=r"^node2: permission denied$"):
         steps(shells).take(todo, site(bare(1), bare(2)))
+
+
+def test_a_stopped_member_is_started_without_pcsd(shells: Shells) -> None:
+    shells.refused = "pcs "
+    steps(shells).take(Step(plan.START, ("node2",), ""), site(member(1), member(2)))
+    started = [n for n in NAMES if "start pacemaker" in "".join(shells.scripts[n])]
+    assert started == ["node2"]
