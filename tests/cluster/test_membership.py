@@ -11,7 +11,8 @@ from xml.etree import ElementTree
 
 import pytest
 from cluster.test_guide import GUEST, STAND_INS, bare_lab, hand_over, typed
-from cluster.test_setup import asked, prepare, tried
+from cluster.test_setup import asked, cuts, emulators, prepare, tried
+from lab.commands import run
 from lab.embedded.cluster import Cluster
 
 if TYPE_CHECKING:
@@ -75,6 +76,40 @@ def test_a_node_joins_and_another_leaves_while_the_guest_runs_on(
         assert typed(node, "vmha edit --print") == typed(desk, "cat vmha.yaml")
 
 
+@pytest.mark.long
+@pytest.mark.timeout(TEST_S)
+def test_one_of_three_nodes_is_replaced_while_the_guest_runs_on(
+    four: Lab, debs: list[Path]
+) -> None:
+    *nodes, desk = four.nodes
+    hand_over(nodes, desk, debs)
+    prepare(nodes, desk, debs)
+    for node in nodes:
+        node.path(MOUNT).write_text(STAND_INS[MOUNT])
+        node.path(MOUNT).chmod(0o755)
+    lost, rest = nodes[0], Cluster(nodes[1:])
+    fresh = lost.directory / "fresh"
+    run(["cp", "-a", str(lost.disk), str(fresh)], TEST_S)
+    asked(desk, f"{THREE} --controllers controllers")
+    rest.ignore_load()
+    typed(lost, STORAGE)
+    typed(lost, "vmha add /srv/guests/web.xml --yes --wait 120")
+    typed(lost, "systemctl stop pacemaker")
+    lost.power_off()
+    rest.wait_running(GUEST)
+    before = emulators(nodes[1:]), cuts(nodes[1:])
+    lost.disk.rename(lost.directory / "old")
+    fresh.rename(lost.disk)
+    lost.power_on()
+    lost.wait_booted(TEST_S)
+    assert asked(desk, THREE)["unproven"] == []
+    assert asked(desk, THREE)["done"] == []
+    assert (emulators(nodes[1:]), cuts(nodes[1:])) == before
+    typed(lost, f"crm_resource --wait; vmha move web {lost.name} --yes")
+    assert lost.guests() == [GUEST]
+
+
+THREE = "vmha setup node1 node2 node3"
 JOIN = "vmha setup --join node3 --controllers third"
 
 

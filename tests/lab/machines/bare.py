@@ -2,7 +2,7 @@
 
 They have the packages and nothing else: no names, no keys for each other, and host keys
 of their own. For speed, alerts and all timers but vmha-recover are masked, logins open
-no session, and libvirtd stays up.
+no session, unused units are deleted, pcsd has one worker, and libvirtd stays up.
 """
 
 from __future__ import annotations
@@ -58,6 +58,18 @@ rm -f etc/systemd/system/vmha-recover.timer
 sed -i -E '/_(systemd|motd)/d' etc/pam.d/common-session etc/pam.d/sshd
 rm -f etc/init.d/*
 echo LIBVIRTD_ARGS= >etc/default/libvirtd
+echo PCSD_WORKER_COUNT=1 >>etc/default/pcsd
+# pcs lists all units again and again, and each one costs systemd much time here.
+(
+    cd lib/systemd/system
+    rm -rf apt-* *getty* dlm* dpkg-* drbd?*@* e2scrub* fstrim* initrd* *iscsi* tgt* \
+        logrotate* lvmlock* multipath* *nfs* *rpc* portmap* runlevel* *crypt* *verity* \
+        *integrity* *hibernate* *suspend* *sleep* *quota* *fsck* *pcrphase* *rfkill* \
+        system-update* *ask-password* *import* *portable* *locale* *nspawn* *binfmt* \
+        *kexec* *utmp* *firstboot* *repart* *sysext* *pstore* sys-* rc* \
+        *.wants/*utmp* *.wants/*pcrphase* *.wants/*setup.target *.wants/sys-*
+    find ../system-generators -type f ! -name '*fstab*' ! -name '*debug*' -delete
+)
 cd ..
 umount root
 """
