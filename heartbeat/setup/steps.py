@@ -127,15 +127,13 @@ cat >"$token"
 pcs pcsd accept_token "$token"
 """
 DESTROY = "pcs cluster destroy"
-# The first attempt fails where another node knows newer tokens, and fetches them. On a
-# busy machine pcsd needs more than the usual minute for some requests.
+# The first attempt fails where another node knows newer tokens, and fetches them.
 AUTHORISE = """\
 set -eu
 umask 077
 token=$(mktemp)
 trap 'rm -f "$token"' EXIT
 cat >"$token"
-pcs() { command pcs --request-timeout=240 "$@"; }
 authorise() { pcs host auth {hosts} --token "$token"; }
 authorise || authorise
 """

@@ -99,8 +99,7 @@ def test_a_guest_survives_either_server_of_a_new_cluster_and_also_with_a_witness
     remove_witness(nodes, desk)
     figures.append(f"without it again, {survive(nodes)}")
     remove_guest(nodes, desk)
-    # What a measurement of slow servers leads to.
-    typed(nodes[0], LENGTHEN.format(last=0, ping_ms=900, token_ms=2000))
+    typed(nodes[0], LENGTHEN.format(last=0, ping_ms=900, token_ms=2000))  # as if slow
     Cluster(nodes).wait_online()
     running = typed(nodes[1], "corosync-cmapctl runtime.config.totem")
     assert "token (u32) = 2000" in running
