@@ -15,8 +15,9 @@ ROWS = (
     # The first four bring their own labs: the shared one need not run beside them.
     "apply two_nodes lab demo migration timing claims controllers faults maintenance "
     "resize history",
-    "doctor watch upgrade disasters hands storage_guard forgotten topology forecast "
-    "ledger stock restore verbs create",
+    # So does the first of this row.
+    "recovery doctor watch upgrade disasters hands storage_guard forgotten topology "
+    "forecast ledger stock restore verbs create",
     "drill failover bad_input switch capacity health backup balance containers "
     "remedies busy strain reported container_life web web_work",
 )

@@ -60,6 +60,7 @@ def _arguments() -> argparse.Namespace:
     copies.add_argument("--mib", type=int, default=2048, help="the size of the disk")
     copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     _failover_arguments(which.add_parser("failover", help="a full node is lost"))
+    which.add_parser("recovery", help="a guest crashes, hangs or lacks its disk")
     which.add_parser("forecast", help="vmha plan on large clusters")
     scale = which.add_parser("scale", help="large clusters: commands and failover")
     scale.add_argument(
@@ -108,6 +109,12 @@ def _failover(options: argparse.Namespace) -> int:
     from lab.benchmarks.failover.shown import run
 
     return run(options.only or USUAL, options.rounds, options.guests, options.json)
+
+
+def _recovery(options: argparse.Namespace) -> int:
+    from lab.benchmarks import recovery
+
+    return recovery.run(9 if options.long else 3, options.json)
 
 
 def _agents(options: argparse.Namespace) -> int:
@@ -324,6 +331,7 @@ COMMANDS = {
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
+    "recovery": _recovery,
     "scale": _scale,
     "speed": _speed,
 }

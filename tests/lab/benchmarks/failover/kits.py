@@ -61,6 +61,7 @@ def configuration(
     for guest in made.findall(GUESTS):
         guest.attrib.update({"provider": "heartbeat", "type": "VirtualDomain"})
         _remove(guest, "instance_attributes/nvpair[starts-with(@name, 'autoset_')]")
+        _remove(guest, "*/nvpair[@name='hang_policy' or @name='panic_device']")
         _add(guest, {f"autoset_utilization_{name}": "false" for name in _NOT_SET})
         for monitor in guest.iterfind(MONITOR):
             monitor.set("interval", "10s")
