@@ -50,6 +50,7 @@ TIME_FORMATS = {
 # All others print and read times with text/times.py.
 OWN_TIME_FORMAT = {
     "heartbeat/text/times.py": "the one printer and reader",
+    "heartbeat/text/x509.py": "the dates in a certificate",
     "agents/health/node/sources/rasdaemon.py": "rasdaemon's database",
     "agents/vm/presence/partner.py": "the fencer's history",
     "fence/protocol/reporter.py": "the debug file; fence may not import heartbeat",

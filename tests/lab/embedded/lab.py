@@ -36,12 +36,6 @@ if TYPE_CHECKING:
 LOCK_S = 1800.0
 RECOVER_S = 120.0
 
-KEPT_LOGS = (
-    "var/log/messages",
-    "var/log/pacemaker/pacemaker.log",
-    "var/log/corosync/corosync.log",
-)
-
 
 class Lab:
     """A named lab; see the package's docstring for how it is used.
@@ -285,11 +279,7 @@ class Lab:
     def keep_logs(self, folder: Path) -> None:
         """Copy what every node has written to where it outlives the lab."""
         for node in self.nodes:
-            for name in KEPT_LOGS:
-                source = node.disk / name
-                if source.exists():
-                    folder.mkdir(parents=True, exist_ok=True)
-                    shutil.copy(source, folder / f"{node.name}-{source.name}")
+            node.keep_logs(folder)
 
     def _is_up(self) -> bool:
         """Whether a lab of this name runs; raises LabError when it is another one."""

@@ -8,6 +8,7 @@ the power goes, so logs and consoles can be read from a dead node.
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import time
 from pathlib import Path
@@ -30,6 +31,11 @@ if TYPE_CHECKING:
 # What `timeout` answers when it had to end the program: TERM, KILL.
 TIMED_OUT = (124, 137)
 KDUMP_SEND = "/usr/libexec/fence-agents/fence_kdump_send"
+KEPT_LOGS = (
+    "var/log/messages",
+    "var/log/pacemaker/pacemaker.log",
+    "var/log/corosync/corosync.log",
+)
 DAEMONS = (
     "libvirtd",
     "corosync",
@@ -239,6 +245,14 @@ class Node:
             return (self.directory / "console").read_text()
         except OSError:
             return ""
+
+    def keep_logs(self, folder: Path) -> None:
+        """Copy what it has written to where that outlives the lab."""
+        for name in KEPT_LOGS:
+            source = self.disk / name
+            if source.exists():
+                folder.mkdir(parents=True, exist_ok=True)
+                shutil.copy(source, folder / f"{self.name}-{source.name}")
 
     def _init(self) -> Process:
         found = self.init()
