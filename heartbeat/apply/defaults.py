@@ -1,6 +1,6 @@
 """Which defaults of ``render.recovery`` the guests of a running cluster get.
 
-Called by ``proposal``, and for a single new guest. The rules:
+Called by ``proposal``. The rules:
 
 1. A default never replaces what an administrator has set with pcs or crm.
 2. A default never restarts or moves a guest. It waits for a later ``vmha apply``.
@@ -9,44 +9,22 @@ Called by ``proposal``, and for a single new guest. The rules:
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from lxml import etree
 
-from vmha.agents.cib import GUEST_AGENTS, number
 from vmha.agents.cib import Configuration as Cib
+from vmha.agents.cib import number
 from vmha.agents.cib.times import seconds
+from vmha.heartbeat.cluster import conventions
 from vmha.heartbeat.render import recovery, rendering
 from vmha.heartbeat.render.configuration import Configuration, Primitive
 from vmha.heartbeat.render.marks import is_own
 from vmha.heartbeat.render.model import ClusterFile, Guest
 from vmha.heartbeat.render.recovery import CRASHES, THRESHOLD, TRANSPORT
 
-CLIENT_CERTIFICATE = "/etc/pki/libvirt/clientcert.pem"
-"""libvirt needs it to reach another node by TLS."""
 _PENDING, _NOT_RUNNING = "-1", "7"  # an op-status, and an rc-code
-
-
-def transport(cib: Cib) -> str:
-    """Return a new guest's transport: the one that all others use, else ssh."""
-    unnamed = "tls" if os.path.exists(CLIENT_CERTIFICATE) else ""
-    used = set()
-    for name in cib.of_agents(GUEST_AGENTS):
-        given = cib.parameters(name) or {}
-        if not given.get("remoteuri"):
-            used.add(given.get(TRANSPORT) or unnamed)
-    used.discard("")
-    return used.pop() if len(used) == 1 else recovery.SSH
-
-
-def of_newcomer(cib: Cib, guest: Primitive) -> Primitive:
-    """Return a new guest without vmha's threshold, if the cluster has its own."""
-    shared = cib.pairs(cib.root.find("configuration/rsc_defaults"), "meta_attributes")
-    if THRESHOLD in shared and guest.meta.get(THRESHOLD) == CRASHES:
-        return replace(guest, meta=_without(guest.meta, THRESHOLD))
-    return guest
 
 
 def fitted(
@@ -57,7 +35,7 @@ def fitted(
     Unless it ``completes`` them, existing guests get no default that they lack.
     """
     entries = {guest.name: guest for guest in file.guests}
-    usual = transport(cib)
+    usual = conventions.transport(cib)
     obstacles = dict(disturbed(cib)) if completes else {}
     resources, waiting = [], []
     for resource in wanted.resources:
@@ -67,7 +45,8 @@ def fitted(
             continue
         entry = entries[name]
         if name not in cib.primitives:
-            resources.append(of_newcomer(cib, _routed(resource, entry, usual)))
+            routed = _routed(resource, entry, usual)
+            resources.append(conventions.with_threshold(cib, routed))
             continue
         guest = _with_own_values(cib, resource, entry)
         if (name in obstacles or not completes) and _keeps_policy(cib, entry):

@@ -63,7 +63,8 @@ def rendered(cib: Cib, file: ClusterFile, completes: bool) -> Configuration:
 
 def needed(cib: Cib, guests: Iterable[Guest]) -> dict[str, str]:
     """Return the mount points to watch for guests, each with its clone or ""."""
-    mounts, used = _mounts(cib), set()
+    mounts = _mounts(cib)
+    used: set[str] = set()
     for guest in guests:
         # A guard runs on all nodes, and the storage of a host group may not be there.
         is_exempt = guest.mirror or guest.lockstep or guest.host_group

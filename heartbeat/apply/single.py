@@ -14,9 +14,9 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.apply import defaults, guards
+from vmha.heartbeat.apply import guards
 from vmha.heartbeat.apply.existing import referrer
-from vmha.heartbeat.cluster import lockstep, ownership
+from vmha.heartbeat.cluster import conventions, lockstep, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import guest_nodes, health, mirror, recovery, rendering
@@ -35,7 +35,7 @@ def routed(cib: Configuration, guest: Guest) -> Guest:
     agreed = {
         key: min(own) for key, own in values.items() if len(own) == 1 and all(own)
     }
-    agreed |= recovery.route(guest.options, defaults.transport(cib))
+    agreed |= recovery.route(guest.options, conventions.transport(cib))
     return replace(guest, options={**agreed, **guest.options})
 
 
@@ -52,7 +52,7 @@ def added(
     needs = {key: str(sizes[key]) for key in sizes if key in offered}
     is_watched = bool(cib.of_agents(("GuestWatch",)))
     primitive = rendering.unmarked(guest, needs, is_watched, delay_s)
-    primitive = defaults.of_newcomer(cib, primitive)
+    primitive = conventions.with_threshold(cib, primitive)
     primitive = replace(primitive, meta={**primitive.meta, **(meta or {})})
     _section(after, "resources").append(writing.resource_element(primitive))
     if guest_nodes.by_guest(cib):

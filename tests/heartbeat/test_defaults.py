@@ -8,10 +8,11 @@ from lab.clusters.examples import deadline, empty
 from lxml import etree
 
 from vmha.agents.cib import Configuration
-from vmha.heartbeat.apply import defaults, guards, single
+from vmha.heartbeat.apply import guards, single
 from vmha.heartbeat.apply.difference import changes
 from vmha.heartbeat.apply.proposal import applied
 from vmha.heartbeat.backup.replica.entry import Entry
+from vmha.heartbeat.cluster import conventions
 from vmha.heartbeat.clusterfile import reading, writing
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.render import health
@@ -45,7 +46,7 @@ def mounts(tmp_path, monkeypatch):
     table = tmp_path / "mounts"
     table.write_text("/dev/vda / ext4 rw 0 0\n")
     monkeypatch.setattr(guards, "MOUNTS", str(table))
-    monkeypatch.setattr(defaults, "CLIENT_CERTIFICATE", str(tmp_path / "client.pem"))
+    monkeypatch.setattr(conventions, "CLIENT_CERTIFICATE", str(tmp_path / "client.pem"))
     return table
 
 

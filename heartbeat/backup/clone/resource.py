@@ -17,8 +17,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.cib.guest_clusters import HOLD
 from vmha.agents.cib.times import seconds
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.apply import defaults
-from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.cluster import conventions, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import guest_nodes, mirror, recovery, rendering
@@ -97,9 +96,9 @@ def _primitive(cib: Configuration, original: str, wanted: NewResource) -> Primit
     )
     if guest.agent != rendering.AGENT:
         return guest
-    route = recovery.route(parameters, defaults.transport(cib))
+    route = recovery.route(parameters, conventions.transport(cib))
     guest = replace(guest, parameters={**guest.parameters, **route})
-    return defaults.of_newcomer(cib, recovery.with_defaults(guest))
+    return conventions.with_threshold(cib, recovery.with_defaults(guest))
 
 
 def _operation(cib: Configuration, element: etree._Element) -> Operation:
