@@ -316,7 +316,8 @@ class Life:
         elif event.result != "migrated" and self._is_up_on(event.node):
             cause, failure = causes.ENDS.get(event.result, UNKNOWN), self._suspicion
             # libvirt reports the stop of a failed guest like an administrator's.
-            if failure and (cause == ADMIN or not failure.is_reported):
+            is_recent = failure and event.at_s - failure.at_s < FOLLOWS_S
+            if failure and is_recent and (cause == ADMIN or not failure.is_reported):
                 self._down(*self._fault(failure), failure)
             else:
                 self._down(event, cause)

@@ -107,6 +107,12 @@ def test_a_restart_for_a_silent_service_is_no_crash():
     assert outages(RUNS, order, failed, *RESTART) == [("service", 500, 503)]
 
 
+def test_an_old_failure_without_consequence_does_not_explain_a_shutdown():
+    failed = event(200.0, "monitor", "db1", result="timeout")
+    ended = event(9000.0, "ended", "db1", result="shutdown")
+    assert outages(RUNS, failed, ended) == [("admin", 9000, None)]
+
+
 def test_a_crash_before_the_next_monitor_is_a_second_outage():
     crash = event(500.0, "monitor", "db1", result="7", took_s=60.0)
     events = [RUNS, crash, *RESTART, crash._replace(at_s=520.0)]
