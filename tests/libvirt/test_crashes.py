@@ -47,6 +47,12 @@ class Linux:
     def order(self, *scripts: str) -> None:
         mortal.order(partial(self.host.virsh, check=False), self.guest.name, *scripts)
 
+    def announce_dump(self) -> None:
+        """Write to pvpanic's port what a kernel writes there before its crash dump."""
+        self.host.virsh(
+            "qemu-monitor-command", "--hmp", self.guest.name, "o /b 0x505 2"
+        )
+
     def monitor(self):
         return self.resource.leveled(20).call(self.host, "monitor", interval_s=60)
 
@@ -147,7 +153,8 @@ def test_a_crash_dump_may_finish_and_a_stuck_one_is_a_hang(alpha, linux) -> None
         assert linux.monitor().code == 0
         return kept(alpha, linux.guest, "dumps").exists()
 
-    linux.order(mortal.ANNOUNCE_DUMP, NO_AGENT, mortal.BUSY)
+    linux.announce_dump()
+    linux.order(NO_AGENT, mortal.BUSY)
     until(60, is_dumping, "the dump is not noticed")
     assert all(is_dumping() for _ in range(SILENCES + 2))
     assert alpha.virsh("domstate", linux.guest.name) == "running"
@@ -156,7 +163,8 @@ def test_a_crash_dump_may_finish_and_a_stuck_one_is_a_hang(alpha, linux) -> None
     linux.await_agent()
     assert pacemaker.reported(alpha) == []
 
-    linux.order(mortal.ANNOUNCE_DUMP, NO_AGENT, mortal.IDLE)
+    linux.announce_dump()
+    linux.order(NO_AGENT, mortal.IDLE)
     assert linux.await_failure() == crashes.HANG
 
 

@@ -24,8 +24,6 @@ HANG = f"rmmod pvpanic_mmio; {PANIC}"  # the dead kernel spins, and tells nobody
 BUSY = "while :; do :; done"
 STUCK_AGENT = "kill -STOP $PPID"
 IDLE = "echo > /rest"  # it stops counting
-# What a kernel does before its crash dump: bit 1 to pvpanic's port 0x505.
-ANNOUNCE_DUMP = r"printf '\2' | dd of=/dev/port bs=1 seek=1285"
 
 
 def image() -> Image:
