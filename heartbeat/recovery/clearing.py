@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from lxml import etree
+
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.notes import Notes
@@ -17,7 +19,7 @@ from vmha.heartbeat.cluster.failcounts import Failed
 from vmha.heartbeat.forecast import retries
 from vmha.heartbeat.forecast.retries import Retry, RetryForecast
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operation.view import CONFIGURED, ClusterView
+from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.recovery.backoff import LONGEST_S, Backoff
 from vmha.heartbeat.render.timeouts import DEVICE_RETRY_S
 
@@ -117,7 +119,19 @@ def _may_go_on(context: Context, view: ClusterView) -> bool:
     """Return whether the configuration is unchanged, and no migration has begun."""
     deadline = context.deadline()
     document = context.cluster.read(deadline)
-    if any(document.get(name) != view.document.get(name) for name in CONFIGURED):
+    if _settings(document) != _settings(view.document):
         return False
     cib = Configuration(document)
     return not transition.in_the_way(cib, lambda: context.cluster.is_idle(deadline))
+
+
+def _settings(document: etree._Element) -> list[object]:
+    """Return the configuration without the time that each refresh writes into it.
+
+    Source: controld_trigger_delete_refresh in Pacemaker's controller.
+    """
+    return [
+        (element.tag, dict(element.items()))
+        for element in document.iterfind("configuration//*")
+        if element.get("name") != "last-lrm-refresh"
+    ]

@@ -52,11 +52,15 @@ class Cluster:
         self.notes = Notes("recovery", str(folder))
         self.commands = []
         self.clock_s = 1000.0
-        monkeypatch.setattr(
-            clearing,
-            "pacemaker",
-            SimpleNamespace(answer=lambda argv, *_: self.commands.append(argv)),
-        )
+        monkeypatch.setattr(clearing, "pacemaker", self)
+
+    def answer(self, argv, *_):
+        """After a refresh the controller writes a property, which raises the epoch."""
+        self.commands.append(argv)
+        if "--refresh" in argv:
+            now = str(len(self.commands))
+            words = ["crm_attribute", "--name", "last-lrm-refresh", "--update", now]
+            pacemaker.answer(words, deadline(), self.context.environ)
 
     def inject(self, *results):
         argv = ["crm_simulate", "-x", str(self.path), "--save-input", str(self.path)]
