@@ -130,7 +130,7 @@ class Look:
             self.notes[guest] = note._replace(observation=kept)
 
     def _probe(self, guest: str, addresses: list[str]) -> tuple[Reply, str]:
-        """Return the reply and, if nothing was reached, the state of the gateway."""
+        """Return the reply and, if the network is suspect, the state of the gateway."""
         try:
             wanted = answers.parse(self.texts[guest])
         except ValueError:
@@ -143,7 +143,12 @@ class Look:
             reply = Reply(result, address)
         else:
             reply = probe.connect(wanted, addresses, deadline)
-        if reply.result != services.UNREACHABLE or not reply.address:
+        results = [reply.result]
+        if node == self.own and reply.result == services.ANSWERS:
+            observed = self.observed[guest]
+            peers = services.peers(self.runs[guest], observed)
+            results = [observed[peer].result for peer in peers]
+        if set(results) != {services.UNREACHABLE} or not reply.address:
             return reply, ""
         return reply, network.gateway_state(reply.address, deadline.another(STEP_S))
 

@@ -63,7 +63,7 @@ class Observation(NamedTuple):
     result: str = ""
     since_s: int = 0
     address: str = ""  # the guest's, from libvirt
-    gateway: str = ""  # with UNREACHABLE: UP or DOWN, if the member has one that way
+    gateway: str = ""  # UP or DOWN; it is asked only while the network is suspect
     reached: str = ""  # whether it ever had an answer: LOCALLY only, or REMOTELY
     moved_run: str = ""  # the run that this member has tried to end by a move
     moved_s: int = 0
@@ -229,6 +229,8 @@ def judged(service: Service, observed: Mapping[str, Observation]) -> Service:
         is_reached = True  # on a peer, a command cannot tell service from network
     if host.is_silent:
         silent[run.node] = host
+    elif not is_agreed and (host.result, host.gateway) == (ANSWERS, UP):
+        return service._replace(state=ANSWERS, since_s=host.since_s)
     elif not is_agreed:
         return service._replace(why=_why_unknown(current))
     if is_reached:

@@ -13,10 +13,11 @@ from vmha.agents.pacemaker import FROZEN_ATTRIBUTE, PAUSE_ATTRIBUTE
 from vmha.heartbeat.cluster import services
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.services import ANSWERS, Observation, Run, Service
+from vmha.heartbeat.records.event import SERVICE_RESTART
 from vmha.heartbeat.render import recovery
 from vmha.heartbeat.service.notes import Note
 
-MOVE, RESTART = "service-move", "service-restart"
+MOVE, RESTART = "service-move", SERVICE_RESTART
 CUT_OFF_S = 60.0
 """Longer than a spanning tree needs, and than a dead gateway's ARP entry lasts."""
 BOOTS_S = 300.0

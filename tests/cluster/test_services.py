@@ -115,7 +115,15 @@ def test_a_guest_leaves_a_dead_network_and_is_down_until_it_answers(pair, figure
         assert watch.breaks(GUEST) == []
         assert watch.most_copies(GUEST) == 1
 
-        look(pair)
+        outages = []
+
+        def is_in_ledger():
+            look(pair)
+            outages[:] = ask(pair, "sla", GUEST)["outages"]
+            return outages and outages[-1]["answered"]
+
+        until(60, is_in_ledger, "the ledger has no outage that ends with an answer")
+        print(outages)
         counted_s = ask(pair, "sla", GUEST)["guests"][0]["unplanned_s"] - earlier_s
         figures.append(
             f"dead network: an answer after {answering['since_s'] - cut_s:.0f}"

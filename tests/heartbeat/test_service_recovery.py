@@ -138,6 +138,16 @@ def test_a_member_that_may_be_cut_off_has_no_vote(new, members, gateways, state,
     assert (new.service.state, new.moves, new.failures) == (state, moves, [])
 
 
+@pytest.mark.parametrize("gateway", [DOWN, ""])
+def test_a_pair_sees_the_answer_while_the_old_host_is_still_cut_off(new, gateway):
+    new.members.remove("node3")
+    new.run_for(30)
+    new.arrive("node2", "migrate_from")
+    new.cut, new.gateways = {"node1"}, {"node1": gateway, "node2": UP}
+    new.run_for(LONG_S)
+    assert (new.service.state, new.moves) == (ANSWERS, [])
+
+
 def test_behind_nat_only_the_host_counts(new):
     new.cut = {"node2", "node3"}
     new.run_for(LONG_S)

@@ -176,5 +176,5 @@ def test_a_running_guest_shows_whether_its_service_answers(tab, cib):
         expect(row).to_contain_text(f"service {word}")
     tab.screenshot("services")
     tab.frame.get_by_role("link", name="db1", exact=True).click()
-    expect(tab.frame.locator("dd", has_text="tcp/5432")).to_contain_text("silent since")
+    expect(tab.frame.locator("dd", has_text="tcp/5432")).to_contain_text("silent")
     tab.screenshot("service")

@@ -86,7 +86,7 @@ function serviceOf({ services }, name) {
     answers,
     " ",
     badge(state),
-    since_s && ` since ${moment(since_s)}`,
+    since_s && note(`since ${moment(since_s)}`),
     note(why),
   ];
 }
