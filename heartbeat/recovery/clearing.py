@@ -21,6 +21,7 @@ from vmha.heartbeat.forecast.retries import Retry, RetryForecast
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.recovery.backoff import LONGEST_S, Backoff
+from vmha.heartbeat.recovery.definitions import where_readable
 from vmha.heartbeat.render.timeouts import DEVICE_RETRY_S
 
 FORECAST_S = 240.0
@@ -61,11 +62,11 @@ def _retry(
     if not _is_current(context, view):
         return
     forecast = RetryForecast(view.document, view.deadline)
-    safe = forecast.choose(due).safe
+    safe = forecast.choose(where_readable(context, view.cib, due)).safe
     waiting: Sequence[Retry] = ()
     if len(safe) < len(due) < len(down):
         # Those that can only start together stay due until the last of them is.
-        waiting = forecast.choose(down).safe
+        waiting = forecast.choose(where_readable(context, view.cib, down)).safe
     for key in {*map(str, due)} - {*map(str, safe), *map(str, waiting)}:
         backoff.postpone(key)
     if not safe or not _is_current(context, view):

@@ -9,6 +9,7 @@ from lxml import etree
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import stopped
+from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.notes import Notes
 from vmha.heartbeat.api.lifecycle import StartGuest
 from vmha.heartbeat.api.status import status
@@ -36,6 +37,7 @@ MOUNT = """\
 <clone id="nfs-clone"><primitive id="nfs" class="ocf" provider="heartbeat"
 type="Filesystem"/><meta_attributes id="m"><nvpair id="i" name="interleave"
 value="true"/></meta_attributes></clone>"""
+NO_PARAMETERS = "f2317cad3d54cec5d7d7aa7d0bf35cf8"  # Pacemaker's digest of none
 REFRESH = "crm_resource --refresh --force --resource "
 
 
@@ -53,6 +55,20 @@ class Cluster:
         self.commands = []
         self.clock_s = 1000.0
         monkeypatch.setattr(clearing, "pacemaker", self)
+        self.context.nodes = SimpleNamespace(own="n1", run=self.run)
+        for node in NODES:
+            (folder / node).mkdir()
+            for guest in ("db", "web", "app"):
+                (folder / node / f"{guest}.xml").write_text("<domain></domain>")
+
+    def run(self, node, script, _deadline):
+        """Each node has a folder of its own; without it, ssh fails."""
+        folder = self.path.parent / node
+        if not folder.exists():
+            raise Refused("ssh cannot reach it")
+        script = script.replace(" /", f" {folder}/")
+        printed = subprocess.check_output(["sh", "-c", script], text=True, timeout=60)
+        return printed.replace(str(folder), "")
 
     def answer(self, argv, *_):
         """After a refresh the controller writes a property, which raises the epoch."""
@@ -95,6 +111,7 @@ class Cluster:
         self.inject(*(f"nfs:0_start_0@{node}=0" for node in working))
         self.fail("nfs:0", [node for node in NODES if node not in working])
         self.path.write_text(self.path.read_text().replace("nfs:0", "nfs"))
+        self.set("//lrm_resource[@id='nfs']/*", **{"op-digest": NO_PARAMETERS})
         for guest in ("db", "web"):
             order = f'<rsc_order id="o-{guest}" first="nfs-clone" then="{guest}"/>'
             self.add("//constraints", order)
@@ -207,6 +224,18 @@ def test_a_retry_leaves_out_the_node_where_it_would_displace_a_guest(cluster, ta
     assert "retry-withheld" not in made.problems()
 
 
+def test_no_node_is_probed_that_cannot_read_the_definition(cluster, tmp_path):
+    made = cluster(web="n1")
+    made.fail("db", code=5)
+    (tmp_path / "n1/db.xml").write_text("<domain><na")
+    (tmp_path / "n2/db.xml").unlink()
+    (tmp_path / "n3").rename(tmp_path / "unreachable")
+    assert made.rounds() == []
+    (tmp_path / "n2/db.xml").write_text("<domain></domain>", encoding="utf-16")
+    made.clock_s += 60
+    assert made.rounds(1) == [REFRESH + "db --node n2"]
+
+
 def test_guests_that_only_start_together_are_retried_together(cluster):
     made = cluster(GUESTS + "rules: [{together: [db, web]}]\n")
     made.fail("web")
@@ -239,6 +268,7 @@ def test_a_count_stays_if_the_guest_would_move_back(cluster):
 def test_a_mount_is_shown_and_retried_only_where_it_has_failed(cluster):
     made = cluster(db="n2", web="n1")
     made.mount(working=["n1", "n2"])
+    assert made.context.view().forecast.now.actions == ()
     assert made.rounds() == [REFRESH + "nfs --node n3"]
     assert made.problems()["mount-failed"].subjects == ["nfs"]
     made.set("//nvpair[starts-with(@name, 'fail-count')]", value="0")
