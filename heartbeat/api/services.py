@@ -38,6 +38,15 @@ def look(context: Context, cib: Configuration) -> None:
     Look(context, cib).carry_out()
 
 
+def _storage_fails() -> bool:
+    """Ask this node's StorageGuards, which know it before the CIB does."""
+    try:
+        from vmha.agents.vm import storage
+    except ImportError:  # without vmha-agents there is none
+        return False
+    return bool(storage.failing(storage.guarded()))
+
+
 class Look:
     """One look; ``runs`` has the guests that run and name a service."""
 
@@ -160,8 +169,9 @@ class Look:
             state = self.context.state(self.context.deadline(STEP_S))
             silent = [g for g in silent if not remedy.is_held(self.cib, state, g)]
             operations = self._operations()
-        if operations - {"move"}:  # it may have rebooted or changed the guest
-            silent = []
+            # Any other operation may reboot the guest.
+            if operations - {"move"} or _storage_fails():
+                silent = []
         for guest, note in self.notes.items():
             waiting_s = (note.waiting_s or note.looked_s) if guest in silent else 0.0
             self.notes[guest] = note._replace(waiting_s=waiting_s)

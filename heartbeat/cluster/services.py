@@ -40,7 +40,9 @@ _WHY_UNKNOWN = {
 NOT_OBSERVED = "vmha-recover.timer has no result since the guest started or moved"
 LOCALLY, REMOTELY = "locally", "remotely"
 UP, DOWN = "up", "down"
+LAST_FAILURE = "_last_failure_0"
 PROMOTED = "8"  # OCF_RUNNING_PROMOTED
+DEGRADED = {"190": "0", "191": PROMOTED}  # stored like failures, and count as these
 
 
 class Run(NamedTuple):
@@ -175,13 +177,13 @@ def _run(node: str, history: Element, is_lockstep: bool) -> Run | None:
     actions = [
         action
         for action in history
-        if action.get("interval", "0") == "0"
-        or action.get("id", "").endswith("_last_failure_0")
+        if action.get("interval", "0") == "0" or _is_failure(action)
     ]
     if not actions or any(action.get("op-status") == PENDING for action in actions):
         return None
     newest = max(actions, key=lambda action: number(action.get("call-id", "")))
-    outcome = (newest.get("operation"), newest.get("rc-code"))
+    code = newest.get("rc-code", "")
+    outcome = (newest.get("operation"), DEGRADED.get(code, code))
     if is_lockstep:
         running = [("promote", "0"), ("monitor", PROMOTED)]
     else:
@@ -191,6 +193,11 @@ def _run(node: str, history: Element, is_lockstep: bool) -> Run | None:
     since_s = number(newest.get("last-rc-change", ""))
     ident = digest(f"{node} {newest.get('call-id')} {since_s}")
     return Run(node, ident, since_s, outcome[0] in ("start", "promote"))
+
+
+def _is_failure(action: Element) -> bool:
+    is_kept = action.get("id", "").endswith(LAST_FAILURE)
+    return is_kept and action.get("rc-code") not in DEGRADED
 
 
 def peers(run: Run, observed: Mapping[str, Observation]) -> list[str]:

@@ -48,6 +48,20 @@ def is_held(cib: Configuration, state: Observed, guest: str) -> bool:
         or cib.is_lockstep(guest)
         or bool(attributes.get(PAUSE_ATTRIBUTE + guest))
         or bool(attributes.get(FROZEN_ATTRIBUTE + guest))
+        or _has_storage_fault(cib, resource.nodes[0])
+    )
+
+
+def _has_storage_fault(cib: Configuration, node: str) -> bool:
+    """A guest cannot be stopped while its storage hangs: its node would be fenced."""
+    guards = ".//lrm_resource[@type='StorageGuard']/lrm_rsc_op"
+    return any(
+        action.get("rc-code") != "0"
+        for state in cib.root.iterfind("status/node_state")
+        if state.get("uname") == node
+        for action in state.iterfind(guards)
+        if action.get("interval", "0") != "0"
+        and not action.get("id", "").endswith(services.LAST_FAILURE)
     )
 
 

@@ -7,6 +7,7 @@ from lab.clusters.served import GUEST, Served, set_attribute
 from lxml import etree
 
 from vmha.agents.cib import Configuration
+from vmha.agents.vm import storage
 from vmha.heartbeat.cluster import services
 from vmha.heartbeat.cluster.services import ANSWERS, DOWN, SILENT, UNKNOWN, UP
 from vmha.heartbeat.drill.course import STARTED, Course, Stage
@@ -56,9 +57,9 @@ def test_a_silence_is_published_once_pacemaker_is_idle_with_its_first_miss(serve
     assert len(served.effects) == 3
 
 
-def fail_monitor(cluster):
+def fail_monitor(cluster, code="7"):
     start = cluster.cib.find(".//lrm_rsc_op[@operation_key='web1_start_0']")
-    failure = {"id": "web1_last_failure_0", "call-id": "999", "rc-code": "7"}
+    failure = {"id": "web1_last_failure_0", "call-id": "999", "rc-code": code}
     start.addnext(
         etree.Element("lrm_rsc_op", failure, operation="monitor", interval="10000")
     )
@@ -78,6 +79,31 @@ def fail_monitor(cluster):
 def test_an_outdated_answer_does_not_count(served, change):
     change(served)
     assert served.service.state == UNKNOWN
+
+
+def test_a_degraded_monitor_ends_no_run(served):
+    fail_monitor(served, "190")
+    assert served.service.state == ANSWERS
+
+
+@pytest.mark.parametrize("source", ["cib", "prober"])
+def test_the_wait_for_a_restart_begins_when_storage_works(served, monkeypatch, source):
+    resources = served.cib.find(".//node_state[@uname='node1']//lrm_resources")
+    guard = etree.SubElement(resources, "lrm_resource", id="nfs", type="StorageGuard")
+    for ident in ("nfs_last_failure_0", "nfs_monitor_10000"):
+        monitor = etree.SubElement(guard, "lrm_rsc_op", id=ident, interval="10000")
+        monitor.set("rc-code", "190" if source == "cib" else "0")
+    hanging = [storage.Guarded("nfs", "/srv", storage.Condition.HANGS)]
+    if source == "prober":
+        monkeypatch.setattr(storage, "guarded", lambda: hanging)
+    served.server.close()
+    served.run_for(LONG_S)
+    monitor.set("rc-code", "0")
+    hanging.clear()
+    served.run_for(270)
+    assert served.failures == []
+    served.run_for(90)
+    assert served.failures == [(GUEST, "node1")]
 
 
 def test_the_last_answer_of_a_stopped_timer_hides_no_failure(served):
