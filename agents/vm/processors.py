@@ -25,10 +25,10 @@ class Processors(enum.Enum):
 
 
 class _Mode(enum.Enum):
-    PROGRAM = enum.auto()
-    KERNEL = enum.auto()
-    WAITING = enum.auto()
-    STOPPED = enum.auto()
+    PROGRAM = "executes in user mode"
+    KERNEL = "executes in kernel mode"
+    WAITING = "halted, with interrupts on"
+    STOPPED = "halted, with interrupts off"
 
 
 def activity(samples: Sequence[str]) -> Processors:
