@@ -11,8 +11,10 @@ import enum
 import re
 from collections.abc import Sequence
 
-_VCPU = r"[ER]FL=([0-9a-f]+) .* CPL=(\d) .* HLT=(\d)"
+_VCPU = r"[ER]IP=([0-9a-f]+) [ER]FL=([0-9a-f]+) .* CPL=(\d) .* HLT=(\d)"
 _INTERRUPTS_ON = 0x200  # in the flags register
+# A vCPU that the guest has never started stays here, and KVM does not show it halted.
+_RESET_ADDRESS = 0xFFF0
 
 
 class Processors(enum.Enum):
@@ -44,7 +46,9 @@ def activity(samples: Sequence[str]) -> Processors:
     return Processors.IDLE
 
 
-def _mode(flags: str, privilege: str, halted: str) -> _Mode:
+def _mode(address: str, flags: str, privilege: str, halted: str) -> _Mode:
+    if int(address, 16) == _RESET_ADDRESS:
+        return _Mode.STOPPED
     if privilege != "0":
         return _Mode.PROGRAM
     if halted == "0":

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 LIBVIRT_ANSWERS_S = 2.5
 # A migration starts an emulator on the target, and does not take longer than this.
 LONGEST_MIGRATION_S = 3600.0
+# A restore drill has a folder here, named by its guest's new UUID, while that exists.
+TRIALS = "/var/lib/vmha/trials"
 
 
 class Observation:
@@ -168,8 +170,9 @@ class Observer:
         """Return the running guests that belong to no other resource.
 
         As names or UUIDs; None if libvirt or the process table does not answer. Used if
-        the resource's guest cannot be identified.
+        the resource's guest cannot be identified. The guest of a drill is no resource's.
         """
+        trials = _trials()  # read twice, because a drill may end or begin meanwhile
         # Without a usable URI the guest may also belong to a user's session.
         emulators = self._table.emulators(uri == "" or uris.is_session(uri))
         active = self._active(uri, deadline)
@@ -179,6 +182,7 @@ class Observer:
         if active is None and not (is_local and uris.driver(uri) in ("", QEMU, LXC)):
             return None
         running = (active or set()) | {e.label for e in emulators or ()}
+        running -= trials | _trials()
         records = claims.records() if running else []
         accounted = {r.uuid for r in records} | {r.name for r in records}
         return sorted(running - accounted)
@@ -233,6 +237,14 @@ class Observer:
         return Observation(
             identity, sight, process, emulator, self._connection, silence
         )
+
+
+def _trials() -> set[str]:
+    """Return the UUIDs of the guests that drills have made on this node."""
+    try:
+        return set(os.listdir(TRIALS))
+    except OSError:
+        return set()
 
 
 def _accounts(record: Record, sight: Sight) -> bool:

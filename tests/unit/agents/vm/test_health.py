@@ -314,6 +314,8 @@ STOPPED = "RIP=ffffffff8103d4b3 RFL=00000092 [--S-A--] CPL=0 II=0 A20=1 SMM=0 HL
 WAITING = STOPPED.replace("00000092", "00000292")
 KERNEL = WAITING.replace("HLT=1", "HLT=0")
 PROGRAM = KERNEL.replace("CPL=0", "CPL=3")
+# Recorded from QEMU 7.2 with KVM.
+UNSTARTED = "EIP=0000fff0 EFL=00000002 [-------] CPL=0 II=0 A20=1 SMM=0 HLT=0\r\n"
 
 
 @pytest.mark.parametrize(
@@ -326,6 +328,8 @@ PROGRAM = KERNEL.replace("CPL=0", "CPL=3")
         ([KERNEL + WAITING, WAITING + KERNEL], Processors.IDLE),
         ([KERNEL + KERNEL, KERNEL + PROGRAM], Processors.WORKING),
         ([KERNEL, "unknown command"], Processors.UNREADABLE),
+        ([WAITING + UNSTARTED] * 2, Processors.IDLE),
+        ([KERNEL + UNSTARTED] * 2, Processors.STUCK),
         ([], Processors.UNREADABLE),
     ],
 )

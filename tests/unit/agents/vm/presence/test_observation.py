@@ -15,12 +15,14 @@ from vmha.agents.hypervisor.state import State
 from vmha.agents.hypervisor.uri import LXC, QEMU
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
+from vmha.agents.vm.presence import observation
 from vmha.agents.vm.presence.claims import Claims
 from vmha.agents.vm.presence.emulator import Emulator
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observer
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.agents.vm.presence.states import Presence, Process
+from vmha.heartbeat.backup.drill import boot
 
 UUID = "11111111-2222-3333-4444-555555555555"
 OTHER = "99999999-2222-3333-4444-555555555555"
@@ -280,6 +282,19 @@ def test_the_record_of_a_deleted_resource_accounts_for_nothing(tmp_path: Path) -
     observer = FakeObserver(None, Table(qemu()))
     assert observer.unclaimed(URI, claims(store, "vm2"), Deadline(5)) == []
     assert observer.unclaimed(URI, claims(store), Deadline(5)) == [UUID]
+
+
+def test_the_guest_of_a_drill_is_no_resources_guest(
+    tmp_path: Path, monkeypatch
+) -> None:
+    assert Path(observation.TRIALS) == boot.FOLDER
+    monkeypatch.setattr(observation, "TRIALS", str(tmp_path))
+    ours = claims(RecordStore(str(tmp_path / "records")))
+    observer = FakeObserver(None, Table(qemu()))
+    (tmp_path / OTHER).mkdir()
+    assert observer.unclaimed(URI, ours, Deadline(5)) == [UUID]
+    (tmp_path / UUID).mkdir()
+    assert observer.unclaimed(URI, ours, Deadline(5)) == []
 
 
 def test_a_container_is_accounted_for_by_its_name(tmp_path: Path) -> None:
