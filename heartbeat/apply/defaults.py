@@ -153,7 +153,7 @@ def disturbed(cib: Cib) -> Iterator[tuple[str, str]]:
                 failures[name] = failures.get(name, 0) + number(value)
         for name, count in failures.items():
             if count >= int(CRASHES):
-                way = f"apply again after crm_resource --refresh --resource {name}"
+                way = "apply again an hour after the last one"
                 yield name, f"its failures would ban it from {node}; {way}"
 
 

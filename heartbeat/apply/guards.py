@@ -2,24 +2,29 @@
 
 Called by ``proposal``, and for a single new guest. A guest's storage is the file system
 of its definition, and those that it starts after. It counts only if its type shows that
-the nodes share it. This reads the node's table of mounts, and touches no storage.
+the nodes share it, and if the guest writes a disk there. A guard takes a read-only
+share, such as a library of ISOs, for failed storage, and its guests would not start.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration as Cib
-from vmha.agents.domainxml.firmware import TPM_FOLDER
+from vmha.agents.domainxml import devices, document
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import AgentError
+from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.shares import unescaped
 from vmha.heartbeat.render import health, recovery, rendering
 from vmha.heartbeat.render.configuration import Configuration
 from vmha.heartbeat.render.model import ClusterFile, Guest
 
 MOUNTS = "/proc/self/mounts"
+READS_S = 15.0
 SHARED = (
     *("nfs", "nfs4", "cifs", "smb3", "gfs2", "ocfs2"),
     *("ceph", "fuse.ceph-fuse", "glusterfs", "fuse.glusterfs"),
@@ -38,11 +43,8 @@ def rendered(cib: Cib, file: ClusterFile, completes: bool) -> Configuration:
 
     Unless it ``completes`` the existing guests, only a new one gets a new guard.
     """
-    guarded = health.guarded(cib)
-    clones = needed(cib, file.guests)
-    newcomers = [guest for guest in file.guests if guest.name not in cib.primitives]
-    allowed = {*clones} if completes else {*needed(cib, newcomers), *guarded}
-    implied = (clones.keys() & allowed) - {*file.storage} - health.of_others(cib)
+    clones = needed(cib, file.guests, completes)
+    implied = clones.keys() - {*file.storage} - health.of_others(cib)
     wanted = rendering.configuration(replace(file, storage=(*file.storage, *implied)))
     resources, constraints = [], {*wanted.constraints}
     for resource in wanted.resources:
@@ -61,21 +63,45 @@ def rendered(cib: Cib, file: ClusterFile, completes: bool) -> Configuration:
     )
 
 
-def needed(cib: Cib, guests: Iterable[Guest]) -> dict[str, str]:
+def needed(
+    cib: Cib, guests: Iterable[Guest], completes: bool = False
+) -> dict[str, str]:
     """Return the mount points to watch for guests, each with its clone or ""."""
     mounts = _mounts(cib)
+    shared = {path for path in mounts if mounts[path].is_shared} - {"/"}
+    kept = health.implied(cib)
+    deadline = Deadline(READS_S)
     used: set[str] = set()
     for guest in guests:
         # A guard runs on all nodes, and the storage of a host group may not be there.
         is_exempt = guest.mirror or guest.lockstep or guest.host_group
         if is_exempt or guest.recovery == recovery.MANUAL:
             continue
-        used.update(path for path in mounts if mounts[path].clone in guest.after)
-        above = [path for path in mounts if (guest.config or "").startswith(f"{path}/")]
-        if above:
-            used.add(max(above, key=len))
-    used.discard(TPM_FOLDER)
-    return {path: mounts[path].clone for path in sorted(used) if mounts[path].is_shared}
+        candidates = {path for path in shared if mounts[path].clone in guest.after}
+        candidates |= _around([guest.config or ""], mounts) & shared
+        used |= candidates & kept
+        if candidates - used and (completes or guest.name not in cib.primitives):
+            used |= candidates & _around(_written(cib, guest, deadline), mounts)
+    return {path: mounts[path].clone for path in sorted(used)}
+
+
+def _written(cib: Cib, guest: Guest, deadline: Deadline) -> list[str]:
+    """Return the files that show where a guest writes, as far as that is known."""
+    if not guest.config or deadline.expired():
+        return []
+    try:
+        xml = document.parse(read_text(guest.config, deadline), guest.config)
+    except AgentError:  # vmha create plans before it writes disks and definition there
+        return [] if guest.name in cib.primitives else [guest.config]
+    return [disk.path for disk in devices.disks(xml) if disk.is_written]
+
+
+def _around(files: Iterable[str], mounts: Collection[str]) -> set[str]:
+    """Return the innermost mount point of each file."""
+    return {
+        max((p for p in mounts if file.startswith(f"{p}/")), key=len, default="/")
+        for file in files
+    }
 
 
 def _mounts(cib: Cib) -> dict[str, Mount]:
@@ -88,6 +114,8 @@ def _mounts(cib: Cib) -> dict[str, Mount]:
         folder = os.path.normpath(given.get("directory", ""))
         is_everywhere = bool(clones) and located.isdisjoint((name, *clones))
         is_shared = is_everywhere and given.get("fstype") in SHARED
+        if "ro" in given.get("options", "").split(","):
+            is_shared = False
         mounts[folder] = Mount(is_shared or folder in health.implied(cib), *clones[:1])
     return mounts
 

@@ -33,6 +33,8 @@ MOUNT = """<clone id="fs-clone">
 <primitive id="fs" class="ocf" provider="heartbeat" type="Filesystem">
 <instance_attributes id="i"><nvpair id="d" name="directory" value="/srv/guests/"/>
 <nvpair id="t" name="fstype" value="{}"/></instance_attributes></primitive></clone>"""
+DEFINITION = """<domain><name>web</name><devices><disk type="file" device="{}">
+<source file="/srv/guests/image"/></disk></devices></domain>"""
 STATE = """<node_state id="1" uname="n1"><transient_attributes id="1">
 <instance_attributes id="s"><nvpair id="f" name="fail-count-web#monitor_60000"
 value="{}"/></instance_attributes></transient_attributes><lrm id="1"><lrm_resources>
@@ -186,7 +188,17 @@ def test_a_mount_of_the_cluster_is_guarded_if_it_is_shared(kind, guarded):
     assert watched(apply(apply(live), "recovery: manual")) == []
 
 
-def test_a_guard_comes_with_an_apply_and_outlasts_a_lost_mount(mounts):
+@pytest.mark.parametrize(("device", "count"), [("disk", 1), ("cdrom", 0)])
+def test_a_share_that_guests_only_read_gets_no_guard(tmp_path, device, count):
+    live, xml = older(), tmp_path / "db.xml"
+    live.find("configuration/resources").append(etree.fromstring(MOUNT.format("nfs")))
+    xml.write_text(DEFINITION.format(device))
+    db = f"  db: {{config: {xml}, cpu: 1, memory_mib: 128, after: [fs-clone]}}\n"
+    assert len(watched(apply(live, more=db))) == count
+
+
+def test_a_guard_comes_with_an_apply_and_outlasts_a_lost_mount(mounts, monkeypatch):
+    monkeypatch.setattr(guards, "read_text", lambda *_: DEFINITION.format("disk"))
     live = older()
     mounts.write_text("nas:/guests /srv nfs4 rw 0 0\n")
     assert watched(apply(live, completes=False)) == []
