@@ -93,7 +93,7 @@ def test_a_hung_guest_is_restarted_and_a_busy_one_is_left_alone(stage):
     stage.apply()
     busy_s = stage.order("busy", mortal.BUSY)
     never(70, lambda: stage.successor("busy", busy_s), "the busy guest was restarted")
-    stage.awaited("linux", stage.order("linux", mortal.HALT))
+    stage.awaited("linux", stage.order("linux", mortal.HANG))
     stage.settled("linux")
     assert stage.successor("busy", busy_s) is None
     assert "hung" in stage.vmha("history", "linux").stdout

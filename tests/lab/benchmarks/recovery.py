@@ -118,7 +118,7 @@ class Trials:
     def _slow_faults(self):
         """These run at the same time and once: each may take all our patience."""
         stage = self.stage
-        begun = [(HANG, kit, "b", stage.order(f"{kit}-b", mortal.HALT)) for kit in KITS]
+        begun = [(HANG, kit, "b", stage.order(f"{kit}-b", mortal.HANG)) for kit in KITS]
         begun.append((PANIC, PEER, "a", stage.order(f"{PEER}-a", mortal.PANIC)))
         ours, peers = (stage.export / f"{kit}-disk.raw" for kit in KITS)
         with away(ours), away(peers):
