@@ -2,7 +2,8 @@
 
 They have the packages and nothing else: no names, no keys for each other, and host keys
 of their own. For speed, alerts and all timers but vmha-recover are masked, logins open
-no session, unused units are deleted, pcsd has one worker, and libvirtd stays up.
+no session, unused units are deleted, libvirtd stays up, and pcs is patient and spares
+systemd some work.
 """
 
 from __future__ import annotations
@@ -70,6 +71,20 @@ echo PCSD_WORKER_COUNT=1 >>etc/default/pcsd
         *.wants/*utmp* *.wants/*pcrphase* *.wants/*setup.target *.wants/sys-*
     find ../system-generators -type f ! -name '*fstab*' ! -name '*debug*' -delete
 )
+# pcs cluster setup gives each request a minute, and has no option for more.
+cat >>usr/lib/python3/dist-packages/pcs/settings.py <<'END'
+default_request_timeout = 600
+systemctl_binary = "/usr/local/sbin/quick-systemctl"
+END
+cat >usr/local/sbin/quick-systemctl <<'END'
+#!/bin/sh
+case $1 in
+list-unit-files) set -- "$@" 'booth*' 'corosync*' 'pacemaker*' 'pcsd*' 'sbd*' ;;
+disable) set -- --no-reload "$@" ;;
+esac
+exec /bin/systemctl "$@"
+END
+chmod +x usr/local/sbin/quick-systemctl
 cd ..
 umount root
 """
