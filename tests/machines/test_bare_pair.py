@@ -4,8 +4,6 @@ The tests are one story. The guest writes each count into a block of its own, an
 on its console when that is confirmed. The host keeps what it has said.
 """
 
-import base64
-import gzip
 import json
 import re
 
@@ -15,6 +13,7 @@ from lab.machines import bare
 from lab.machines.bare import at_desk
 from lab.machines.machine import COMMAND_S, Machine
 from lab.machines.room import on_each
+from lab.machines.usermode import OUTSIDE
 from lab.waiting import until
 
 pytestmark = pytest.mark.long
@@ -32,7 +31,7 @@ SMALL = "--disk 32M --cpu 1 --memory 128 --network none --yes --timeout 600"
 # The host's load must not look like a sick node.
 NO_HEALTH = """
     { vmha edit --print; echo 'policy: {health: false}'; } | vmha apply - --yes"""
-DISK = "dd if=/dev/vmha/disk0-db1 iflag=direct bs=1M status=none | gzip -1 | base64"
+DISK = f"dd if=/dev/vmha/disk0-db1 of={OUTSIDE}/disk iflag=direct bs=1M conv=fsync"
 LIFE = "cat /proc/sys/kernel/random/boot_id; pidof corosync; virsh domid db1"
 
 
@@ -55,8 +54,9 @@ def assert_protected_and_complete(nodes):
     primary.until("grep -q 'Connected.*UpToDate/UpToDate' /proc/drbd && vmha mirror")
     counts = confirmed(*nodes)
     assert len(counts) == len(set(counts)), "the guest has gone back, or ran twice"
-    for text in on_each(nodes, lambda node: node.run(DISK)):
-        disk = gzip.decompress(base64.b64decode(text))
+    for node in nodes:
+        node.run(DISK)
+        disk = (node.outside / "disk").read_bytes()
         assert [n for n in counts if not bootsector.has_block(disk, n)] == []
 
 
