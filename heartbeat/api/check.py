@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.apply import defaults
 from vmha.heartbeat.cluster.saved import Unusable
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.guesses import listed
@@ -32,6 +34,8 @@ def check(context: Context, request: Request) -> tuple[Report, Evidence]:
     except Unusable as problem:
         raise CannotDo(str(problem)) from problem
     context.progress("running the checks")
+    disturbed = dict(defaults.disturbed(evidence.cib.configuration))
+    evidence = replace(evidence, disturbed=disturbed)
     return examine(evidence, checks()), evidence
 
 

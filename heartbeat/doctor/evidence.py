@@ -130,6 +130,7 @@ class Evidence:
     without nodes and resources stands for one that is not known (``has_cib``). ``plan``
     is the forecast for the failures that are to be survived, None with the reason where
     there is none. ``undelivered`` says why alerts may not arrive; None if not asked.
+    ``disturbed`` has the guests that a new setting would restart or move, and why.
     """
 
     file: ClusterFile | None = None
@@ -143,6 +144,7 @@ class Evidence:
     undelivered: tuple[str, ...] | None = None
     own_file: OwnFile = field(default_factory=OwnFile)
     mirrors: tuple[GuestMirror, ...] = ()  # of the running cluster
+    disturbed: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def wanted(self) -> int:

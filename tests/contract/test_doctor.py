@@ -122,6 +122,18 @@ def test_a_fault_on_one_node_is_found_from_its_facts(
     assert done.returncode == 2
 
 
+def test_a_setting_that_would_restart_a_guest_is_not_advised(
+    vmha: Vmha, patient: Patient, tmp_path: Path
+) -> None:
+    patient.drop(".//nvpair[@name='hang_policy']")
+    # Without this digest Pacemaker cannot reload the agent.
+    for action in patient.cib.iterfind(".//lrm_resource[@id='web1']/lrm_rsc_op"):
+        action.set("op-restart-digest", "0" * 32)
+    done = vmha("check", *saved(patient, tmp_path), "--json")
+    waits = {f["subject"]: "wait" in f["text"] for f in answer(done)["findings"]}
+    assert waits == {"guest web1": False, "guest web2": True, "guest db1": True}
+
+
 def test_a_node_without_facts_is_named_as_not_known(
     vmha: Vmha, patient: Patient, tmp_path: Path
 ) -> None:

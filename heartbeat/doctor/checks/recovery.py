@@ -35,6 +35,9 @@ TIMERS = {
     "vmha-ledger": "it records no outage, and announces no storage that fills",
 }
 
+Lack = tuple[str, str]
+"""What a guest lacks, and the command that adds it, "" if there is none."""
+
 
 @check(
     "guest-defaults",
@@ -43,8 +46,9 @@ TIMERS = {
     "A new guest migrates over ssh, is restarted after a panic or a hang, and leaves a "
     "node on which it keeps crashing. An upgrade adds nothing of that to older guests.",
     "Run the command for each guest, once all nodes are upgraded. A panic device "
-    "appears at the guest's next start. No guest is restarted, except that "
-    "migration-threshold moves one which has already failed three times.",
+    "appears at the guest's next start. The commands restart no guest, unless vmha "
+    "check says so on the running cluster. That is the case after a refresh or vmha "
+    "switch, until the guest has moved (vmha move GUEST) or started again.",
     (CIB,),
     names_all=True,
 )
@@ -69,7 +73,13 @@ def guest_defaults(evidence: Evidence) -> Iterator[Finding]:
         ]
         if not with_tls.issuperset(cib.nodes):
             lacks += _transport(cib, guest)
-        for text in lacks:
+        obstacle = evidence.disturbed.get(guest.id)
+        for lack, command in lacks:
+            text = lack
+            if command and obstacle:
+                text += f". New settings have to wait: {obstacle}. Only then: {command}"
+            elif command:
+                text += f". Run: {command}"
             yield Finding(f"guest {guest.id}", text)
 
 
@@ -97,7 +107,7 @@ def _command(cib: Cib, guest: Resource, by_hand: list[str]) -> str:
     return APPLY if _is_in_file(cib, guest) else "; ".join(by_hand)
 
 
-def _transport(cib: Cib, guest: Resource) -> Iterator[str]:
+def _transport(cib: Cib, guest: Resource) -> Iterator[Lack]:
     is_live = is_true(cib.configuration.meta(guest.id).get("allow-migrate"))
     if not is_live or not recovery.route(guest.parameters):
         return
@@ -106,11 +116,12 @@ def _transport(cib: Cib, guest: Resource) -> Iterator[str]:
         command = "vmha edit, and add migration_transport: ssh to its options"
     yield (
         "it has no migration_transport, so a move restarts it unless libvirt has TLS "
-        f"certificates. Run: {command}"
+        "certificates",
+        command,
     )
 
 
-def _panic(cib: Cib, guest: Resource, definition: Reading) -> Iterator[str]:
+def _panic(cib: Cib, guest: Resource, definition: Reading) -> Iterator[Lack]:
     defaults = _defaults(cib, guest)
     given = guest.parameters.get(PANIC_DEVICE)
     if not defaults or definition.flag("has_panic") or given == "defined":
@@ -118,16 +129,17 @@ def _panic(cib: Cib, guest: Resource, definition: Reading) -> Iterator[str]:
     if obstacle := definition.text("panic_obstacle"):
         yield (
             f"it has no panic device, and vmha adds none, because {obstacle}. A panic "
-            "can only be noticed as a hang"
+            "can only be noticed as a hang",
+            "",
         )
     elif not given:
         lacking = sorted(defaults.keys() - guest.parameters.keys() - {HANG_POLICY})
         command = _command(cib, guest, [_setting(n, defaults[n]) for n in lacking])
         doubt = "" if definition.raw else ", unless its definition has one"
-        yield f"it has no panic device{doubt}. Run: {command}"
+        yield f"it has no panic device{doubt}", command
 
 
-def _hang(cib: Cib, guest: Resource) -> Iterator[str]:
+def _hang(cib: Cib, guest: Resource) -> Iterator[Lack]:
     wanted = _defaults(cib, guest).get(HANG_POLICY)
     if not wanted or guest.parameters.get(HANG_POLICY, wanted) != wanted:
         return
@@ -139,7 +151,7 @@ def _hang(cib: Cib, guest: Resource) -> Iterator[str]:
     if not any(source is not None and source.findall(level) for source in sources):
         commands += _deeper_monitor(guest)
     if commands:
-        yield f"it is not restarted if it hangs. Run: {_command(cib, guest, commands)}"
+        yield "it is not restarted if it hangs", _command(cib, guest, commands)
 
 
 def _deeper_monitor(guest: Resource) -> list[str]:
@@ -157,13 +169,13 @@ def _deeper_monitor(guest: Resource) -> list[str]:
     return [*removals, f"pcs resource op add GUEST monitor {words}"]
 
 
-def _threshold(cib: Cib, guest: Resource) -> Iterator[str]:
+def _threshold(cib: Cib, guest: Resource) -> Iterator[Lack]:
     if recovery.THRESHOLD in cib.configuration.meta(guest.id):
         return
     if not failcounts.is_manual(cib.configuration, guest.id):
         setting = f"{_setting(recovery.THRESHOLD, recovery.CRASHES)} --meta"
         command = _command(cib, guest, [setting])
-        yield f"it stays on a node on which it keeps crashing. Run: {command}"
+        yield "it stays on a node on which it keeps crashing", command
 
 
 @check(
