@@ -29,7 +29,8 @@ FORESEEN_S = 90 * DAY_S
 REMEDIES = {
     STORAGE: "Enlarge the storage, or delete what is not needed, such as old snapshots "
     "and backups.",
-    CERTIFICATES: "Renew the certificate. If the ca_file of a fence device has a copy, "
+    CERTIFICATES: "Renew the certificate, or remove an unused one from the CA file. "
+    "If the ca_file of a fence device has a copy, "
     "add the new one to that file on all nodes first.",
     DEVICES: "Install the same device at the same address, or keep the guest off that "
     "node: pcs constraint location GUEST avoids NODE.",
@@ -115,7 +116,7 @@ def _expiring(certificate: Certificate, left_s: float, node: str) -> Concern:
     subject = f"certificate of {certificate.name}"
     if not certificate.is_shared:
         subject = f"certificate {certificate.name} on {node}"
-    which = "its issuer" if certificate.is_by_issuer else "it"
+    which = "one of its CA certificates" if certificate.is_by_issuer else "it"
     severity, when = Severity.WARNING, f"expires in {duration(left_s)}"
     if left_s <= 0:
         severity, when = Severity.ERROR, f"expired {duration(-left_s)} ago"

@@ -120,6 +120,18 @@ def test_a_thin_pool_has_data_and_metadata():
     assert unknown == ["thin pool vg/dead has the state Fail"]
 
 
+def test_a_read_only_pool_is_not_fine_however_empty():
+    status = "vg-pool-tpool: 0 12800 thin-pool 0 10/100 10/100 - ro discard_passdown"
+    spaces, unknown = space.read_pools(status)
+    assert (len(spaces), len(unknown)) == (2, 1)
+
+
+def test_only_the_newest_certificate_of_an_issuer_limits_a_chain():
+    rows = ((1, b"other"), (2, b"ca"), (5, b"ca"))
+    authorities = [x509.Validity(end, name, name) for end, name in rows]
+    assert x509.chain_expires_s(x509.Validity(9, b"bmc", b"ca"), authorities) == 5
+
+
 def test_absent_devices_are_announced_until_the_guest_is_banned(node):
     put("pci/devices/0000:3b:00.0/vendor", "0x10de\n")
     put("pci/devices/0000:3b:00.0/device", "0x1eb8\n")
@@ -179,14 +191,14 @@ def test_only_the_certificates_that_migrations_use_count(node, tmp_path):
     authority_s = issue("pki/CA/cacert.pem", 20)
     issue("pki/libvirt/servercert.pem", 400, "pki/CA/cacert.pem")
     client_s = issue("pki/libvirt/clientcert.pem", 10, "pki/CA/cacert.pem")
-    issue("own/ca-cert.pem", 1)  # it has not signed the next one
-    qemu_s = issue("own/server-cert.pem", 36500)
+    qemu_s = issue("own/ca-cert.pem", 36000)  # it has not signed the next one
+    issue("own/server-cert.pem", 36500)
     put("libvirt/qemu.conf", f'migrate_tls_x509_cert_dir = "{tmp_path}/own"\n')
     assert look(node).certificates == ()
     node.parameter("web1", "migration_transport", "tls")
     node.parameter("web1", "migration_tls", "true")
     ends = [(c.expires_s, c.is_by_issuer) for c in look(node, 3600).certificates]
-    assert ends == [(authority_s, True), (client_s, False), (qemu_s, False)]
+    assert ends == [(authority_s, True), (client_s, False), (qemu_s, True)]
     assert len(warnings.read()) == 2
 
 

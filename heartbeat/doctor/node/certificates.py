@@ -171,5 +171,8 @@ def _certificate(name: str, use: str, pem: str, authorities: str) -> Certificate
     # NSS keeps the former certificates under the same nickname, and uses the newest.
     leaf = max(own) if use == QUORUM else own[0]
     expires_s = x509.chain_expires_s(leaf, issuers)
+    if use == MIGRATION:
+        # libvirt and QEMU refuse a CA file with any expired certificate, also unused.
+        expires_s = min(issuer.expires_s for issuer in issuers)
     is_by_issuer = expires_s < leaf.expires_s
     return Certificate(name, use, expires_s, is_by_issuer, is_shared=use != MIGRATION)

@@ -117,8 +117,10 @@ def read_pools(status: str) -> Measured:
         words = device.replace("--", "\0").split("-")[:2]
         name = "/".join(words).replace("\0", "-")
         counts = _BLOCKS.match(state)
-        if not counts:
+        # After a metadata error a pool allocates nothing, however much is free.
+        if not counts or {"ro", "needs_check"}.intersection(state.split()):
             unknown.append(f"thin pool {name} has the state {state.strip()}")
+        if not counts:
             continue
         metadata_used, metadata, data_used, data = map(int, counts.groups())
         for kind, used, total, block in (
