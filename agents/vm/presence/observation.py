@@ -170,7 +170,7 @@ class Observer:
         """Return the running guests that belong to no other resource.
 
         As names or UUIDs; None if libvirt or the process table does not answer. Used if
-        the resource's guest cannot be identified. The guest of a drill is no resource's.
+        the resource's guest cannot be identified. A drill's guest is no resource's.
         """
         trials = _trials()  # read twice, because a drill may end or begin meanwhile
         # Without a usable URI the guest may also belong to a user's session.
