@@ -222,3 +222,8 @@ def test_the_certificate_for_the_witness_is_read_from_its_database(node):
     put("corosync/corosync.conf", "quorum {\ndevice {\nnet {\nhost: w\n}\n}\n}\n")
     assert [c.expires_s for c in look(node, 3600).certificates] == [expires_s]
     assert list(warnings.of("certificates")) == ["warning corosync-qdevice"]
+
+
+def test_storage_that_guests_only_read_is_left_out(node):
+    define(disk("/dev/shm").replace("</disk>", "<readonly/><shareable/></disk>"))
+    assert look(node).spaces == ()

@@ -141,7 +141,8 @@ def _paths(
 
 def _written(definition: Document) -> Iterator[str]:
     for disk in definition.parts("devices/disk"):
-        if devices.Disk(disk).is_written or disk.has("shareable"):
+        is_medium = disk.attribute("device") in ("cdrom", "floppy")
+        if not is_medium and not disk.has("readonly"):  # a shareable disk grows too
             yield from disk.attributes("source", "file")
     for filesystem in definition.parts("devices/filesystem"):
         if not filesystem.has("readonly"):
