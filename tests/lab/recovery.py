@@ -20,7 +20,7 @@ from lab.images import mortal
 from lab.images.guest import Guest
 from lab.waiting import until
 
-MOUNT, EXPORT, FILE = "/srv/data", "/shared/export", "/root/vmha.yaml"
+MOUNT, EXPORT, FILE = "/srv/data", "/shared/export", "/srv/vmha.yaml"
 STEP_S = 300
 
 

@@ -76,26 +76,26 @@ class Trials:
             self._standby(kit)
         for _ in range(rounds):
             for kit in KITS:
-                self._await(KILLED, kit, "a", stage.kill(f"{kit}-a"))
-            self._forget(f"{OURS}-a")
-            self._await(PANIC, OURS, "a", stage.order(f"{OURS}-a", mortal.PANIC))
-            self._forget(f"{OURS}-a")
+                self._await(KILLED, kit, "a", stage.kill(f"{kit}_a"))
+            self._forget(f"{OURS}_a")
+            self._await(PANIC, OURS, "a", stage.order(f"{OURS}_a", mortal.PANIC))
+            self._forget(f"{OURS}_a")
         for kit in KITS:
             for _ in range(5):
-                stage.awaited(f"{kit}-a", stage.kill(f"{kit}-a"))
-            self._await(LOOP, kit, "a", stage.kill(f"{kit}-a"))
+                stage.awaited(f"{kit}_a", stage.kill(f"{kit}_a"))
+            self._await(LOOP, kit, "a", stage.kill(f"{kit}_a"))
         self._slow_faults()
 
     def _create(self):
         stage = self.stage
         for suffix, kind in KINDS.items():
-            stage.enter(f"{OURS}-{suffix}", **kind)
+            stage.enter(f"{OURS}_{suffix}", **kind)
         stage.apply()
         # VirtualDomain writes a utilization that the cluster file's nodes do not offer.
         for node in stage.lab.nodes:
             stage.lab.cluster.pcs("node", "utilization", node.name, "host_memory=9999")
         for suffix, kind in KINDS.items():
-            name = f"{PEER}-{suffix}"
+            name = f"{PEER}_{suffix}"
             words = [
                 name,
                 f"ocf:heartbeat:{PEER}",
@@ -108,7 +108,7 @@ class Trials:
 
     def _standby(self, kit):
         """The figure is the longest pause of the guest's counter."""
-        stage, name = self.stage, f"{kit}-a"
+        stage, name = self.stage, f"{kit}_a"
         since_s = time.monotonic()
         with stage.standby(stage.settled(name).node):
             stage.awaited(name, since_s)
@@ -118,12 +118,12 @@ class Trials:
     def _slow_faults(self):
         """These run at the same time and once: each may take all our patience."""
         stage = self.stage
-        begun = [(HANG, kit, "b", stage.order(f"{kit}-b", mortal.HANG)) for kit in KITS]
-        begun.append((PANIC, PEER, "a", stage.order(f"{PEER}-a", mortal.PANIC)))
-        ours, peers = (stage.export / f"{kit}-disk.raw" for kit in KITS)
+        begun = [(HANG, kit, "b", stage.order(f"{kit}_b", mortal.HANG)) for kit in KITS]
+        begun.append((PANIC, PEER, "a", stage.order(f"{PEER}_a", mortal.PANIC)))
+        ours, peers = (stage.export / f"{kit}_disk.raw" for kit in KITS)
         with away(ours), away(peers):
             for kit in (PEER, OURS):
-                stage.kill(f"{kit}-disk")
+                stage.kill(f"{kit}_disk")
             time.sleep(AWAY_S)
         begun += [(DISK, kit, "disk", time.monotonic()) for kit in KITS]
         for trial in begun:
@@ -135,7 +135,7 @@ class Trials:
         self.stage.lab.cluster.run(["crm_resource", "--refresh", "--resource", name])
 
     def _await(self, fault, kit, suffix, since_s):
-        while not (copy := self.stage.successor(f"{kit}-{suffix}", since_s)):
+        while not (copy := self.stage.successor(f"{kit}_{suffix}", since_s)):
             if time.monotonic() > since_s + PATIENCE_S:
                 break
             time.sleep(0.2)
