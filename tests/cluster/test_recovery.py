@@ -5,20 +5,27 @@ import os
 import time
 
 import pytest
+from cluster import test_alerts as alerts
 from lab.images import mortal
 from lab.recovery import MOUNT, away, staged
 from lab.waiting import never, until
 
+LEDGER = ["vmha", "metrics", "--write"]
 GUESTS = ("web", "db", "loop", "linux")
 
 
 @pytest.fixture(scope="module")
-def stage(debs, suite):
+def stage(debs, suite, pytestconfig):
     if os.geteuid() != 0:
         pytest.skip("needs root: namespaces and mounts")
     with staged(debs, suite) as made:
         for name in GUESTS:
             made.enter(name, linux=name == "linux", disk=name == "db")
+        if pytestconfig.getoption("--long"):
+            made.more = f"alerts: {{command: {alerts.COMMAND}}}\n"
+            for node in made.lab.nodes:
+                alerts.begin(node)
+                node.run(LEDGER, 300)
         made.apply()
         yield made
 
@@ -98,6 +105,28 @@ def test_a_hung_guest_is_restarted_and_a_busy_one_is_left_alone(stage):
     assert stage.successor("busy", busy_s) is None
     assert "hung" in stage.vmha("history", "linux").stdout
     stage.vmha("stop", "busy", "--yes").checked()
+
+
+@pytest.mark.long
+def test_the_faults_above_are_counted_and_each_was_announced_once(stage):
+    def sent(words):
+        texts = [text for own in alerts.messages(stage.lab).values() for text in own]
+        return [text for text in texts if words in text]
+
+    dc = stage.lab.node(stage.lab.cluster.dc())
+
+    def causes():
+        dc.run(LEDGER, 300)
+        answer = json.loads(
+            dc.run(["vmha", "sla", "linux", "--json"], 300, False).stdout
+        )
+        return answer["guests"][0]["outages"]
+
+    print(*sent(""), sep="\n----\n")
+    assert len(sent("loop crashes repeatedly")) == 1
+    assert len(sent("db runs again")) == 1
+    until(60, lambda: causes().get("hang") == 1, "the hang is not in the ledger")
+    assert causes()["panic"] == 1
 
 
 @pytest.mark.long

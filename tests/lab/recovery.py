@@ -44,6 +44,7 @@ class Stage:
     def __init__(self, lab, watch, journal):
         self.lab, self.watch, self.journal = lab, watch, journal
         self.export = lab.directory / EXPORT[1:]
+        self.more = ""  # further keys of the cluster file
         self._lines = []
 
     def mount(self):
@@ -82,7 +83,7 @@ class Stage:
         text = head.replace("detection_ms: 2200", "detection_ms: 6600")
         if self._lines:
             text += "guests:\n" + "".join(self._lines)
-        self.lab.nodes[0].path(FILE).write_text(text)
+        self.lab.nodes[0].path(FILE).write_text(text + self.more)
         self.lab.wait_idle()
         self.vmha("apply", FILE, "--yes", "--wait", "200").checked()
 
