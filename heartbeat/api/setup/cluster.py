@@ -229,7 +229,7 @@ class SetUp(ServerOperation[Built]):
     def execute(self, context: Context, plan: Plan[Checklist]) -> Built:
         """Do what is missing, then prove the fencing."""
         if plan.details.site.replacements:
-            return self._replace(context, plan.details.todo)
+            return self._replace(context, plan.details)
         site = self._build(context) if plan.details.todo else plan.details.site
         self._take_disks(context, site)
         if self._unreset:
@@ -249,8 +249,8 @@ class SetUp(ServerOperation[Built]):
             context.notice(f"{bridge.in_use(site, machine)}.")
         return Built(site, unproven, wait_s, [machine.name for machine in waiting])
 
-    def _replace(self, context: Context, todo: Sequence[needs.Step]) -> Built:
-        self._replacing.execute(context, todo)
+    def _replace(self, context: Context, details: Checklist) -> Built:
+        self._replacing.execute(context, details.site, details.todo)
         site = self._steps.look()
         if unproven := self._prove(context, site):
             context.notice(f"{', '.join(site.newcomers)} stays on standby until then.")

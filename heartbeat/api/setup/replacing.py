@@ -120,18 +120,23 @@ class Replacing:
             text = f"run this on another machine: {self.nodes.own} is reset once"
             yield Refusal("watchdog", text)
 
-    def execute(self, context: Context, todo: Sequence[Step]) -> None:
-        """Take the steps, and look at the servers again before each."""
+    def execute(self, context: Context, site: Site, todo: Sequence[Step]) -> None:
+        """Take the steps; those that depend on the servers' state look at it again."""
         for step in todo:
-            site = self.steps.look()
-            new = {machine.name for machine in replacement.outside(site)}
-            is_only_for_new = step.kind in (FILES, MIRRORS, RESET)
-            if not site.replacements or (is_only_for_new and {*step.nodes} - new):
-                raise CannotDo("the nodes have changed meanwhile: run this again")
-            for refusal in replacement.obstacles(site):
-                raise CannotDo(refusal.text)
+            if step.kind in (plan.TRUST, bridge.KIND, FILES, RESET, ENTER):
+                site = self._look_again(step)
             with checklist.timed(context, step):
                 self._take(step, site)
+
+    def _look_again(self, step: Step) -> Site:
+        site = self.steps.look()
+        new = {machine.name for machine in replacement.outside(site)}
+        has_joined = step.kind in (FILES, RESET) and {*step.nodes} - new
+        if has_joined or not site.replacements:
+            raise CannotDo("the nodes have changed meanwhile: run this again")
+        for refusal in replacement.obstacles(site):
+            raise CannotDo(refusal.text)
+        return site
 
     def _take(self, step: Step, site: Site) -> None:
         if step.kind in PREPARATIONS:
