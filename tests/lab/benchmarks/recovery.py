@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import math
+import random
 import signal
 import sys
 import tempfile
@@ -27,6 +28,7 @@ DISK, LOOP = "its disk is back after 60 s", "QEMU is killed a sixth time"
 STANDBY = "its node goes on standby"
 KINDS = {"a": {"linux": True}, "b": {"linux": True}, "disk": {"disk": True}}
 AWAY_S, PATIENCE_S = 60, 300
+PEER_MONITOR_S = 10  # a kill falls anywhere between two of these
 PANIC_OF_KILLED = 2.0
 
 
@@ -76,6 +78,7 @@ class Trials:
             self._standby(kit)
         for _ in range(rounds):
             for kit in KITS:
+                time.sleep(random.SystemRandom().uniform(0, PEER_MONITOR_S))
                 self._await(KILLED, kit, "a", stage.kill(f"{kit}_a"))
             self._forget(f"{OURS}_a")
             self._await(PANIC, OURS, "a", stage.order(f"{OURS}_a", mortal.PANIC))

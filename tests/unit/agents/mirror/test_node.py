@@ -14,7 +14,7 @@ from vmha.agents.mirror.keeper import Keeper
 from vmha.agents.protocol import process
 from vmha.agents.protocol.agent import Outcome
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.agents.vm import monitor, role, start
+from vmha.agents.vm import inside, role, start
 from vmha.agents.vm.presence.record import RecordStore
 
 ALLOW, FORBID = "--allow-two-primaries=yes", "--allow-two-primaries=no"
@@ -202,7 +202,7 @@ def test_a_refused_demotion_is_finished_by_the_keeper(node):
 def test_health_is_not_judged_during_and_just_after_frozen_io(node, tmp_path):
     def is_excused(situation):
         node.be(situation, FIRST)
-        return monitor._stood_still(node.operation, RecordStore(str(tmp_path)))
+        return inside._stood_still(node.operation, RecordStore(str(tmp_path)))
 
     node.operation.check_level = 10
     assert is_excused("cut")
