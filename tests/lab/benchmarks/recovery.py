@@ -93,7 +93,10 @@ class Trials:
         stage = self.stage
         for suffix, kind in KINDS.items():
             stage.enter(f"{OURS}_{suffix}", **kind)
+        # Dead kernels spin. For that load NodeHealth would restart the peer's guests.
+        stage.more = "policy: {health: false}\n"
         stage.apply()
+        stage.lab.cluster.stay_put()
         # VirtualDomain writes a utilization that the cluster file's nodes do not offer.
         for node in stage.lab.nodes:
             stage.lab.cluster.pcs("node", "utilization", node.name, "host_memory=9999")
@@ -106,7 +109,6 @@ class Trials:
             ]
             stage.lab.cluster.pcs("resource", "create", *words)
             stage.lab.cluster.pcs("constraint", "order", "data-clone", "then", name)
-            stage.lab.cluster.stay_put()
             stage.settled(name)
 
     def _standby(self, kit):
