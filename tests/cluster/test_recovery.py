@@ -10,7 +10,6 @@ from lab.images import mortal
 from lab.recovery import MOUNT, away, staged
 from lab.waiting import never, until
 
-LEDGER = ["vmha", "metrics", "--write"]
 GUESTS = ("web", "db", "loop", "linux")
 
 
@@ -25,8 +24,8 @@ def stage(debs, suite, pytestconfig):
             made.more = f"alerts: {{command: {alerts.COMMAND}}}\n"
             for node in made.lab.nodes:
                 alerts.begin(node)
-                node.run(LEDGER, 300)
         made.apply()
+        on_dc(made, "metrics", "--write")  # the ledger counts a guest from then on
         yield made
 
 
@@ -42,6 +41,20 @@ def bystander(stage):
     pid = stage.settled("web").pid
     yield
     assert stage.settled("web").pid == pid
+
+
+def on_dc(stage, *words):
+    dc = stage.lab.node(stage.lab.cluster.dc())
+    return dc.run(["vmha", *words], 300, check=False).stdout
+
+
+def await_outage(stage, guest, cause):
+    def is_counted():
+        on_dc(stage, "metrics", "--write")
+        (account,) = json.loads(on_dc(stage, "sla", guest, "--json"))["guests"]
+        return account["outages"].get(cause) == 1
+
+    until(30, is_counted, f"the ledger has no {cause} of {guest}")
 
 
 def problems(stage):
@@ -64,6 +77,7 @@ def test_a_guest_whose_kernel_panics_is_restarted(stage):
     stage.awaited("linux", stage.order("linux", mortal.PANIC))
     assert stage.settled("linux").pid != before.pid
     assert "panic" in stage.vmha("history", "linux").stdout
+    await_outage(stage, "linux", "panic")
 
 
 @pytest.mark.usefixtures("bystander")
@@ -105,28 +119,17 @@ def test_a_hung_guest_is_restarted_and_a_busy_one_is_left_alone(stage):
     assert stage.successor("busy", busy_s) is None
     assert "hung" in stage.vmha("history", "linux").stdout
     stage.vmha("stop", "busy", "--yes").checked()
+    await_outage(stage, "linux", "hang")
 
 
 @pytest.mark.long
-def test_the_faults_above_are_counted_and_each_was_announced_once(stage):
+def test_the_crash_loop_and_the_retries_above_were_announced_once(stage):
     def sent(words):
         texts = [text for own in alerts.messages(stage.lab).values() for text in own]
         return [text for text in texts if words in text]
 
-    dc = stage.lab.node(stage.lab.cluster.dc())
-
-    def causes():
-        dc.run(LEDGER, 300)
-        answer = json.loads(
-            dc.run(["vmha", "sla", "linux", "--json"], 300, False).stdout
-        )
-        return answer["guests"][0]["outages"]
-
-    print(*sent(""), sep="\n----\n")
     assert len(sent("loop crashes repeatedly")) == 1
     assert len(sent("db runs again")) == 1
-    until(60, lambda: causes().get("hang") == 1, "the hang is not in the ledger")
-    assert causes()["panic"] == 1
 
 
 @pytest.mark.long
