@@ -12,6 +12,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.cib.constraints import locations
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api import diff
+from vmha.heartbeat.api.cluster_file import Draft
 from vmha.heartbeat.backup import downtime
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.clusterfile.reading import parse
@@ -68,10 +69,9 @@ def test_a_new_guest_must_not_run_outside_its_group(running, conflicts, doubts):
     context = Context({})
     context.nodes = SimpleNamespace(own="m1", run=run)
     web = "  web: {host_group: a, config: /web.xml, cpu: 1, memory_mib: 512}\n"
-    live, file = state.of_file(parse(GROUPS, "-")), parse(GROUPS + web, "-")
-    proposal = diff._configured(
-        context=context, live=live, file=file, scope=diff.Scope(), deadline=deadline()
-    )
+    live = state.of_file(parse(GROUPS, "-"))
+    draft = Draft(GROUPS + web, parse(GROUPS + web, "-"))
+    proposal = diff._configured(context, live, draft, diff.Scope(), deadline())
     assert ["runs on m2" in c.sentence for c in proposal.conflicts] == [
         True
     ] * conflicts
