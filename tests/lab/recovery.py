@@ -1,7 +1,7 @@
 """Guests with nothing but the defaults, and the ordinary faults that hit them.
 
-For tests/cluster/test_recovery.py and ``tests/bench recovery``. Definitions and disks
-are on a mount that Pacemaker manages, and vmha-recover.timer runs.
+For tests/cluster/recovery/test_recovery.py and ``tests/bench recovery``. Definitions
+and disks are on a mount that Pacemaker manages, and vmha-recover.timer runs.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(items):
     for item in items:
-        if item.path.parent.name == "machines":
+        if ROOT / "tests/machines" in item.path.parents:
             item.add_marker(pytest.mark.timeout(SCENARIO_S))
 
 

@@ -1,7 +1,7 @@
 """Pacemaker, ssh and libvirt for one command of a ``site.Site``, in its process.
 
-They follow the real ones as tests/cluster/test_restore.py and tests/libvirt see them.
-Images, bitmaps and the NBD export are real.
+They follow the real ones as tests/cluster/backup/test_restore.py and tests/libvirt see
+them. Images, bitmaps and the NBD export are real.
 """
 
 import importlib

@@ -6,5 +6,6 @@ judge      from what was seen to a mark: ok, wrong, slow, unsafe; pure
 play       every cell of a situation, at the same time
 shown      the two columns, the totals, JSON
 
-``tests/bench behaviour`` prints it; tests/libvirt/test_behaviour.py keeps ours right.
+``tests/bench behaviour`` prints it; tests/libvirt/agent/test_behaviour.py keeps ours
+right.
 """

@@ -1,4 +1,4 @@
-"""One case for each operation, on a fake context: tests/heartbeat/test_operations.py.
+"""One case for each operation, on a fake context: tests/heartbeat/commands.
 
 Each module here has ``CASES``: by the name of the operation's class, a function of
 ``tmp_path`` and ``monkeypatch`` that returns a fresh ``Case``.

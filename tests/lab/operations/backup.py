@@ -1,7 +1,7 @@
 """Restores, snapshots and clones of a guest with a real image, on a fake cluster.
 
 The kills here come before changes of the cluster. Real ones, also between the changes
-of files, are in tests/heartbeat/test_restore_interrupted.py and tests/libvirt.
+of files, are in tests/heartbeat/backup/test_restore_interrupted.py and tests/libvirt.
 """
 
 import hashlib

@@ -2,7 +2,7 @@
  *
  * Each step is one command, one round of a timer, or one event. A failover is two steps.
  * The line may be dead for any step. The names are those of heartbeat/backup/replica.
- * tests/heartbeat/test_site_model.py checks the model, and replays it against the code.
+ * tests/heartbeat/sites/test_site_model.py checks the model, and replays it against the code.
  *
  * Assumed of people and of booth:
  * - A confirmation, and a controller's "off", are true when they are given.

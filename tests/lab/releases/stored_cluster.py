@@ -1,7 +1,8 @@
 """A cluster that runs the packages of a release, and gets a past from its commands.
 
-``stored_recorder`` takes its samples from it; tests/cluster/test_mixed_versions.py
-upgrades it. The packages are built from git's history.
+``stored_recorder`` takes its samples from it;
+tests/cluster/upgrade/test_mixed_versions.py upgrades it. The packages are built from
+git's history.
 """
 
 import fcntl

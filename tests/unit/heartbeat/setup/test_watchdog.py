@@ -1,6 +1,6 @@
 """Pacemaker relies on a watchdog last, and only on one that resets its node in time.
 
-The real sbd is in machines/test_watchdog.py.
+The real sbd is in machines/fencing/test_watchdog.py.
 """
 
 from __future__ import annotations
