@@ -117,6 +117,7 @@ def test_metadata_and_usage_work_for_anybody(agent: Path, tmp_path: Path) -> Non
         shutil.copytree(
             ocf_root.CHECKOUT / "agents", library / "vmha/agents", ignore=ignored
         )
+        shutil.copy(ocf_root.CHECKOUT / "tests/path/vmha/__init__.py", library / "vmha")
         library.chmod(0o755)
         text = agent.read_text().splitlines(keepends=True)
         text[1] = f"import sys; sys.path.insert(0, {str(library)!r})\n"

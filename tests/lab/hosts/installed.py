@@ -25,6 +25,7 @@ def install(host: Host) -> Path:
     library = host.path(f"{ROOT}/lib/vmha/agents")
     ignored = shutil.ignore_patterns("__pycache__")
     shutil.copytree(CHECKOUT / "agents", library, ignore=ignored)
+    shutil.copy(CHECKOUT / "tests/path/vmha/__init__.py", library.parent)
     see = f"import sys; sys.path.insert(0, '{ROOT}/lib')\n"
     inside.parent.mkdir(parents=True)
     for source in (CHECKOUT / "agents/resource.d").iterdir():

@@ -23,6 +23,8 @@ COVERED = (
     "/var/lib/vmha",
     "/var/log/libvirt",
 )
+# The agents would call an installed vmha's alert agent, and start its modules.
+INSTALLED = "/usr/lib/vmha"
 BOUND = {"libvirt": "/etc/libvirt", "hosts": "/etc/hosts"}
 MADE = (
     "/run/lock",
@@ -41,6 +43,8 @@ def main() -> None:
     socket.sethostname(name)
     for place in COVERED:
         _cover(place)
+    if os.path.exists(INSTALLED):
+        _cover(INSTALLED)
     os.makedirs(cache, exist_ok=True)
     _run("mount", "--bind", "-o", "ro", cache, cache)
     for source, place in BOUND.items():

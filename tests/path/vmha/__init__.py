@@ -1,0 +1,1 @@
+"""The checkout as a regular package: an installed vmha would hide a namespace."""
