@@ -13,6 +13,7 @@ from lab.checkout.source import ROOT
 from lab.embedded.sweep import RUN_MARK
 from lab.tiers import child, leftovers, machine
 from lab.tiers.declared import EVERYWHERE, ONE_TEST_S, TIERS, Tier
+from lab.tiers.parts import LONG_TEST_S
 
 NOTHING_CHOSEN = 5  # pytest's exit code
 
@@ -47,9 +48,10 @@ def _exit_codes(tiers: Sequence[Tier], options: Sequence[str]) -> list[int]:
     tools = machine.tools(console, True)
     mark = leftovers.new_mark()
     environment = {**machine.environment(), **machine.caches(tools), RUN_MARK: mark}
+    limit_s = LONG_TEST_S if "--long" in options else ONE_TEST_S
     pytest = [
         *(str(tools / "bin/python"), "-m", "pytest", "--bench", "-q", *options),
-        *("-p", "no:cacheprovider", "--timeout", str(ONE_TEST_S)),
+        *("-p", "no:cacheprovider", "--timeout", str(limit_s)),
     ]
     with leftovers.removed(mark, console):
         return [

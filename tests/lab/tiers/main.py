@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from lab.embedded.sweep import RUN_MARK
 
-from . import javascript, leftovers, machine, report
+from . import javascript, leftovers, machine, parts, report
 from .child import Console, run, run_quietly
 from .declared import (
     BESIDE,
@@ -28,10 +28,12 @@ from .declared import (
     Tier,
 )
 from .outcome import Counts, Outcome, failures, of_pytest
+from .parts import LONG_TEST_S, Part
 
 ROOT = Path(__file__).resolve().parents[3]
 BUILD = ROOT / "build/tests"
 REASON_WIDTH = 400
+NOTHING_CHOSEN = 5  # pytest's exit code
 # The source; tests need no annotations.
 TYPED = (
     "tests/path/vmha",
@@ -48,7 +50,7 @@ TYPED = (
 class Plan(NamedTuple):
     """What this run is to do, and with what."""
 
-    tiers: tuple[Tier, ...]
+    parts: list[Part]
     long: bool
     seed: int
     suite: str
@@ -56,10 +58,25 @@ class Plan(NamedTuple):
     environment: dict[str, str]
     verbose: bool
 
+    @property
+    def side_by_side(self) -> list[Tier]:
+        """The tiers that share the machine. A part runs alone, so its time counts."""
+        if all(part.is_tier for part in self.parts):
+            return [part.tier for part in self.parts]
+        return []
+
 
 def main() -> int:
     """Run the tiers the command line asks for; 0 only when every test passed."""
-    options = _arguments()
+    parser = _parser()
+    options = parser.parse_args()
+    try:
+        chosen = _chosen(options)
+    except parts.UnknownName as error:
+        parser.error(str(error))
+    if options.list:
+        print(*report.listing(parts.split(chosen)), sep="\n")
+        return 0
     if os.geteuid():
         print("tests/all: run it as root; the tiers start daemons and namespaces")
         return 2
@@ -68,7 +85,7 @@ def main() -> int:
     with (BUILD / "all.log").open("wb") as log:
         console = Console(log)
         try:
-            return _run(options, console)
+            return _run(chosen, options, console)
         except machine.SetUpError as error:
             console.line(f"tests/all: {error}")
             return 2
@@ -77,8 +94,8 @@ def main() -> int:
             return 130
 
 
-def _arguments() -> argparse.Namespace:
-    """Read the command line."""
+def _parser() -> argparse.ArgumentParser:
+    """Describe the command line."""
     names = [tier.name for tier in TIERS]
     parser = argparse.ArgumentParser(
         prog="tests/all",
@@ -86,7 +103,14 @@ def _arguments() -> argparse.Namespace:
         epilog=f"The whole output is kept in {BUILD / 'all.log'}.",
     )
     parser.add_argument(
-        "tiers", nargs="*", metavar="TIER", help=f"only these: {', '.join(names)}"
+        "names",
+        nargs="*",
+        metavar="NAME",
+        help=f"only these tiers ({', '.join(names)}), features (such as backup) "
+        "or parts (such as cluster/backup)",
+    )
+    parser.add_argument(
+        "--list", action="store_true", help="list the parts of --long; run nothing"
     )
     parser.add_argument(
         "--fast",
@@ -116,22 +140,18 @@ def _arguments() -> argparse.Namespace:
         action="store_true",
         help="a skipped test fails the run, as it should in CI",
     )
-    options = parser.parse_args()
-    for name in options.tiers:
-        if name not in names:
-            parser.error(f"no tier is called {name}; there are {', '.join(names)}")
-    return options
+    return parser
 
 
-def _run(options: argparse.Namespace, console: Console) -> int:
+def _run(chosen: list[Part], options: argparse.Namespace, console: Console) -> int:
     """Prepare, run every tier, report; return the exit code."""
     started = time.monotonic()
-    tiers = _chosen(options)
+    tiers = list(dict.fromkeys(part.tier for part in chosen))
     seed = options.seed
     if seed is None:
         seed = random.SystemRandom().randrange(2**32)
     console.line(f"tiers: {' '.join(tier.name for tier in tiers)}; seed {seed}")
-    if not options.long:
+    if not options.long and all(part.is_tier for part in chosen):
         console.line(report.expected(tiers))
     needed = [*EVERYWHERE, *(name for tier in tiers for name in tier.packages)]
     needed += [name for tier in tiers for name in tier.long_packages if options.long]
@@ -139,24 +159,32 @@ def _run(options: argparse.Namespace, console: Console) -> int:
     tools = machine.tools(console, not options.no_install)
     if "nodejs" in needed:
         machine.javascript_tools(console, not options.no_install)
+    commit = report.commit(ROOT)
     mark = leftovers.new_mark()
     environment = {**machine.environment(), **machine.caches(tools), RUN_MARK: mark}
     plan = Plan(
-        tiers, options.long, seed, options.suite, tools, environment, options.verbose
+        chosen, options.long, seed, options.suite, tools, environment, options.verbose
     )
     set_up_s = time.monotonic() - started
 
     with machine.nice_applies_to_all(), leftovers.removed(mark, console):
-        outcomes = _side_by_side(plan, console)
+        if plan.side_by_side:
+            outcomes = _side_by_side(plan, console)
+        else:
+            outcomes = [_part(part, plan, console) for part in chosen]
     console.line()
     for line in report.table(outcomes, set_up_s):
         console.line(line)
-    for tier in tiers:
-        _name_failures(tier, console)
+    for part in chosen:
+        _name_failures(part, console)
     if options.json:
-        report.write_json(options.json, outcomes, seed, set_up_s)
+        report.write_json(options.json, outcomes, seed, set_up_s, commit)
     counts = report.total(outcomes)
-    console.line(f"seed {seed}, {report.minutes(time.monotonic() - started)} in all")
+    if not counts.total:
+        console.line("tests/all: no test has run; these need --long, or tests/bench")
+        return 2
+    took = report.minutes(time.monotonic() - started)
+    console.line(f"seed {seed}, {took} in all, commit {commit}")
     console.line(report.words(counts))
     return int(bool(counts.failed or (options.skips_fail and counts.skipped)))
 
@@ -170,27 +198,29 @@ def _side_by_side(plan: Plan, console: Console) -> list[Outcome]:
             before.result()
         if console.interrupted.is_set():
             return
-        outcome = _tier(tier, plan, console)
-        ended.append(outcome)
-        console.line(report.tier_line(outcome))
-        _name_failures(tier, console)
+        ended.append(_part(parts.whole(tier, ROOT), plan, console))
 
-    with ThreadPoolExecutor(len(plan.tiers)) as pool:
+    with ThreadPoolExecutor(len(plan.side_by_side)) as pool:
         running: dict[Tier | None, Future[None]] = {}
         try:
-            for tier, before in _predecessors(plan.tiers).items():
+            for tier, before in _predecessors(plan.side_by_side).items():
                 running[tier] = pool.submit(work, tier, running.get(before))
             for one in running.values():
                 one.result()
         except BaseException:
             console.interrupted.set()  # the pool waits for what then ends
             raise
-    order = [tier.name for tier in plan.tiers]
+    order = [tier.name for tier in plan.side_by_side]
     return sorted(ended, key=lambda outcome: order.index(outcome.name))
 
 
-def _name_failures(tier: Tier, console: Console) -> None:
-    for name, reason in failures(BUILD / f"{tier.name}.xml").items():
+def _result(part: Part) -> Path:
+    """Return where pytest's report is."""
+    return BUILD / f"{part.name.replace('/', '-')}.xml"
+
+
+def _name_failures(part: Part, console: Console) -> None:
+    for name, reason in failures(_result(part)).items():
         console.line(f"   failed: {name}")
         for line in reason:
             console.line(f"      {line[:REASON_WIDTH]}")
@@ -207,24 +237,31 @@ def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
     return {**apart, **dict(zip(queue, [None, *queue]))}
 
 
-def _chosen(options: argparse.Namespace) -> tuple[Tier, ...]:
-    """Pick the tiers, always in their own order; naming one overrides --fast."""
-    if options.tiers:
-        return tuple(tier for tier in TIERS if tier.name in options.tiers)
+def _chosen(options: argparse.Namespace) -> list[Part]:
+    """Pick what runs, always in the tiers' order; naming a tier overrides --fast."""
+    tiers = [parts.whole(tier, ROOT) for tier in TIERS]
     left_out = LEFT_OUT_BY_FAST if options.fast else ()
-    return tuple(tier for tier in TIERS if tier.name not in left_out)
+    if not options.names:
+        return [tier for tier in tiers if tier.name not in left_out]
+    chosen = parts.named(options.names, tiers, left_out)
+    if options.long and not all(part.is_tier for part in chosen):
+        return parts.split(chosen)
+    return chosen
 
 
-def _tier(tier: Tier, plan: Plan, console: Console) -> Outcome:
-    """Run one tier to its end or its limit."""
+def _part(part: Part, plan: Plan, console: Console) -> Outcome:
+    """Run a tier or a part to its end or its limit, and show how it has ended."""
     started = time.monotonic()
     counts, remarks = Counts(), tuple[str, ...]()
-    if tier.name == "static":
+    if part.name == "static":
         counts, remarks = _static(plan, console)
-    tested, more = _pytest(tier, plan, console)
+    tested, more = _pytest(part, plan, console)
     counts, remarks = counts.plus(tested), remarks + more
     seconds = time.monotonic() - started
-    return Outcome(tier.name, seconds, counts, remarks)
+    outcome = Outcome(part.name, seconds, counts, remarks)
+    console.line(report.tier_line(outcome))
+    _name_failures(part, console)
+    return outcome
 
 
 def _static(plan: Plan, console: Console) -> tuple[Counts, tuple[str, ...]]:
@@ -258,21 +295,23 @@ def _workers(tier: Tier) -> tuple[str, ...]:
     )
 
 
-def _pytest(tier: Tier, plan: Plan, console: Console) -> tuple[Counts, tuple[str, ...]]:
-    """Run one folder of tests."""
-    if not (ROOT / tier.folder).is_dir():
+def _pytest(part: Part, plan: Plan, console: Console) -> tuple[Counts, tuple[str, ...]]:
+    """Run one folder or file of tests."""
+    tier = part.tier
+    if not part.path.exists():
         return Counts(failed=1), (f"no folder {tier.folder}",)
-    result = BUILD / f"{tier.name}.xml"
+    result = _result(part)
     result.unlink(missing_ok=True)
-    has_company = BESIDE in {t.name for t in plan.tiers}
+    has_company = BESIDE in {t.name for t in plan.side_by_side}
     gives_way = has_company and tier.name not in (BESIDE, EMULATED, *TIMED)
+    limit_s = LONG_TEST_S if plan.long else ONE_TEST_S
     argv = [
         *(GIVES_WAY if gives_way else ()),
         str(plan.tools / "bin/python"),
-        *("-m", "pytest", tier.folder, "-v" if tier.verbose else "-q"),
+        *("-m", "pytest", str(part.path), "-v" if tier.verbose else "-q"),
         *("--color=no", "--durations=5", "--durations-min=1", f"--junitxml={result}"),
         *("-o", f"cache_dir={plan.tools / 'cache/pytest'}"),
-        *("--timeout", str(ONE_TEST_S), "--timeout-method=signal"),
+        *("--timeout", str(limit_s), "--timeout-method=signal"),
         *(
             "--suite",
             plan.suite,
@@ -280,13 +319,16 @@ def _pytest(tier: Tier, plan: Plan, console: Console) -> tuple[Counts, tuple[str
             str(plan.seed),
             f"--hypothesis-seed={plan.seed}",
         ),
-        *_workers(tier),
     ]
+    if part.is_tier or tier.name != BESIDE:  # a part plays one scenario at a time
+        argv += _workers(tier)
     if plan.long:
         argv.append("--long")
     output = console if plan.verbose else console.only_logged()
     silent_s = None if plan.long else SILENT_S
     ended = run(argv, output, ROOT, plan.environment, silent_s)
+    if ended.exit_code == NOTHING_CHOSEN and not part.is_tier:
+        return Counts(), ("all its tests are left out",)
     counts, remarks = of_pytest(result, ended.exit_code)
     if ended.at_limit:
         remarks = (*remarks, f"ended after {SILENT_S} s of silence")

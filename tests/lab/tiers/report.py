@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import textwrap
 from collections.abc import Sequence
 from pathlib import Path
 
 from .declared import BESIDE, TIMED, Tier
 from .outcome import Counts, Outcome
+from .parts import MINUTES, Part, features
 
 
 def total(outcomes: Sequence[Outcome]) -> Counts:
@@ -37,6 +40,30 @@ def expected(tiers: Sequence[Tier]) -> str:
     return f"about {takes} {unit} on two processors, longer on slow or busy ones"
 
 
+def listing(parts: Sequence[Part]) -> list[str]:
+    """Lay out the parts of --long, and name the features in them."""
+    width = max(len(part.name) for part in parts) + 2
+    lines = [f"{'part':<{width}}estimated minutes with --long"]
+    lines += [f"{part.name:<{width}}{MINUTES.get(part.name, '-'):>2}" for part in parts]
+    names = features(parts)
+    if names:
+        lines += ["", *textwrap.wrap(f"features: {', '.join(names)}", 80)]
+    return lines
+
+
+def commit(root: Path) -> str:
+    """Name the commit that is checked out, and say if the files differ from it."""
+    # Root must not rewrite the index of a checkout that belongs to another user.
+    git = ["git", "--no-optional-locks", "-c", f"safe.directory={root}"]
+    options = {"cwd": root, "text": True, "stderr": subprocess.DEVNULL, "timeout": 60}
+    try:
+        head = subprocess.check_output([*git, "rev-parse", "HEAD"], **options)
+        changes = subprocess.check_output([*git, "status", "--porcelain"], **options)
+    except subprocess.SubprocessError:
+        return "unknown"
+    return f"{head[:8]} with changes" if changes else head[:8]
+
+
 def tier_line(outcome: Outcome) -> str:
     """Sum up a tier that has just ended."""
     line = f"== {outcome.name}: {words(outcome.counts)} in {minutes(outcome.seconds)}"
@@ -49,13 +76,14 @@ def words(counts: Counts) -> str:
 
 
 def table(outcomes: Sequence[Outcome], set_up_s: float) -> list[str]:
-    """Lay out one line per tier."""
-    lines = [f"{'tier':<10}{'passed':>8}{'failed':>8}{'skipped':>9}{'time':>8}"]
-    lines.append(f"{'set-up':<10}{'':>25}{minutes(set_up_s):>8}")
+    """Lay out one line per tier or part."""
+    width = max(10, *(len(outcome.name) for outcome in outcomes))
+    lines = [f"{'tier':<{width}}{'passed':>8}{'failed':>8}{'skipped':>9}{'time':>8}"]
+    lines.append(f"{'set-up':<{width}}{'':>25}{minutes(set_up_s):>8}")
     for outcome in outcomes:
         counts = outcome.counts
         line = (
-            f"{outcome.name:<10}{counts.passed:>8}{counts.failed:>8}"
+            f"{outcome.name:<{width}}{counts.passed:>8}{counts.failed:>8}"
             f"{counts.skipped:>9}{minutes(outcome.seconds):>8}"
         )
         lines.append(line + "".join(f"  ({remark})" for remark in outcome.remarks))
@@ -63,11 +91,12 @@ def table(outcomes: Sequence[Outcome], set_up_s: float) -> list[str]:
 
 
 def write_json(
-    path: Path, outcomes: Sequence[Outcome], seed: int, set_up_s: float
+    path: Path, outcomes: Sequence[Outcome], seed: int, set_up_s: float, tested: str
 ) -> None:
-    """Write the same facts for machines; times in seconds."""
+    """Write the same facts for machines; times in seconds. ``tested`` is the commit."""
     facts = {
         "seed": seed,
+        "commit": tested,
         "set_up_s": round(set_up_s, 1),
         "tiers": [
             {

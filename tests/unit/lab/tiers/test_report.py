@@ -47,7 +47,7 @@ def test_the_last_line_adds_everything_up() -> None:
 
 
 def test_the_json_holds_the_same_numbers(tmp_path: Path) -> None:
-    report.write_json(tmp_path / "run.json", RUN, seed=7, set_up_s=61)
+    report.write_json(tmp_path / "run.json", RUN, seed=7, set_up_s=61, tested="1a2b")
     facts = json.loads((tmp_path / "run.json").read_text())
     assert (facts["seed"], facts["passed"], facts["failed"]) == (7, 230, 1)
     assert facts["tiers"][1]["seconds"] == 80

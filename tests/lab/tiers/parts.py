@@ -1,0 +1,175 @@
+"""The parts of ``--long``, and which tests a name on the command line means.
+
+A part is named by its path below ``tests``, without ``test_`` and ``.py``. The parts
+are read from the folders, so a new file is always in one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from .declared import Tier
+
+LONGEST_MINUTES = 60
+# With --long, for a test without a limit of its own: it has the full counts then.
+LONG_TEST_S = 1800
+# These tiers have a folder for each feature.
+BY_FEATURE = ("libvirt", "heartbeat", "cluster", "machines")
+
+# Estimates for two idle processors and built images, not measurements. To split a
+# part, replace its line with those of its folders or files.
+MINUTES = {
+    "static": 5,
+    "unit": 35,
+    "contract": 5,
+    "libvirt/agent": 20,
+    "libvirt/backup": 25,
+    "libvirt/containers": 10,
+    "libvirt/guests": 45,
+    "libvirt/laboratory": 5,
+    "libvirt/lockstep": 15,
+    "libvirt/migration": 15,
+    "libvirt/placement": 5,
+    "libvirt/recovery": 10,
+    "libvirt/sites": 25,
+    "libvirt/storage": 5,
+    "bmc": 15,
+    "heartbeat": 45,
+    "cluster/agent": 40,
+    "cluster/apply": 20,
+    "cluster/backup": 40,
+    "cluster/containers": 10,
+    "cluster/doctor": 15,
+    "cluster/drills": 45,
+    "cluster/failover/disasters": 10,
+    "cluster/failover/failover": 15,
+    "cluster/failover/strain": 60,
+    "cluster/failover/timing": 5,
+    "cluster/fencing": 15,
+    "cluster/guest_clusters": 45,
+    "cluster/guests": 50,
+    "cluster/guides/getting_started": 35,
+    "cluster/guides/guide": 25,
+    "cluster/health": 10,
+    "cluster/laboratory": 10,
+    "cluster/lockstep": 40,
+    "cluster/maintenance": 50,
+    "cluster/migration": 40,
+    "cluster/placement": 15,
+    "cluster/power": 45,
+    "cluster/quorum/joining": 10,
+    "cluster/quorum/two_nodes": 45,
+    "cluster/quorum/votes": 15,
+    "cluster/recovery": 30,
+    "cluster/remote": 55,
+    "cluster/reports": 20,
+    "cluster/setup/bridge": 15,
+    "cluster/setup/bridge_later": 15,
+    "cluster/setup/membership": 35,
+    "cluster/setup/setup": 45,
+    "cluster/sites": 55,
+    "cluster/storage": 30,
+    "cluster/upgrade/mixed_releases": 10,
+    "cluster/upgrade/mixed_versions": 20,
+    "cluster/upgrade/offered": 15,
+    "cluster/upgrade/release_upgrade": 50,
+    "cluster/upgrade/upgrade": 5,
+    "cluster/web": 20,
+    "packages": 10,
+    "machines/agent/stock_host": 25,
+    "machines/agent/xen": 50,
+    "machines/fencing": 60,
+    "machines/lockstep": 45,
+    "machines/mirror/bare_pair": 60,
+    "machines/mirror/mirror_faults": 50,
+    "machines/mirror/two_servers": 40,
+    "machines/sites": 60,
+    "machines/storage/drbd": 45,
+    "machines/storage/gfs2": 50,
+    "machines/storage/lvm": 50,
+    "machines/storage/nfs": 50,
+}
+
+
+class UnknownName(Exception):
+    """No tests have this name; the text says so."""
+
+
+class Part(NamedTuple):
+    """A tier, or a folder or file in it: what one pytest runs."""
+
+    name: str
+    tier: Tier
+    path: Path
+
+    @property
+    def is_tier(self) -> bool:
+        return self.name == self.tier.name
+
+    def children(self) -> list[Part]:
+        """Return the files and folders of tests that are directly in it."""
+        children = []
+        for path in sorted(self.path.glob("*")):
+            if path.match("test_*.py") or any(path.rglob("test_*.py")):
+                name = path.stem.removeprefix("test_")
+                children.append(Part(f"{self.name}/{name}", self.tier, path))
+        return children
+
+
+def whole(tier: Tier, root: Path) -> Part:
+    """Return all of a tier; ``root`` is the top of the checkout."""
+    return Part(tier.name, tier, root / tier.folder)
+
+
+def split(parts: Sequence[Part]) -> list[Part]:
+    """Replace each that takes over an hour with --long by its parts."""
+    result = []
+    for part in parts:
+        if any(name.startswith(f"{part.name}/") for name in MINUTES):
+            result += split(part.children())
+        else:
+            result.append(part)
+    return result
+
+
+def named(
+    names: Sequence[str], tiers: Sequence[Part], left_out: Sequence[str] = ()
+) -> list[Part]:
+    """Return what the names mean, each test once and in the order of the tiers.
+
+    A feature means its folder in each tier that is not ``left_out``.
+    Raises UnknownName.
+    """
+    known = _with_descendants(tiers)
+    chosen = set()
+    for name in names:
+        folders = [f"{tier}/{name}" for tier in BY_FEATURE if tier not in left_out]
+        meant = {part.path for part in known if part.name in (name, *folders)}
+        if not meant:
+            raise UnknownName(f"no tier, feature or part is called {name}; see --list")
+        chosen |= meant
+    return [
+        part
+        for part in known
+        if part.path in chosen and chosen.isdisjoint(part.path.parents)
+    ]
+
+
+def features(parts: Sequence[Part]) -> list[str]:
+    """Name the features that have tests in these parts."""
+    return sorted(
+        {
+            part.name.split("/")[1]
+            for part in _with_descendants(parts)
+            if part.tier.name in BY_FEATURE and not part.is_tier
+        }
+    )
+
+
+def _with_descendants(parts: Sequence[Part]) -> list[Part]:
+    result = []
+    for part in parts:
+        result += [part, *_with_descendants(part.children())]
+    return result
