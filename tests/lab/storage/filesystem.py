@@ -3,7 +3,11 @@
     filesystem.py FOLDER BACKING POINT PID
 
 Run by Storage. FOLDER/fault has the present fault. A request that hangs is kept, and
-carried out when the storage works again, as an NFS client does it.
+carried out when the storage works again, as an NFS client does it. The socket
+FOLDER/power takes "flush", or what survives a power cut.
+
+Like NFS 3 it has no fallocate, no extended attributes and no flags for a rename.
+Locks are the kernel's, and hold among the users of one mount.
 """
 
 from __future__ import annotations
@@ -11,7 +15,9 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import resource
 import select
+import socket
 import stat
 import sys
 import time
@@ -21,15 +27,17 @@ from typing import TYPE_CHECKING
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from lab.embedded import namespaces as ns
+from lab.storage import power_address
 from lab.storage import requests as fuse
+from lab.storage.inodes import ROOT, Inodes
 from lab.storage.requests import Request
+from lab.storage.unflushed import Name, NameChange, Unflushed
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 TURN_MS = 50
 SLOW_S = 0.1  # for each write of up to 128 KiB: about 1 MiB/s
-ROOT = 1  # the kernel's number for the top
 CHANGES = (
     fuse.SETATTR,
     fuse.SYMLINK,
@@ -37,23 +45,28 @@ CHANGES = (
     fuse.UNLINK,
     fuse.RMDIR,
     fuse.RENAME,
-    fuse.RENAME2,
+    fuse.LINK,
     fuse.CREATE,
     fuse.WRITE,
 )
+WITH_HANDLE = (fuse.READ, fuse.WRITE, fuse.FSYNC, fuse.FSYNCDIR)
 ALWAYS = (fuse.INIT, fuse.DESTROY, *fuse.UNANSWERED)
 # libvirt permits live migration only with shared storage, by its name.
 KIND = "fuse.glusterfs"
 
 
 class Server:
-    """Answers the kernel; inodes are numbers of paths below the backing folder."""
+    """Answers the kernel with the files of the backing folder."""
 
     def __init__(self, device: int, folder: Path, backing: str) -> None:
         self._device = device
-        self._fault = folder / "fault"
-        self._paths = {ROOT: os.fsencode(backing)}
-        self._nodes = {os.fsencode(backing): ROOT}
+        self._fault = ""
+        self._switch = os.open(folder / "fault", os.O_RDONLY)
+        self._power = _listen(folder)
+        self._inodes = Inodes(backing)
+        self._unflushed = Unflushed(self._inodes)
+        self._stale: set[int] = set()
+        self._listings: dict[int, list[str]] = {}
         self._held: list[Request] = []
         self._handles: set[int] = set()
         self._to_tell: set[int] = set()
@@ -62,13 +75,13 @@ class Server:
             fuse.LOOKUP: lambda one: self._entry(self._below(one)),
             fuse.GETATTR: lambda one: self._status(one.node),
             fuse.SETATTR: self._change,
-            fuse.READLINK: lambda one: os.readlink(self._paths[one.node]),
-            fuse.SYMLINK: self._link,
+            fuse.READLINK: lambda one: self._inodes[one.node].target(),
+            fuse.SYMLINK: self._symlink,
+            fuse.LINK: self._link,
             fuse.MKDIR: self._make_folder,
             fuse.UNLINK: lambda one: self._remove(one, os.unlink),
             fuse.RMDIR: lambda one: self._remove(one, os.rmdir),
-            fuse.RENAME: lambda one: self._rename(one, 8),
-            fuse.RENAME2: lambda one: self._rename(one, 16),
+            fuse.RENAME: self._rename,
             fuse.OPEN: self._open,
             fuse.CREATE: self._create,
             fuse.READ: self._read,
@@ -77,10 +90,10 @@ class Server:
             fuse.RELEASE: self._release,
             fuse.FSYNC: self._flush,
             fuse.FLUSH: lambda _: b"",
-            fuse.OPENDIR: lambda _: fuse.opened(0),
+            fuse.OPENDIR: self._open,
             fuse.READDIR: self._list,
-            fuse.RELEASEDIR: lambda _: b"",
-            fuse.FSYNCDIR: lambda _: b"",
+            fuse.RELEASEDIR: self._release,
+            fuse.FSYNCDIR: self._flush_folder,
             fuse.DESTROY: lambda _: b"",
         }
 
@@ -88,8 +101,12 @@ class Server:
         """Answer until the file system is unmounted."""
         poll = select.poll()
         poll.register(self._device, select.POLLIN)
+        poll.register(self._power, select.POLLIN)
         while True:
-            if poll.poll(TURN_MS):
+            ready = dict(poll.poll(TURN_MS))
+            if self._power.fileno() in ready:
+                self._take_order()
+            if self._device in ready:
                 try:
                     request = fuse.read(os.read(self._device, fuse.BUFFER))
                 except OSError as error:
@@ -97,13 +114,32 @@ class Server:
                         return
                     continue  # the request was interrupted
                 self._held.append(request)
-            fault = self._fault.read_text()
+            fault = self._fault = os.pread(self._switch, 64, 0).decode()
             waiting, self._held = self._held, []
             for request in waiting:
                 if fault == "hang" and request.operation not in ALWAYS:
                     self._held.append(request)
                 elif request.operation not in fuse.UNANSWERED:
                     self._answer(request, fault)
+                for node, lookups in fuse.forgotten(request):
+                    self._inodes.forget(node, lookups)
+
+    def _take_order(self) -> None:
+        connection, _ = self._power.accept()
+        with connection:
+            order = connection.recv(64).decode()
+            if order == "flush":
+                self._unflushed.flush_all()
+            else:
+                self._cut_power(order)
+            connection.sendall(b"done")
+
+    def _cut_power(self, surviving: str) -> None:
+        for request in self._held:
+            self._answer(request, "error")
+        self._held = []
+        self._stale |= self._handles
+        self._unflushed.lose(surviving)
 
     def _answer(self, request: Request, fault: str) -> None:
         try:
@@ -122,6 +158,8 @@ class Server:
 
     def _fail(self, request: Request, fault: str) -> None:
         """Raise the error that this request gets by the present fault."""
+        if request.operation in WITH_HANDLE and request.unpack("Q")[0] in self._stale:
+            raise OSError(errno.EIO, "opened before the power cut")
         if request.operation in ALWAYS or not fault:
             return
         if fault == "slow" and request.operation == fuse.WRITE:
@@ -144,63 +182,70 @@ class Server:
         handle, offset, size = request.unpack("QQI")
         return offset + size > os.fstat(handle).st_size
 
-    def _below(self, request: Request, after: int = 0, which: int = 0) -> bytes:
-        return self._paths[request.node] + b"/" + request.names(after)[which]
+    def _below(self, request: Request, after: int = 0) -> Name:
+        return Name(self._inodes[request.node], request.names(after)[0])
 
-    def _entry(self, path: bytes) -> bytes:
-        seen = os.lstat(path)
-        node = self._nodes.setdefault(path, len(self._paths) + 1)
-        self._paths[node] = path
-        return fuse.entry(node, seen)
+    def _entry(self, name: Name) -> bytes:
+        inode = self._inodes.look_up(name.path)
+        return fuse.entry(inode.number, inode.status())
+
+    def _new_entry(self, name: Name) -> bytes:
+        self._unflushed.add(NameChange(new=name))
+        return self._entry(name)
 
     def _status(self, node: int) -> bytes:
-        return fuse.status(node, os.lstat(self._paths[node]))
+        return fuse.status(self._inodes[node].status())
 
     def _change(self, request: Request) -> bytes:
         valid, _, _, size = request.unpack("IIQQ")
         mode, _, owner, group = request.unpack("68x4I")
-        path = self._paths[request.node]
+        inode = self._inodes[request.node]
         if valid & fuse.SET_SIZE:
-            os.truncate(path, size)
+            self._unflushed.content(inode).save(size, inode.status().st_size)
+            os.truncate(inode.path, size)
         if valid & fuse.SET_MODE:
-            os.chmod(path, stat.S_IMODE(mode))
+            os.chmod(inode.path, stat.S_IMODE(mode))
         if valid & (fuse.SET_OWNER | fuse.SET_GROUP):
             owner = owner if valid & fuse.SET_OWNER else -1
             group = group if valid & fuse.SET_GROUP else -1
-            os.chown(path, owner, group)
+            os.chown(inode.path, owner, group)
+        if valid & fuse.SET_MTIME:
+            seconds, nanoseconds = request.unpack("40xq12xI")
+            modified_ns = seconds * 10**9 + nanoseconds
+            os.utime(inode.path, ns=(inode.status().st_atime_ns, modified_ns))
         return self._status(request.node)
 
+    def _symlink(self, request: Request) -> bytes:
+        name = self._below(request)
+        os.symlink(request.names()[1], name.path)
+        return self._new_entry(name)
+
     def _link(self, request: Request) -> bytes:
-        path = self._below(request)
-        os.symlink(request.names()[1], path)
-        return self._entry(path)
+        name = self._below(request, 8)
+        self._inodes[request.unpack("Q")[0]].link(name.path)
+        return self._new_entry(name)
 
     def _make_folder(self, request: Request) -> bytes:
-        path = self._below(request, 8)
-        os.mkdir(path, request.unpack("I")[0])
-        return self._entry(path)
+        name = self._below(request, 8)
+        os.mkdir(name.path, request.unpack("I")[0])
+        return self._new_entry(name)
 
-    def _remove(self, request: Request, remove: Callable[[bytes], None]) -> bytes:
-        path = self._below(request)
-        remove(path)
-        self._nodes.pop(path, None)  # a new file of this name is another one
-        return b""
+    def _remove(self, request: Request, remove: Callable[[bytes], None]) -> None:
+        name = self._below(request)
+        deleted = self._inodes.at(name.path)
+        remove(name.path)
+        self._unflushed.add(NameChange(old=name, deleted=deleted))
 
-    def _rename(self, request: Request, after: int) -> bytes:
-        """Rename a file; folders are not renamed by anybody here."""
-        old, new = request.names(after)
-        source = self._paths[request.node] + b"/" + old
-        target = self._paths[request.unpack("Q")[0]] + b"/" + new
-        os.rename(source, target)
-        node = self._nodes.pop(source, None)
-        self._nodes.pop(target, None)
-        if node:
-            self._nodes[target], self._paths[node] = node, target
-        return b""
+    def _rename(self, request: Request) -> None:
+        old = self._below(request, 8)
+        new = Name(self._inodes[request.unpack("Q")[0]], request.names(8)[1])
+        replaced = self._inodes.at(new.path) if os.path.lexists(new.path) else None
+        os.rename(old.path, new.path)
+        self._unflushed.add(NameChange(old, new, replaced))
 
     def _open(self, request: Request) -> bytes:
-        flags = request.unpack("I")[0] & (os.O_ACCMODE | os.O_TRUNC)
-        return self._opened(os.open(self._paths[request.node], flags | os.O_CLOEXEC))
+        flags = request.unpack("I")[0] & os.O_ACCMODE  # O_TRUNC comes as SETATTR
+        return self._opened(os.open(self._inodes[request.node].path, flags))
 
     def _opened(self, handle: int) -> bytes:
         self._handles.add(handle)
@@ -210,6 +255,8 @@ class Server:
         (handle,) = request.unpack("Q")
         self._handles.discard(handle)
         self._to_tell.discard(handle)
+        self._stale.discard(handle)
+        self._listings.pop(handle, None)
         os.close(handle)
 
     def _flush(self, request: Request) -> None:
@@ -218,44 +265,57 @@ class Server:
         if handle in self._to_tell:
             self._to_tell.remove(handle)
             raise OSError(errno.ENOSPC, "flush")
-        os.fsync(handle)
+        self._unflushed.flush_file(self._inodes[request.node])
+
+    def _flush_folder(self, request: Request) -> None:
+        self._unflushed.flush_folder(self._inodes[request.node])
 
     def _create(self, request: Request) -> bytes:
         flags, mode = request.unpack("II")
-        path = self._below(request, 16)
+        name = self._below(request, 16)
         kept = flags & (os.O_ACCMODE | os.O_TRUNC | os.O_EXCL)
-        handle = os.open(path, kept | os.O_CREAT | os.O_CLOEXEC, mode)
-        return self._entry(path) + self._opened(handle)
+        handle = os.open(name.path, kept | os.O_CREAT | os.O_CLOEXEC, mode)
+        return self._new_entry(name) + self._opened(handle)
 
     def _read(self, request: Request) -> bytes:
         handle, offset, size = request.unpack("QQI")
         return os.pread(handle, size, offset)
 
     def _write(self, request: Request) -> bytes:
-        handle, offset, size = request.unpack("QQI")
+        handle, offset, size, flags = request.unpack("QQI12xI")
         data = request.body[40 : 40 + size]
-        fault = self._fault.read_text()
+        fault = self._fault
         if fault in ("flush", "forgets") and _is_content(data):
             data = os.pread(handle, size, offset).ljust(size, b"\0")
             if fault == "flush":
                 self._to_tell |= {
                     h for h in self._handles if os.path.sameopenfile(h, handle)
                 }
+        flushed = self._unflushed.content(self._inodes[request.node])
+        flushed.save(offset, offset + size)
         written = os.pwrite(handle, data, offset)
+        if flags & os.O_DSYNC:  # O_SYNC includes this bit
+            flushed.write(offset, data[:written])
         return written.to_bytes(8, sys.byteorder)
 
     def _space(self, _: Request) -> bytes:
-        is_full = self._fault.read_text() == "full"
-        return fuse.space(os.statvfs(self._paths[ROOT]), is_full)
+        is_full = self._fault == "full"
+        return fuse.space(os.statvfs(self._inodes[ROOT].path), is_full)
 
     def _list(self, request: Request) -> bytes:
-        _, offset, size = request.unpack("QQI")
-        names = [
-            ".",
-            "..",
-            *sorted(map(os.fsdecode, os.listdir(self._paths[request.node]))),
-        ]
-        return fuse.listed(names, offset, size)
+        handle, offset, size = request.unpack("QQI")
+        if not offset:  # a reader that deletes must not skip names
+            self._listings[handle] = [".", "..", *sorted(os.listdir(handle))]
+        return fuse.listed(self._listings[handle], offset, size)
+
+
+def _listen(folder: Path) -> socket.socket:
+    (folder / "power").unlink(missing_ok=True)
+    listener = socket.socket(socket.AF_UNIX)
+    with power_address(folder) as address:
+        listener.bind(address)
+    listener.listen()
+    return listener
 
 
 def _is_content(data: bytes) -> bool:
@@ -285,10 +345,14 @@ def mount(device: int, point: str, pid: int) -> None:
 
 def main() -> None:
     folder, backing, point, pid = sys.argv[1:]
-    device = os.open("/dev/fuse", os.O_RDWR | os.O_CLOEXEC)
+    device = os.open("/dev/fuse", os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK)
     mount(device, point, int(pid))
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    server = Server(device, Path(folder), backing)
     Path(folder, "mounted").touch()
-    Server(device, Path(folder), backing).serve()
+    os.umask(0)  # the kernel has applied the caller's
+    server.serve()
 
 
 if __name__ == "__main__":

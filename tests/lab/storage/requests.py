@@ -10,17 +10,17 @@ import struct
 from typing import NamedTuple
 
 LOOKUP, FORGET, GETATTR, SETATTR, READLINK, SYMLINK = 1, 2, 3, 4, 5, 6
-MKDIR, UNLINK, RMDIR, RENAME = 9, 10, 11, 12
+MKDIR, UNLINK, RMDIR, RENAME, LINK = 9, 10, 11, 12, 13
 OPEN, READ, WRITE, STATFS, RELEASE, FSYNC = 14, 15, 16, 17, 18, 20
 FLUSH, INIT, OPENDIR, READDIR, RELEASEDIR, FSYNCDIR = 25, 26, 27, 28, 29, 30
-CREATE, INTERRUPT, DESTROY, BATCH_FORGET, RENAME2 = 35, 36, 38, 42, 45
+CREATE, INTERRUPT, DESTROY, BATCH_FORGET = 35, 36, 38, 42
 UNANSWERED = (FORGET, INTERRUPT, BATCH_FORGET)
 
 MOST_WRITE = 128 * 1024
 BUFFER = MOST_WRITE + 4096
 DIRECT_IO = 1  # FOPEN_DIRECT_IO: no cache, so that each access is a request
 BIG_WRITES = 1 << 5  # FUSE_BIG_WRITES
-SET_MODE, SET_OWNER, SET_GROUP, SET_SIZE = 1, 2, 4, 8  # FATTR_*
+SET_MODE, SET_OWNER, SET_GROUP, SET_SIZE, SET_MTIME = 1, 2, 4, 8, 32  # FATTR_*
 _HEAD = struct.Struct("IIQQIIIHH")
 
 
@@ -53,6 +53,15 @@ def answer(request: Request, body: bytes = b"", error: int = 0) -> bytes:
     return struct.pack("IiQ", 16 + len(body), -error, request.unique) + body
 
 
+def forgotten(request: Request) -> list[tuple[int, ...]]:
+    """Return the inodes that the kernel forgets, each with its number of lookups."""
+    if request.operation == FORGET:
+        return [(request.node, *request.unpack("Q"))]
+    if request.operation == BATCH_FORGET:
+        return list(struct.iter_unpack("QQ", request.body[8:]))
+    return []
+
+
 def init() -> bytes:
     """Return what the server can do."""
     head = struct.pack("IIII", 7, 31, 0, BIG_WRITES)
@@ -60,12 +69,12 @@ def init() -> bytes:
     return (head + limits).ljust(64, b"\0")
 
 
-def attributes(node: int, seen: os.stat_result) -> bytes:
+def attributes(seen: os.stat_result) -> bytes:
     """Return a file's status (fuse_attr)."""
     times = (seen.st_atime_ns, seen.st_mtime_ns, seen.st_ctime_ns)
     return struct.pack(
         "6Q10I",
-        node,
+        seen.st_ino,
         seen.st_size,
         seen.st_blocks,
         *(time // 10**9 for time in times),
@@ -82,12 +91,12 @@ def attributes(node: int, seen: os.stat_result) -> bytes:
 
 def entry(node: int, seen: os.stat_result) -> bytes:
     """Return a file that was looked up; nothing of it may be cached."""
-    return struct.pack("QQQQII", node, 0, 0, 0, 0, 0) + attributes(node, seen)
+    return struct.pack("QQQQII", node, 0, 0, 0, 0, 0) + attributes(seen)
 
 
-def status(node: int, seen: os.stat_result) -> bytes:
+def status(seen: os.stat_result) -> bytes:
     """Return the answer to GETATTR and SETATTR."""
-    return struct.pack("QII", 0, 0, 0) + attributes(node, seen)
+    return struct.pack("QII", 0, 0, 0) + attributes(seen)
 
 
 def opened(handle: int) -> bytes:
