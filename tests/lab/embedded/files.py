@@ -114,7 +114,12 @@ def texts(plan: Plan, name: str) -> dict[str, str]:
     libvirt's are appended to the packaged ones.
     """
     own = uuid.uuid5(uuid.NAMESPACE_DNS, f"{plan.name}.{name}")
-    fresh = {"/etc/hostname": f"{name}\n", "/etc/machine-id": f"{own.hex}\n"}
+    fresh = {
+        "/etc/hostname": f"{name}\n",
+        "/etc/machine-id": f"{own.hex}\n",
+        # The default key exchange takes three times the processor time.
+        "/etc/ssh/ssh_config.d/vmha-lab.conf": "KexAlgorithms curve25519-sha256\n",
+    }
     if plan.bare:
         return {**fresh, "/etc/network/interfaces": interfaces(plan.address(name))}
     libvirt = stock.appended(kinds(plan), str(own))
