@@ -173,6 +173,17 @@ def make_run_directories() -> None:
     Path("/run/sshd").mkdir(mode=0o755, exist_ok=True)
 
 
+def deny_systemd() -> None:
+    """Let nobody make the folder that means "booted with systemd" (sd_booted(3)).
+
+    Filesystem of resource-agents 4.16 puts a drop-in there, whatever PID 1 is, and
+    continues if that fails. A dangling link does not count as present, and mkdir
+    fails on it.
+    """
+    Path("/run/systemd").mkdir(exist_ok=True)
+    Path("/run/systemd/system").symlink_to("/nonexistent")
+
+
 def write_first_cib() -> None:
     """Give a node that has no configuration yet one that forms a cluster soon."""
     if CIB.exists() or REMOTED.exists():
@@ -209,6 +220,7 @@ def main() -> None:
     os.dup2(own, 1)
     os.dup2(own, 2)
     make_run_directories()
+    deny_systemd()
     write_first_cib()
     os.mkfifo(CONTROL)
     control = os.open(CONTROL, os.O_RDWR)
