@@ -51,6 +51,7 @@ def test_bare_machines_have_the_addresses_of_the_guides_and_no_cluster() -> None
         "/etc/hostname",
         "/etc/machine-id",
         "/etc/network/interfaces",
+        "/etc/ssh/ssh_config.d/vmha-lab.conf",
     ]
     with pytest.raises(LabError, match="1 to 9 nodes"):
         plan.check("demo", 10, bare=True)
