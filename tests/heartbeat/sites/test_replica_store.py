@@ -1,5 +1,6 @@
 """The receiving end of replication, with real images and a real receiver."""
 
+import fcntl
 import itertools
 import math
 import shutil
@@ -50,6 +51,13 @@ def south(tmp_path, monkeypatch):
     return South(tmp_path, monkeypatch)
 
 
+def await_unlocked(place):
+    """The qemu-nbd of a killed receiver dies a moment later, and has its locks."""
+    for image in place.glob("*.qcow2"):
+        with image.open("r+b") as file:
+            fcntl.lockf(file, fcntl.LOCK_EX)
+
+
 def test_disks_are_added_removed_grown_and_shrunk_and_only_root_reads_them(south):
     south.faulty("os.umask(0)")
     south.send("old", OLD)
@@ -77,6 +85,7 @@ def test_a_receiver_that_is_killed_at_any_point_leaves_one_whole_moment(
         is_confirmed = False
         with suppress(*[AgentError] * stays_dead):
             is_confirmed = bool(south.send("new", NEW, OLD))
+        await_unlocked(south.place)
         moments.append(store.load(south.place).moment)
         wanted = {"old": OLD, "new": NEW}[moments[-1]]
         assert wanted is NEW or not is_confirmed, count
