@@ -18,7 +18,7 @@ import shutil
 from contextlib import suppress
 from typing import NamedTuple
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 
@@ -88,7 +88,7 @@ def create(
     with suppress(PermissionError):  # NFS with root_squash
         os.chown(copy, like.st_uid, like.st_gid)
     os.link(copy, copy + VALID)
-    _flush(folder)
+    durable.sync_folder(folder)
     return copy
 
 
@@ -133,12 +133,12 @@ def as_disk(copy: str) -> Disk:
 
 def take_over(disk: Disk) -> None:
     """Make a copy the definition's disk; raises Displaced if it has been dropped."""
-    _flush(disk.opened_as)
+    durable.sync_file(disk.opened_as)
     try:
         os.rename(disk.opened_as + VALID, disk.path)
     except FileNotFoundError:
         _refresh(disk.path)
-    _flush(os.path.dirname(disk.path))
+    durable.sync_folder(os.path.dirname(disk.path))
     _require_own(disk)
 
 
@@ -173,7 +173,7 @@ def _revoke_all(path: str) -> None:
             is_certain = True
     if not is_certain:
         _refresh(path)
-    _flush(os.path.dirname(path))
+    durable.sync_folder(os.path.dirname(path))
 
 
 def _require_own(disk: Disk) -> None:
@@ -206,11 +206,3 @@ def _refresh(path: str) -> None:
 def _inode(path: str) -> int:
     with open(path, "rb") as file:  # unlike stat(), this asks an NFS server
         return os.fstat(file.fileno()).st_ino
-
-
-def _flush(path: str) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import select
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import AgentError, Unreachable
 
 TYPE_CHECKING = False
@@ -132,8 +133,9 @@ def write_atomically(
     """Write a file so that readers see either the old or the new text, never a part.
 
     The file gets the owner and mode of the status ``like``, without the bits of
-    ``withheld``, before the text is written. Raises OSError; the old file is then
-    untouched. A symbolic link that somebody has placed in the folder is not followed.
+    ``withheld``, before the text is written. The new text survives a power cut. Raises
+    OSError; the old file is then untouched, unless only the flush of the folder has
+    failed. A symbolic link that somebody has placed in the folder is not followed.
     """
     data = text.encode() if isinstance(text, str) else text
     temporary = f"{path}.{os.getpid()}.new"
@@ -150,6 +152,10 @@ def write_atomically(
     except OSError:
         os.unlink(temporary)
         raise
+    try:
+        durable.sync_name(path)
+    except PermissionError:  # a user may write to a folder without the right to open it
+        return
 
 
 def rewrite(path: str, text: str, withheld: int = 0) -> None:

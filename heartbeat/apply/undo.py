@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.formats import BadRecord, Format
 from vmha.heartbeat.apply.target import canonical
 from vmha.heartbeat.cluster import ownership
@@ -178,7 +179,7 @@ class Journal:
         """
         from vmha.agents.protocol import files
 
-        os.makedirs(self._folder, PRIVATE_FOLDER, exist_ok=True)
+        durable.make_folders(self._folder, PRIVATE_FOLDER)
         os.chmod(self._folder, PRIVATE_FOLDER)
         numbers = [int(name[:-4]) for name in self._names()]
         path = self._path(max(numbers, default=0) + 1)

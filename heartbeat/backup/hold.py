@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import lock_on_storage
 from vmha.heartbeat.records import copies
@@ -53,6 +54,8 @@ def begun(
     try:
         lock_on_storage(mark, fcntl.LOCK_EX)
         mark.write(str(owner).encode())
+        os.fsync(mark.fileno())  # without its owner, a half copy stays for a week
+        durable.sync_folder(folder)
         place.mkdir(mode=0o700)
         try:
             yield place
@@ -63,6 +66,7 @@ def begun(
         with suppress(OSError):
             mark.close()
         with suppress(OSError):
+            durable.sync_folder(folder)  # the mark must outlast a failed copy
             place.with_suffix(UNFINISHED).unlink()
 
 
@@ -83,6 +87,7 @@ def _clear(folder: Path, owner: Owner) -> None:
                 if not (is_own or _is_abandoned([mark, place, *place.glob("*")])):
                     continue
                 shutil.rmtree(place, ignore_errors=True)
+                durable.sync_folder(folder)
             mark.unlink(missing_ok=True)
 
 
@@ -140,6 +145,8 @@ def delete(place: Path) -> bool:
                 return False
         with suppress(OSError):  # if we are killed, the next backup removes the rest
             place = place.rename(place.with_suffix(DELETED))
+            durable.sync_name(place)
         (place / copies.RECORD).unlink(missing_ok=True)
+        durable.sync_name(place / copies.RECORD)  # no record may outlast its disks
     shutil.rmtree(place, ignore_errors=True)
     return True

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from vmha.agents.cib import Configuration, guest_clusters
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
@@ -74,6 +75,7 @@ def authorize(wanted: list[str], comment: str) -> None:
         # Ours come last: they must not restrict a key that an administrator uses.
         lines = [*(text for text in lines if not text.endswith(comment)), *wanted]
         path.parent.mkdir(mode=0o700, exist_ok=True)
+        durable.sync_name(path.parent)
         content = os.fsencode("".join(f"{text}\n" for text in lines))
         write_atomically(
             str(path), content, like=path.stat() if path.exists() else None

@@ -56,7 +56,7 @@ chown "$owner" "$new" 2>/dev/null || :  # without that user, it stays root's
 chmod "$mode" "$new"
 sync "$new"
 mv "$new" "$path"
-sync "$folder"
+sync "$folder" "$folder.."
 """
 _DEFINED = f"grep -lsFf - {LIBVIRT}/qemu/*.xml {LIBVIRT}/lxc/*.xml || :"
 _RELOAD = "systemctl try-reload-or-restart libvirtd"

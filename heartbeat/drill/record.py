@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.files import name_for
 from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.text import record as stored
@@ -50,7 +51,7 @@ def path_of(record: Record, folder: str = FOLDER) -> str:
 
 def keep(record: Record, folder: str = FOLDER) -> None:
     """Write a drill, over its earlier state; raises OSError and BadRecord."""
-    os.makedirs(folder, PRIVATE_FOLDER, exist_ok=True)
+    durable.make_folders(folder, PRIVATE_FOLDER)
     FORMAT.save(path_of(record, folder), record, indent=2)
 
 

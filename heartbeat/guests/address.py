@@ -78,6 +78,7 @@ fi
 for file in {files}; do
     cp -p "$file" "$file.vmha-new"
     sed -E {edit} "$file" > "$file.vmha-new"
+    sync "$file.vmha-new" || :
 done
 echo 1 > /proc/sys/net/ipv4/conf/{device}/promote_secondaries
 ip address replace {new}/{prefix} dev {device} valid_lft forever preferred_lft forever

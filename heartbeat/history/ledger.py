@@ -14,6 +14,7 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
 from vmha.heartbeat.history import entries, silences
@@ -114,7 +115,7 @@ class Ledger:
         for text in texts:
             if writer := _writer(text):
                 files.setdefault(name_for(writer) + SUFFIX, {})[text.strip()] = None
-        os.makedirs(self._folder, mode=0o755, exist_ok=True)
+        durable.make_folders(self._folder, mode=0o755)
         for name, wanted in files.items():
             there = set(self._lines(name))
             lacking = [text for text in wanted if text not in there]
@@ -135,6 +136,7 @@ class Ledger:
             is_full = os.fstat(descriptor).st_size > 2 * MOST_BYTES
         finally:
             os.close(descriptor)
+        durable.sync_folder(self._folder)  # the file may be new
         if is_full:
             self._shorten(name)
 
@@ -184,7 +186,7 @@ class Ledger:
 
     def remember(self, notes: dict[str, object]) -> None:
         """Replace these notes; raises OSError."""
-        os.makedirs(self._folder, mode=0o755, exist_ok=True)
+        durable.make_folders(self._folder, mode=0o755)
         path = os.path.join(self._folder, LOOKED)
         write_atomically(path, NOTES.text(notes), 0o644)
 
@@ -198,7 +200,7 @@ class Ledger:
         if line is None:
             os.unlink(path)
         else:
-            os.makedirs(self._folder, mode=0o755, exist_ok=True)
+            durable.make_folders(self._folder, mode=0o755)
             write_atomically(path, PROBES.text(line), 0o644)
 
     def copied_s(self) -> float:

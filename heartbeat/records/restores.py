@@ -10,13 +10,12 @@ firmware files:
 from __future__ import annotations
 
 import enum
-import errno
-import os
 import shutil
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.text.record import Record
@@ -124,8 +123,7 @@ class RestoreRecord:
         try:
             self.folder.mkdir(mode=0o700, exist_ok=True)
             FORMAT.save(self._file, restore)
-            sync_folder(self.folder)
-            sync_folder(self.folder.parent)
+            durable.sync_name(self.folder)
         except OSError as error:
             raise Refused(
                 f"{self.folder} cannot be written: {error.strerror}; repair that, and "
@@ -139,6 +137,7 @@ class RestoreRecord:
             for draft in self.folder.glob(f"{FILE}.*.new"):
                 draft.unlink()
             self.folder.rmdir()
+            durable.sync_name(self.folder)
 
     def remove(self) -> None:
         """Delete all that is kept with the record, and the record last."""
@@ -146,20 +145,13 @@ class RestoreRecord:
             for file in self.folder.glob("*"):
                 if file != self._file:
                     file.unlink()
+            durable.sync_name(self._file)
             self._file.unlink(missing_ok=True)
+            durable.sync_name(self._file)  # NFS keeps the folder of an open file
+            shutil.rmtree(self.folder, ignore_errors=True)
+            durable.sync_name(self.folder)
         except OSError as error:
-            reason = f"{error.filename} cannot be deleted: {error.strerror}"
+            reason = (
+                f"{error.filename or self.folder} cannot be deleted: {error.strerror}"
+            )
             raise Refused(reason) from error
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-
-def sync_folder(folder: Path | str) -> None:
-    """Write a folder's names to its storage; raises OSError."""
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    except OSError as error:
-        if error.errno != errno.EINVAL:  # this file system has no such call: fsync(2)
-            raise
-    finally:
-        os.close(descriptor)

@@ -20,6 +20,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
@@ -41,7 +42,7 @@ _LIST = "cd {folder} 2>/dev/null && sha256sum -- *.json 2>/dev/null || :"
 _WRITE = """\
 set -eu
 mkdir -p -m 700 {folder}; cd {folder}; umask 077
-cat >$$.new; sync $$.new; mv $$.new {checksum}.json; sync .
+cat >$$.new; sync $$.new; mv $$.new {checksum}.json; sync . ..
 """
 
 
@@ -215,7 +216,7 @@ class Revisions:
         return text if checksum_of(text) == checksum else ""
 
     def _write(self, text: str) -> None:
-        self.folder.mkdir(0o700, parents=True, exist_ok=True)
+        durable.make_folders(self.folder, 0o700)
         write_atomically(str(self._path(checksum_of(text))), text)
 
     def _path(self, checksum: str) -> Path:

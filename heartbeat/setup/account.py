@@ -14,6 +14,7 @@ import string
 from contextlib import suppress
 from typing import NamedTuple
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import read_text, write_atomically
@@ -111,7 +112,7 @@ class Account:
             )
         if own is None or not is_ours(own, users):
             own = Own(*chosen(users), lan.channel, lan.access)
-            os.makedirs(os.path.dirname(self._record), exist_ok=True)
+            durable.make_folders(os.path.dirname(self._record))
             FORMAT.save(self._record, own)
         user = next(one for one in users if one.slot == own.slot)
         if user.name != own.username:
@@ -223,7 +224,7 @@ class Account:
         return read_text(self._password_file, Deadline(READS_S)).rstrip("\n")
 
     def _write(self, path: str, text: str) -> None:
-        os.makedirs(os.path.dirname(path), exist_ok=True)
+        durable.make_folders(os.path.dirname(path))
         write_atomically(path, text)
 
 

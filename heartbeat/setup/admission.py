@@ -53,7 +53,9 @@ rm -f {reading.PATH} /etc/corosync/authkey /etc/pacemaker/authkey
 sync {REPLACING} /var/lib/vmha /var/lib/pacemaker/cib
 """
 STANDBY = "crm_attribute --type nodes --node {} --name standby --update on"
-SET_PASSWORD = "umask 077; cat >{0}.new && sync {0}.new && mv {0}.new {0}"  # noqa: S105
+SET_PASSWORD = """\
+umask 077; cat >{0}.new && sync {0}.new && mv {0}.new {0} && sync "$(dirname {0})"
+"""  # noqa: S105
 # Corosync alone at first. Apart from the survivors, this node could win the witness's
 # vote, and so cost them their quorum.
 MEET = f"""\

@@ -33,7 +33,9 @@ READ = "cat {} 2>/dev/null || :"
 # An existing file stays: a person, or an earlier run, has written it.
 KEEP = """\
 set -eu
-[ -s {path} ] || {{ umask 077; cat >{path}.new; mv {path}.new {path}; }}
+umask 077
+[ -s {path} ] || {{ cat >{path}.new; sync {path}.new; mv {path}.new {path}; }}
+sync "$(dirname {path})"
 """
 APPLY = f"vmha apply - --yes --wait {SETTLES_S}"
 # A node that leaves takes its edited settings along. An older vmha lacks the flag.

@@ -54,7 +54,7 @@ file=~root/.ssh/authorized_keys
 # 1 means that no key is left; 2 is an error, such as a full disk.
 grep -vF -f "$keys" "$file" >"$file.vmha" || [ $? = 1 ] || { rm "$file.vmha"; exit 1; }
 chmod 600 "$file.vmha"
-mv "$file.vmha" "$file"
+sync "$file.vmha" && mv "$file.vmha" "$file" && sync "${file%/*}"
 """
 CLEAN_OWN = """\
 set -eu

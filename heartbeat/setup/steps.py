@@ -87,7 +87,9 @@ WRITE_HOSTS = """\
 set -eu
 cp -p /etc/hosts /etc/hosts.vmha
 cat >/etc/hosts.vmha
+sync /etc/hosts.vmha
 mv /etc/hosts.vmha /etc/hosts
+sync /etc
 """
 MAKE_KEY = """\
 set -eu

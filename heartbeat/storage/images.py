@@ -15,7 +15,7 @@ import stat
 import struct
 from contextlib import contextmanager, suppress
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage.work import Failed, Work, flush
@@ -108,7 +108,7 @@ def fill(source: str, device: str, watch: Watch, is_zeroed: bool = False) -> Non
 
 @contextmanager
 def written(path: str) -> Iterator[str]:
-    """Create a file that only its owner can read, and flush it after it is written.
+    """Create a file that only its owner can read, and then flush it and its name.
 
     Yields the cache mode for QEMU. A file of that name is not used again: somebody may
     have it open.
@@ -118,6 +118,7 @@ def written(path: str) -> Iterator[str]:
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with _flushed(path, descriptor) as cache:
         yield cache
+    durable.sync_name(path)
 
 
 @contextmanager

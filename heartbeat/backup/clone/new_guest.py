@@ -15,6 +15,7 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import disks, identity, verification
 from vmha.heartbeat.backup.clone import container, sysprep
@@ -226,7 +227,7 @@ def make(
             _check_free(guest.files)  # hours may have passed
             for file in guest.files:
                 own.append(file.path)
-                os.rename(f"{file.path}.{NEW}", file.path)
+                durable.rename(f"{file.path}.{NEW}", file.path)
         except BaseException:
             for path in own:
                 trees.remove(path)
@@ -255,6 +256,7 @@ def _write(file: File, new: str, say: Callable[[str], None]) -> None:
         os.chmod(new, status.st_mode & 0o777)
     else:
         os.chmod(new, 0o600)
+    durable.sync_file(new)
 
 
 def remove(guest: NewGuest) -> None:

@@ -16,10 +16,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from vmha.agents.domainxml import firmware
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import mirror
 from vmha.heartbeat.records.copies import NVRAM, RECORD, TPM, Copy, Origin
-from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.storage import images
 
 TYPE_CHECKING = False
@@ -99,7 +99,7 @@ def keep(place: Path, contents: Mapping[str, bytes]) -> dict[str, str]:
     for name, content in contents.items():
         _write(place / name, content)
     for folder in folders:
-        sync_folder(folder)
+        durable.sync_folder(folder)
     return {name: hashlib.sha256(one).hexdigest() for name, one in contents.items()}
 
 
@@ -107,9 +107,10 @@ def record(place: Path, copy: Copy) -> None:
     """Write the record, which makes the copy whole; raises Refused or OSError."""
     new = place / f"{RECORD}.{images.NEW}"
     _write(new, copy.text().encode())
-    new.rename(place / RECORD)
-    for folder in (place, place.parent, place.parent.parent):
-        sync_folder(folder)
+    durable.sync_folder(place)  # first the names of the files that it lists
+    durable.rename(new, place / RECORD)
+    for folder in (place.parent, place.parent.parent):
+        durable.sync_folder(folder)
 
 
 def _write(path: Path, content: bytes) -> None:

@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.create.node import guest_folder
@@ -155,11 +156,13 @@ def _take_in(staged: Path, place: Path) -> None:
 
     A damaged one that is there gets the files one by one, and the record last.
     """
+    durable.sync_tree(staged)
+    durable.sync_name(place.parent)
     if not place.exists():
-        staged.rename(place)
+        durable.rename(staged, place)
         return
     files = [one for one in staged.rglob("*") if not one.is_dir()]
     for file in sorted(files, key=lambda one: one == staged / RECORD):
         target = place / file.relative_to(staged)
-        target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        os.replace(file, target)
+        durable.make_folders(target.parent, 0o700)
+        durable.rename(file, target)

@@ -37,7 +37,7 @@ from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.replicas import CONFIG, FILES, Pairing, Replica
-from vmha.heartbeat.records.restores import Kind, Part, sync_folder
+from vmha.heartbeat.records.restores import Kind, Part
 from vmha.heartbeat.render.model import OtherSite
 from vmha.heartbeat.render.replica import sites
 
@@ -169,7 +169,6 @@ def install(place: Path, arrival: Arrival, hosts: Hosts) -> list[str]:
     with store.refusing(place):
         if arrival.is_changed:
             write_atomically(str(place / CONFIG), arrival.xml)
-            sync_folder(place)
             if not config:
                 warnings += _define(arrival, hosts)
             elif config != str(place / CONFIG):

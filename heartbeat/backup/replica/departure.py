@@ -20,6 +20,7 @@ from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_uuid
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import access, identity
@@ -42,7 +43,6 @@ from vmha.heartbeat.records.replicas import (
     Pairing,
     Replica,
 )
-from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.render.marks import is_moving
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Watch
@@ -238,8 +238,7 @@ def _keep(context: Context, paired: Pairing, own: Document, kept: Path) -> None:
         xml = identity.link_down(identity.renewed(own.text, who).xml)
         state.keep(new, {**files, CONFIG: xml.encode()})
         access.make_searchable(*new.glob(TPM))  # as swtpm needs it
-        new.rename(kept)
-        sync_folder(kept.parent)
+        durable.rename(new, kept)
     finally:
         shutil.rmtree(new, ignore_errors=True)
 

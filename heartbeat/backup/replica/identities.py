@@ -17,7 +17,7 @@ from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol import process
+from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
@@ -103,6 +103,7 @@ def note(cib: Configuration, paired: Pairing, deadline: Deadline) -> None:
     text = "".join(f"{uuid} {name}\n" for name, uuid in rows if uuid not in own)
     file = paired.root / LISTS / f"{name_for(os.uname().nodename)}.txt"
     file.parent.mkdir(mode=0o700, exist_ok=True)
+    durable.sync_name(file.parent)
     write_atomically(str(file), text)
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
@@ -25,7 +25,6 @@ from vmha.heartbeat.cluster import fence_keys
 from vmha.heartbeat.cluster.remote import THERE
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import KEY, KNOWN_HOSTS, SITE, Pairing
-from vmha.heartbeat.records.restores import sync_folder
 
 COMMENT = " vmha-site"
 HOST_KEYS = "/etc/ssh"
@@ -98,7 +97,6 @@ def save(keys: Keys) -> None:
     write_atomically(str(paired.keys / KNOWN_HOSTS), known)
     replicas.PAIRING.save(paired.keys / SITE, paired, 0o644)
     (paired.keys / SITE).chmod(0o644)  # vmha status needs no root
-    sync_folder(paired.keys)
 
 
 def install(keys: Keys) -> None:
@@ -119,6 +117,7 @@ def remove(paired: Pairing) -> None:
     (paired.keys / KEY).unlink(missing_ok=True)
     if paired.keys.exists():
         shutil.rmtree(paired.keys)
+    durable.sync_name(paired.keys)
 
 
 def authorize(pairings: Iterable[Pairing]) -> None:
@@ -132,7 +131,7 @@ def authorize(pairings: Iterable[Pairing]) -> None:
 
 
 def _make_folder(paired: Pairing) -> None:
-    paired.keys.mkdir(parents=True, exist_ok=True)
+    durable.make_folders(paired.keys)
     for folder in (paired.keys.parent, paired.keys):
         folder.chmod(0o755)
 

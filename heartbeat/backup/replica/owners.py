@@ -7,7 +7,6 @@ file and no tickets: nothing starts a guest there but ``vmha site failover``.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
@@ -20,7 +19,7 @@ from vmha.agents.cib.constraints import last_result
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol import process
+from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.definition import definition_of
@@ -318,11 +317,8 @@ class Owners:
                 after = Configuration(make(before))
                 if self.all(after) != self.all(Configuration(before)):
                     FORMAT.save(path, ServerOwners(self.all(after)))
-                    folder = os.open(path.parent, os.O_RDONLY)
-                    try:
-                        os.fsync(folder)
-                    finally:
-                        os.close(folder)
+                else:  # the command that wrote it may have died before its flush
+                    durable.sync_name(path)
         except OSError as error:
             raise Refused(f"{path} cannot be written: {error.strerror}") from error
         return after

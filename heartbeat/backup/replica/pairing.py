@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.backup.replica import keys, store
@@ -28,7 +29,6 @@ from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import KNOWN_HOSTS, MARK, Pairing
-from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 NODES = "nodes"
@@ -176,10 +176,10 @@ def _spread(context: Context, request: Keys) -> Facts:
         request._replace(private=keys.private(request.paired)),
         request.paired.root,
     )
-    (root / NODES).mkdir(parents=True, exist_ok=True)
+    for folder in (root.parent, root, root / NODES):
+        durable.make_folders(folder)
     root.chmod(store.SEARCHABLE)
     write_atomically(str(root / MARK), f"{request.revision}\n")
-    sync_folder(root)
     everywhere(context, "install", request)
     return Facts()
 

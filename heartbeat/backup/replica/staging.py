@@ -14,13 +14,13 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from pathlib import Path
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup.replica import blocks, store
 from vmha.heartbeat.backup.replica.blocks import DELTA, Tick, Writer
 from vmha.heartbeat.backup.replica.wire import Commit, Cycle
 from vmha.heartbeat.records.replicas import FILES, Age, Image, Replica
-from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.images import COPIED
 from vmha.heartbeat.storage.progress import SPARE_BYTES
@@ -132,11 +132,11 @@ class Staging(ExitStack):
                 kept[image.target] = image
             else:
                 Path(image.path).unlink(missing_ok=True)
+        durable.sync_folder(self._folder)  # no record will name the deleted ones
         chosen = tuple(kept.get(target) or self._new(target) for target in cycle.sizes)
         self._staged = store.Staged(cycle.moment, cycle.base, chosen, cycle.guest)
         text = store.STAGED_FORMAT.text(self._staged)
         write_atomically(str(self._folder / store.STAGED), text)
-        sync_folder(self._folder)
 
     def _new(self, target: str) -> Image:
         path, unique = self._folder / f"{target}.qcow2", os.urandom(6).hex()
@@ -160,8 +160,7 @@ class Staging(ExitStack):
             with blocks.writing(new, COPIED, self._tick) as writer:
                 writer.put(below.size_bytes, image.size_bytes - below.size_bytes, b"")
                 writer.verify()
-        os.rename(new, image.path)
-        sync_folder(self._folder)
+        durable.rename(new, image.path)
 
     def _check_tables(self, image: Image) -> None:
         words = ["check", "-q", "-U", "-f", COPIED, blocks.alone(image.path)]
@@ -205,7 +204,6 @@ class Staging(ExitStack):
         write_atomically(str(file), content)
         with file.open("rb") as written:
             flush(written.fileno())
-        sync_folder(file.parent)
 
     def finished(self, commit: Commit, age: Age) -> Replica:
         """Close and check the images, and return the record that commits them."""

@@ -18,6 +18,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import IO, NamedTuple
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.replica import blocks
@@ -25,7 +26,6 @@ from vmha.heartbeat.backup.replica.blocks import DELTA, Tick
 from vmha.heartbeat.cluster.locks import POLL_S, try_lock
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import FILES, RECORD, Image, Pairing, Replica
-from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.text.record import Record
 
 STAGED = "staged.json"
@@ -61,7 +61,7 @@ def place(paired: Pairing, uuid: str) -> Path:
         require_mounted(paired)
         folder.mkdir(mode=SEARCHABLE, exist_ok=True)
         folder.chmod(SEARCHABLE)
-        sync_folder(paired.root)
+        durable.sync_folder(paired.root)
     return folder
 
 
@@ -81,9 +81,8 @@ def load(folder: Path) -> Replica | None:
 
 def save(folder: Path, replica: Replica) -> None:
     """Write the record durably; only under ``exclusive`` and ``locked``."""
-    sync_folder(folder)  # first the names of the files that it lists
+    durable.sync_folder(folder)  # first the names of the files that it lists
     replicas.FORMAT.save(folder / RECORD, replica)
-    sync_folder(folder)
 
 
 def staged(folder: Path) -> Staged:
@@ -232,8 +231,10 @@ def merge(folder: Path, tick: Tick) -> None:
 def _merge(folder: Path, tick: Tick) -> None:
     replica = load(folder)
     if replica and (replica.dropped or any(image.deltas for image in replica.images)):
+        durable.sync_folder(folder)  # the record's writer may have died before this
         for path in replica.dropped:
             Path(path).unlink(missing_ok=True)
+            durable.sync_name(path)
         try:
             for image in replica.images:
                 if image.deltas:
@@ -251,7 +252,7 @@ def _merge(folder: Path, tick: Tick) -> None:
 
 def _sweep(folder: Path) -> None:
     """Delete the deltas and small files that no record names; no merge is pending."""
-    sync_folder(folder)  # the writer of the record may have been killed before this
+    durable.sync_folder(folder)  # the record's writer may have died before this
     replica, cycle = load(folder), staged(folder)
     needed = {Path(image.path).name for image in cycle.images}
     needed.update(replica.files.values() if replica else ())
@@ -266,6 +267,7 @@ def discard(folder: Path) -> None:
     """Delete what an unfinished cycle has left; only under ``exclusive``."""
     for image in staged(folder).images:
         Path(image.path).unlink(missing_ok=True)
+        durable.sync_name(image.path)
     (folder / STAGED).unlink(missing_ok=True)
 
 

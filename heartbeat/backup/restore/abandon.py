@@ -9,6 +9,7 @@ import os
 import time
 from pathlib import Path
 
+from vmha.agents.protocol import durable
 from vmha.heartbeat.backup.restore.plan import RestorePlan
 from vmha.heartbeat.backup.restore.version1 import DEVICE
 from vmha.heartbeat.records.copies import name_of
@@ -29,5 +30,5 @@ def give_up(record: RestoreRecord, plan: RestorePlan) -> list[str]:
     for old, new in moves.items():
         if os.path.lexists(new):
             raise FileExistsError(0, "it exists already", str(new))
-        old.rename(new)
+        durable.rename(old, new)
     return [f"{new} is left from the interrupted restore" for new in moves.values()]

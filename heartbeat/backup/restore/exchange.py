@@ -1,7 +1,8 @@
 """The steps by which a disk gets its new content, and its previous one again.
 
 Called by ``restoring`` while the guest is stopped. The record says which step is next.
-A killed command may have begun that step, so each one can be repeated.
+A killed command may have begun that step, so each one can be repeated. It ends
+with a flush also if the killed command has done all the rest.
 
 An image is renamed: ``PATH`` becomes ``PATH.vmha-former``, and ``PATH.vmha-new``
 becomes ``PATH``. A block device cannot be renamed, so its content is copied.
@@ -16,10 +17,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import mirror
 from vmha.heartbeat.backup.container import folders
-from vmha.heartbeat.records.restores import Kind, Part, Step, sync_folder
+from vmha.heartbeat.records.restores import Kind, Part, Step
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Say, Watch
 
@@ -57,7 +59,8 @@ class ImageSteps:
         if not os.path.exists(part.new):
             raise Refused(f"{part.new} is gone")
         if os.path.lexists(part.path) and not os.path.lexists(part.former):
-            _rename(part.path, part.former)
+            os.rename(part.path, part.former)
+        durable.sync_name(part.path)
         return os.path.lexists(part.former)
 
     def put(self, part: Part) -> str:
@@ -66,11 +69,13 @@ class ImageSteps:
             _check_free(part)
             if part.kind is Kind.IMAGE:
                 _give_access(part)
-            _rename(part.new, part.path)
+                durable.sync_file(part.new)
+            os.rename(part.new, part.path)
         elif not os.path.exists(part.path):
             raise Refused(f"{part.new} is gone")
         elif part.has_former and not os.path.lexists(part.former):
             raise Refused(f"{part.new} and {part.former} are gone")
+        durable.sync_name(part.path)
         return ""
 
     def take_back(self, part: Part) -> str:
@@ -79,11 +84,12 @@ class ImageSteps:
         if part.step is Step.KEPT and is_away and os.path.lexists(part.new):
             _check_free(part)
         if os.path.lexists(part.former):
-            _rename(part.former, part.path)
+            os.rename(part.former, part.path)
         elif part.has_former and not os.path.exists(part.path):
             raise Refused(f"{part.former} is gone")
         elif not part.has_former and part.step is not Step.OLD:
             Path(part.path).unlink(missing_ok=True)
+        durable.sync_name(part.path)
         return ""
 
 
@@ -99,7 +105,7 @@ class FolderSteps(ImageSteps):
         is_away = os.path.lexists(part.former) or not part.has_former
         is_put = part.step is not Step.OLD and not os.path.lexists(part.new)
         if is_away and is_put and os.path.lexists(part.path):
-            _rename(part.path, part.new)
+            durable.rename(part.path, part.new)
         return super().take_back(part)
 
 
@@ -159,11 +165,6 @@ def _check_free(part: Part) -> None:
         raise Refused(
             f"{part.path} has appeared since the exchange began: move it away"
         )
-
-
-def _rename(old: str, new: str) -> None:
-    os.rename(old, new)
-    sync_folder(os.path.dirname(new))
 
 
 def _give_access(part: Part) -> None:

@@ -44,8 +44,12 @@ sync "$new"
 [ "$(sha256sum < "$new")" = "{digest}  -" ] || exit 4
 mv -f "$new" "$path"
 sync "${{path%/*}}"
+if {makes_folder}; then sync "${{path%/*}}/.." "${{path%/*}}/../.."; fi
 """
-REMOVE = 'rm -f "$(readlink -m {path})"'
+REMOVE = """\
+path=$(readlink -m {path})
+rm -f "$path" && if [ -d "${{path%/*}}" ]; then sync "${{path%/*}}"; fi
+"""
 
 
 class Content(NamedTuple):

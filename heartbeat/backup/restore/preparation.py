@@ -32,16 +32,9 @@ def prepare(plan: RestorePlan, folder: Path, name: str, say: Say) -> None:
                 continue
             Path(part.new).unlink(missing_ok=True)  # somebody may have it open
             if part.kind is Kind.FIRMWARE:
-                _copy_file(file, part.new)
+                with images.written(part.new):
+                    shutil.copyfile(file, part.new)
             else:
                 watch(0.0)  # there may be no room to begin with
                 source = (str(file), images.COPIED)
                 images.copy(*source, part.new, watch, image_format, options)
-
-
-def _copy_file(source: Path, target: str) -> None:
-    descriptor = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with open(descriptor, "wb") as file, source.open("rb") as content:
-        shutil.copyfileobj(content, file)
-        file.flush()
-        os.fsync(descriptor)

@@ -21,6 +21,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.identity import declared_uuid
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.formats import Newer
@@ -224,9 +225,12 @@ class Restoring:
             self._record.remove_if_unused()
             return None
         self._now = restore
+        with failing("nothing was changed"):  # its writer may have died before this
+            durable.sync_name(self._record.folder / FILE)
         if (self._store.folder / FILE).exists():
             self._write()
             (self._store.folder / FILE).unlink()
+            durable.sync_folder(self._store.folder)
         elif restore.is_open and self._downtime.may_have_started():
             self._write(may_have_run=True)
         if restore.is_open:
@@ -369,6 +373,7 @@ class Restoring:
                 # Without the image, the previous one is the last that there is.
                 if self._now.phase is Phase.CLEANING and os.path.exists(part.path):
                     trees.remove(part.former)
+                durable.sync_name(part.former)
             if self._now.converted:
                 version1.remove_links(self._store.folder)
         self._record.remove()

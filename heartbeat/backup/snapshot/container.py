@@ -19,6 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.container import moment, trees
 from vmha.heartbeat.backup.container.folders import Folder, check_replaceable
@@ -28,7 +29,6 @@ from vmha.heartbeat.backup.freeze import Standstill
 from vmha.heartbeat.backup.snapshot import snapshot
 from vmha.heartbeat.backup.snapshot.reverting import KEPT_S, Stopped
 from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
-from vmha.heartbeat.records.restores import sync_folder
 from vmha.heartbeat.storage.progress import Say
 from vmha.heartbeat.storage.work import Work
 from vmha.heartbeat.text.times import stamp
@@ -78,7 +78,7 @@ def delete(folders: Sequence[Folder], old: Snapshot) -> None:
     having = [folder for folder in folders if _place(folder, old).exists()]
     with _failing("the snapshot cannot be deleted"), moment.staged(having):
         for folder in having:
-            _place(folder, old).rename(Path(folder.source + STAGE, TREE))
+            durable.rename(_place(folder, old), Path(folder.source + STAGE, TREE))
             with suppress(OSError):  # it has others
                 os.rmdir(folder.source + SHELF)
 
@@ -125,14 +125,15 @@ class Reverting:
             is_resumed = self._is_held and (mark.exists() or not self._is_whole())
             if not is_resumed:
                 mark.unlink(missing_ok=True)
+                durable.sync_name(mark)
             self._say("stopping the guest")
             unfinished = "the revert has not ended; repair this, then repeat it"
             with self._stopped(self._is_whole), _failing(unfinished):
                 before = self._kept(is_resumed)
                 mark.touch()
+                durable.sync_name(mark)
                 for source, tree in copies.items():
-                    os.rename(tree, source)
-                    sync_folder(os.path.dirname(source))
+                    durable.rename(tree, source)
         with suppress(OSError):
             mark.unlink()
         return before
@@ -172,10 +173,11 @@ def _shelve(tree: str, folder: Folder, kept: Snapshot) -> None:
     place = _place(folder, kept)
     place.parent.mkdir(mode=0o700, exist_ok=True)
     place.mkdir(mode=0o700, exist_ok=True)
-    os.rename(tree, place / TREE)
+    for made in (place.parent, place):  # else the tree would be lost with them
+        durable.sync_name(made)
+    durable.rename(tree, place / TREE)
     os.utime(place, (kept.made_s, kept.made_s))
-    for changed in (place, place.parent, place.parent.parent):
-        sync_folder(changed)
+    durable.sync_folder(place)
 
 
 @contextmanager

@@ -16,6 +16,7 @@ import time
 from pathlib import Path
 from typing import Callable
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.hold import exclusive
 from vmha.heartbeat.backup.snapshot import snapshot, stored
@@ -114,11 +115,11 @@ class Reverting:
         """Give all images the data of a snapshot; can be repeated after a kill."""
         for path in self._paths:
             if os.path.exists(path):
-                os.rename(path, path + stored.HELD)
+                durable.rename(path, path + stored.HELD)
         for path in self._paths:
             stored.apply(path, wanted.tag)
         for path in self._paths:
-            os.rename(path + stored.HELD, path)
+            durable.rename(path + stored.HELD, path)
 
     def _take_back(self, before: Snapshot, reason: Exception) -> None:
         """Give all disks their newest data again; raises Refused in any case."""

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.guests import census
@@ -51,16 +52,18 @@ class Staging(NamedTuple):
         has_tpm = bool(tpm_uuid) and (self.folder / TPM_STATE).exists()
         tpm = tpm_file(tpm_uuid)
         require_free([*paths, *[str(tpm)] * has_tpm])
+        durable.sync_tree(self.folder)
         names = [Path(path).name for path in paths]
         stamps = {name: s for name in names if (s := _stamp(self.folder / name))}
         FORMAT.save(self.folder / RECORD, Published(stamps, tpm_uuid * has_tpm))
         if has_tpm:  # on another mount; libvirt gives the inner folder to swtpm
-            tpm.parent.mkdir(0o700, parents=True, exist_ok=True)
+            durable.make_folders(tpm.parent, 0o700)
             tpm.parent.parent.chmod(0o711)
             with written(str(tpm)):
                 tpm.write_bytes((self.folder / TPM_STATE).read_bytes())
         for name in stamps:
             (self.folder / name).rename(self.folder.parent / name)
+        durable.sync_folder(self.folder.parent)
 
     def published(self) -> list[Path]:
         """Return the files that have left this folder; none if one has changed."""
@@ -79,6 +82,7 @@ class Staging(NamedTuple):
         """Delete all that this attempt has made."""
         for path in reversed(self.published()):
             path.unlink()
+            durable.sync_name(path)
             if path.name == TPM_STATE:
                 with suppress(OSError):  # they hold other files
                     path.parent.rmdir()
@@ -90,6 +94,7 @@ class Staging(NamedTuple):
         (self.folder / RECORD).unlink(missing_ok=True)
         # NFS keeps a file that is still open; the next attempt removes it.
         shutil.rmtree(self.folder, ignore_errors=True)
+        durable.sync_name(self.folder)
 
 
 def tpm_file(guest_uuid: str) -> Path:
@@ -158,6 +163,7 @@ def begin(files: Files) -> Staging:
         attempt.take_back()
     folder = Path(files.folder, f"{PREFIX}.{files.name}.{uuid.uuid4().hex}")
     folder.mkdir(mode=0o700)
+    durable.sync_name(folder)
     return Staging(folder)
 
 

@@ -12,6 +12,7 @@ from collections.abc import Callable
 
 from lxml import etree
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.configuration import bounded
@@ -134,6 +135,7 @@ class Editor:
             os.fchmod(file.fileno(), stat.S_IMODE(model.st_mode))
             images.create(edit.name, int(edit.after))
             os.fsync(file.fileno())
+        durable.sync_name(edit.name)
 
     def _delete(self, edit: Edit) -> None:
         if not self._exists(edit.name):
