@@ -17,6 +17,27 @@ from vmha.heartbeat.backup.replica import nbd, receiver, staging, wire
 alive = open({!r}, "a")
 fcntl.flock(alive, fcntl.LOCK_SH)
 """
+KILL = """
+def counted(effect):
+    def wrapper(*arguments, **named):
+        global left
+        left -= 1
+        if left < 0:
+            open({dead!r}, "w").close()
+            os.kill(os.getpid(), 9)
+        return effect(*arguments, **named)
+    return wrapper
+left = {count}
+if not os.path.exists({dead!r}):
+    for owner, names in (
+        (os, "fsync rename unlink"), (nbd.Disk, "write zero flush"),
+        (wire.Channel, "send")
+    ):
+        for name in names.split():
+            setattr(owner, name, counted(getattr(owner, name)))
+elif {stays_dead}:
+    sys.exit()
+"""
 
 
 def noise(seed, kib):

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from lab.receiving import KIB, MIB, NEW, OLD, UUID, South, commit, noise
+from lab.receiving import KIB, KILL, MIB, NEW, OLD, UUID, South, commit, noise
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -21,28 +21,6 @@ from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
-
-KILL = """
-def counted(effect):
-    def wrapper(*arguments, **named):
-        global left
-        left -= 1
-        if left < 0:
-            open({dead!r}, "w").close()
-            os.kill(os.getpid(), 9)
-        return effect(*arguments, **named)
-    return wrapper
-left = {count}
-if not os.path.exists({dead!r}):
-    for owner, names in (
-        (os, "fsync rename unlink"), (nbd.Disk, "write zero flush"),
-        (wire.Channel, "send")
-    ):
-        for name in names.split():
-            setattr(owner, name, counted(getattr(owner, name)))
-elif {stays_dead}:
-    sys.exit()
-"""
 
 
 @pytest.fixture

@@ -3,7 +3,8 @@
 site      two nodes, a guest's images and a folder of copies; the real command on them
 standins  what stands for Pacemaker, ssh and libvirt there
 commands  the commands of a restore there
-killing   ends a command before one of its effects, as a loss of power does
+killing   ends a command before one of its effects
+power     a site whose storage loses what is not flushed
 recording sites as the first format has them
 model     drives any such site in a random order, and checks the invariants
 """

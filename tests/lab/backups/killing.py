@@ -8,6 +8,7 @@ import sys
 
 KILLED = 137
 EFFECTS = {"os.rename", "os.remove", "os.mkdir", "os.chown", "subprocess.Popen"}
+FLUSH = "os.fsync"  # Python has no such event; ``power.count_flushes`` adds it
 spared = []
 """While it has an entry, effects are those of the test and do not count."""
 
@@ -17,7 +18,7 @@ def arm(number):
     left = [number]
 
     def count(event, _):
-        if event in EFFECTS and not spared:
+        if (event in EFFECTS or event == FLUSH) and not spared:
             left[0] -= 1
             if left[0] == 0:
                 os._exit(KILLED)

@@ -111,7 +111,7 @@ class Site:
             self.context.dies_after = None
 
     def guests(self):
-        return self.cib.xpath("//primitive[@class='ocf']/@id")
+        return self.cib.xpath("//primitive[@type='VirtualMachine']/@id")
 
     def files(self):
         return sorted(path.name for path in self.storage.iterdir())
