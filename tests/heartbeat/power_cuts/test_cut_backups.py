@@ -62,7 +62,7 @@ def test_what_a_command_has_confirmed_stays(site, surviving):
 
 
 @pytest.mark.parametrize(
-    ("unflushed", "surviving"), [("/backup/db1$", "nothing"), ("/nvram", "names")]
+    ("unflushed", "surviving"), [("backup/db1$", "nothing"), ("/nvram", "names")]
 )
 def test_a_removed_fsync_is_caught(site, unflushed, surviving):
     def remove_fsync(fsync=os.fsync):
