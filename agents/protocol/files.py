@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 CAT = "/bin/cat"
+EXIT_MS = 200  # cat closes its output first, and ends a moment later
 LIMIT_BYTES = 16 * 1024 * 1024
 # Of the 255 bytes of a file name; the rest is for suffixes.
 LONGEST_BYTES = 230
@@ -241,6 +242,7 @@ def read_bytes(path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES) ->
     )
     os.close(write_end)
     os.close(error_write_end)
+    complaint = None
     try:
         data = _drain(read_end, deadline, limit_bytes)
         if data is not None and len(data) > limit_bytes:
@@ -249,7 +251,7 @@ def read_bytes(path: str, deadline: Deadline, limit_bytes: int = LIMIT_BYTES) ->
     finally:
         os.close(read_end)
         os.close(error_end)
-        if not _has_ended(child):
+        if not _ends_within(child, 0 if complaint is None else EXIT_MS):
             import signal  # over 1 ms, needed only for a mount that hangs
 
             os.kill(child, signal.SIGKILL)
@@ -279,6 +281,18 @@ def _drain(descriptor: int, deadline: Deadline, limit_bytes: int) -> bytearray |
     return data
 
 
+def _ends_within(child: int, limit_ms: int) -> bool:
+    """Wait for the child's end: otherwise it stays a zombie as long as we live."""
+    for _ in range(limit_ms):
+        if _has_ended(child):
+            return True
+        select.poll().poll(1)
+    return _has_ended(child)
+
+
 def _has_ended(child: int) -> bool:
     """Reap the child if it has ended; do not wait for one that hangs in the kernel."""
-    return os.waitpid(child, os.WNOHANG)[0] == child
+    try:
+        return os.waitpid(child, os.WNOHANG)[0] == child
+    except ChildProcessError:  # a handler of SIGCHLD was first
+        return True
