@@ -1,8 +1,7 @@
 """Full processors, migrations all the time, and a link that loses packets.
 
 An hour of it with ``--long``, otherwise two minutes. No healthy node may be fenced, no
-node may lose another one, and GuestWatch may report no guest. With ``--long`` it also
-sees hundreds of migrations and stops on nodes that are not strained.
+node may lose another one, and GuestWatch may report no guest.
 """
 
 from __future__ import annotations
@@ -119,21 +118,12 @@ def test_no_node_and_no_guest_is_lost_under_strain(
 ) -> None:
     alone = _lonely(lab)
     seconds_s = LONG_S if is_long else SHORT_S
-    said = _disturb(lab, strained, watch, seconds_s, least_stops=1)
+    said = disturb(lab, strained, watch, seconds_s, least_stops=1)
     assert _lonely(lab) == alone, "a node has lost quorum"
     figures.append(f"full processors and 5 % loss: {said}")
 
 
-@pytest.mark.long
-@pytest.mark.timeout(LIMIT_S)
-def test_no_migration_and_no_stop_is_reported_as_a_death(
-    lab: Lab, listened: Sequence[str], watch: Watch, figures: list[str]
-) -> None:
-    said = _disturb(lab, listened, watch, 0.0, MIGRATIONS, STOPS)
-    figures.append(f"beside GuestWatch: {said}")
-
-
-def _disturb(
+def disturb(
     lab: Lab,
     guests: Sequence[str],
     watch: Watch,

@@ -44,6 +44,7 @@ MINUTES = {
     "cluster/doctor": 15,
     "cluster/drills": 45,
     "cluster/failover/disasters": 10,
+    "cluster/failover/endurance": 45,
     "cluster/failover/failover": 15,
     "cluster/failover/strain": 60,
     "cluster/failover/timing": 5,
