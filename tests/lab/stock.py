@@ -82,6 +82,7 @@ OTHERS = {
     "a library in QEMU for lockstep": "without KVM the first checkpoint deadlocks",
     "root for post-copy": "one guest of its tests; the sysctl is the whole machine's",
     "no systemd": "it is slow to boot; the lab starts libvirtd and virtlogd itself",
+    "ssh exchanges keys with curve25519": "the default takes three times as long",
     "no default network": "its bridge and dnsmasq cost time, and no test needs them",
     "the guests' kernels are read-only": "labs share them, so libvirt may not chown",
 }

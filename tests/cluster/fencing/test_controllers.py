@@ -68,6 +68,7 @@ def test_a_node_that_cannot_be_fenced_is_explained_and_can_be_confirmed(
     told = ""
     while "has failed" not in told:
         assert time.monotonic() < end, told
+        time.sleep(1)
         told = speaker.run(["vmha", "explain", GUEST], ANSWER_S, check=False).stdout
     shown = speaker.run(["vmha", "status"], ANSWER_S, check=False).stdout
     for text in (told, shown):

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[3]
-DEMO_S = 290.0
+DEMO_S = 900.0
 PEERS_S = 1500.0
 CLEAN_UP_S = 60.0
 

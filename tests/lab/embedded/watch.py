@@ -367,9 +367,9 @@ class _Seen:
                 self._threads = _vcpus(self.copy.pid)
             total = 0
             for thread in self._threads:
-                with open(f"{thread}/schedstat", encoding="ascii") as stat:
-                    total += int(stat.read().split()[0])
-            if any(is_exiting(thread) for thread in self._threads):
+                total += int(_content(f"{thread}/schedstat").split()[0])
+            has_grown = total - self.last_ns >= GROWN_NS
+            if has_grown and any(is_exiting(thread) for thread in self._threads):
                 return None
         except (OSError, ValueError, IndexError):
             return None
@@ -388,6 +388,11 @@ def _vcpus(pid: int) -> list[str]:
 
 def is_exiting(thread: str) -> bool:
     """Whether a thread, by its folder in /proc, is on its way out of the kernel."""
-    with open(f"{thread}/stat", encoding="utf-8", errors="replace") as stat:
-        flags = stat.read().rpartition(")")[2].split()[FLAGS]
+    flags = _content(f"{thread}/stat").rpartition(b")")[2].split()[FLAGS]
     return bool(int(flags) & EXITING)
+
+
+def _content(path: str) -> bytes:
+    """Read a short file of /proc; a buffer and a decoder would cost more than that."""
+    with open(path, "rb", buffering=0) as file:
+        return file.read(4096)

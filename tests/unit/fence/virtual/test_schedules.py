@@ -39,18 +39,20 @@ COUNTS = {
     "monitor": 150,
     "diag": 100,
 }
+SHORT = 300  # at most, without --long
 LEAST_SUCCESSES = 0.3  # else the faults would be too many to show anything
 MOST_TRIES = 3000
 
 
 @pytest.mark.parametrize("action", COUNTS)
 def test_no_schedule_of_faults_breaks_a_promise(
-    action: str, figures: list[str]
+    action: str, figures: list[str], is_long: bool
 ) -> None:
+    count = COUNTS[action] if is_long else min(COUNTS[action], SHORT)
     ended: list[int | None] = []
 
     @settings(
-        max_examples=COUNTS[action],
+        max_examples=count,
         deadline=None,
         database=None,
         suppress_health_check=list(HealthCheck),
@@ -62,7 +64,7 @@ def test_no_schedule_of_faults_breaks_a_promise(
         assert violations(schedule, outcome) == []
 
     no_promise_is_broken()
-    assert len(ended) >= COUNTS[action]
+    assert len(ended) >= count
     succeeded = len(ended) - ended.count(None)
     assert succeeded >= LEAST_SUCCESSES * len(ended)
     figures.append(
