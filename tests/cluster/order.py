@@ -1,7 +1,7 @@
 """Which files share a lab, and in which order: the same in every run.
 
 A scenario inherits Pacemaker's history from those before it. With a fixed order, a
-failure that comes from there can be repeated. The three rows take about equally long.
+failure that comes from there can be repeated. The rows take about equally long.
 """
 
 from __future__ import annotations
@@ -11,15 +11,16 @@ from pathlib import Path
 
 from xdist.scheduler import LoadScopeScheduling
 
+# Files that bring their own labs come first: the shared one need not run beside them.
 ROWS = (
-    # The first four bring their own labs: the shared one need not run beside them.
-    "apply two_nodes lab demo migration timing claims controllers faults maintenance "
-    "resize history",
-    # So does the first of this row.
-    "recovery doctor watch upgrade disasters hands storage_guard forgotten topology "
-    "forecast ledger stock restore verbs create",
+    "apply two_nodes lab demo mixed_versions forgotten_host "
+    "migration timing claims controllers faults maintenance resize history",
+    "recovery "
+    "doctor watch upgrade disasters hands storage_guard forgotten topology "
+    "forecast ledger stock no_systemd restore verbs create",
     "drill failover bad_input switch capacity health backup balance containers "
     "remedies busy strain reported container_life web web_work",
+    "site_moves remote_hosts first_day soak clone alerts",
 )
 
 

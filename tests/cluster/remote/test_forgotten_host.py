@@ -10,8 +10,6 @@ from lab.waiting import until
 
 from vmha.agents.cib.stopped import HELD_BACK
 
-pytestmark = pytest.mark.long
-
 FAR, NEAR = GUESTS = ("web1", "web2")
 STEP_S = 400.0
 
@@ -87,6 +85,7 @@ def test_status_names_the_host_and_unblock_starts_the_guests(lab):
     until(STEP_S, lambda: sorted(member.guests()) == [*GUESTS], "they do not start")
 
 
+@pytest.mark.long
 def test_a_controller_that_returns_fences_the_host(lab):
     member, host = lab.nodes
     host.bmc.plug()
@@ -94,6 +93,7 @@ def test_a_controller_that_returns_fences_the_host(lab):
     assert host.guests() == []
 
 
+@pytest.mark.long
 def test_a_host_that_returns_keeps_its_guest(lab):
     member, host = lab.nodes
     host.heal()

@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from lab.embedded.node import Node
     from lab.embedded.watch import Watch
 
-pytestmark = pytest.mark.long
-
 GUEST, OTHER = GUESTS = ("web1", "web2")
 HOST, SECOND = "node4", "node5"
 NEAR_S = 0.2
@@ -48,7 +46,8 @@ def whole_lab(debs: list[Path], suite: str) -> Iterator[Lab]:
     if os.geteuid() != 0:
         pytest.skip("needs root: namespaces and mounts")
     name, progress = f"remote-{os.getpid()}", Progress(sys.stderr)
-    with Lab(name, 3, suite, debs, token_ms=2000, progress=progress, remotes=2) as lab:
+    options = {"token_ms": 2000, "progress": progress, "quick": True}
+    with Lab(name, 3, suite, debs, remotes=2, **options) as lab:
         lab.configure(GUESTS)
         lab.cluster.pcs("resource", "defaults", "update", "resource-stickiness=100")
         for host in (HOST, SECOND):  # as vmha renders it, but sooner
@@ -111,6 +110,7 @@ def fencings(lab: Lab, host: str) -> int:
 
 
 @pytest.mark.parametrize("place", ["node1", SECOND])
+@pytest.mark.long
 def test_everyday_commands(lab: Lab, watch: Watch, place: str) -> None:
     node, names = lab.node(place), [node.name for node in lab.nodes]
     status = answer(node, "status")
@@ -134,6 +134,7 @@ def test_everyday_commands(lab: Lab, watch: Watch, place: str) -> None:
             assert "run it on a member" in " ".join(said.stderr.split())
 
 
+@pytest.mark.long
 def test_a_claim_holds_between_members_and_remote_hosts(lab: Lab) -> None:
     claim = ["attrd_updater", "--name", "vmha-operation"]
     for holder, rival in ((HOST, "node1"), ("node1", HOST), (HOST, SECOND)):
@@ -146,6 +147,7 @@ def test_a_claim_holds_between_members_and_remote_hosts(lab: Lab) -> None:
         assert f"vmha drill runs on {holder}" in said
 
 
+@pytest.mark.long
 def test_a_remote_host_dies(lab: Lab, watch: Watch, figures: list[str]) -> None:
     time.sleep(STARTS_S)
     losses = answer(lab.nodes[0], "plan")["failures"]
@@ -179,6 +181,7 @@ def test_a_remote_host_dies(lab: Lab, watch: Watch, figures: list[str]) -> None:
     assert watch.breaks(OTHER) == []
 
 
+@pytest.mark.long
 def test_a_member_with_connections_dies(lab: Lab, watch: Watch) -> None:
     """Both guests have migrated: one by vmha, one by Pacemaker before the timer ran."""
     lab.cluster.run(["crm_resource", "--move", "--resource", OTHER, "--node", HOST])
@@ -210,6 +213,7 @@ def test_a_member_with_connections_dies(lab: Lab, watch: Watch) -> None:
     assert [(i["subject"], i["outages"]) for i in new] == [(member.name, [])], new
 
 
+@pytest.mark.long
 def test_maintenance_of_a_remote_host(
     lab: Lab, watch: Watch, figures: list[str]
 ) -> None:
@@ -222,6 +226,7 @@ def test_maintenance_of_a_remote_host(
     assert watch.breaks(GUEST) == watch.breaks(OTHER) == []
 
 
+@pytest.mark.long
 def test_a_drill_cuts_a_remote_host_off(lab: Lab, watch: Watch) -> None:
     fenced = fencings(lab, HOST)
     vmha(lab.nodes[0], *typed(["cut", HOST])[1:])
@@ -242,6 +247,7 @@ def test_a_remote_host_sleeps_and_wakes(lab: Lab, watch: Watch) -> None:
     assert watch.breaks(GUEST) == []
 
 
+@pytest.mark.long
 def test_a_power_cut_and_a_shutdown_of_all_hosts(whole_lab: Lab) -> None:
     """The last scenario: the hosts boot systemd from here on."""
     lab, first = whole_lab, whole_lab.nodes[0]

@@ -7,6 +7,7 @@ import time
 from typing import TYPE_CHECKING
 
 import pytest
+from lab import waiting
 from lab.processes import Process
 
 from vmha.heartbeat.history.alerts.sender import LONGEST_S, QUIET_S
@@ -67,6 +68,19 @@ def alerted(lab: Lab) -> Iterator[Lab]:
     lab.cluster.pcs("alert", "remove", ID)
     for node in lab.nodes:
         end(node)
+
+
+def test_a_survivor_reports_a_killed_node(alerted: Lab) -> None:
+    lost = alerted.cluster.wait_running(GUEST)
+    alerted.node(lost).power_off()
+
+    def is_reported() -> bool:
+        sent = messages(alerted)
+        del sent[lost]
+        texts = [text for own in sent.values() for text in own]
+        return any(lost in text.partition("\n")[0] for text in texts)
+
+    waiting.until(LONGEST_S, is_reported, f"no message is about {lost}")
 
 
 @pytest.mark.long

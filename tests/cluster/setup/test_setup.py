@@ -31,13 +31,14 @@ from cluster.guides.test_guide import (
     machines,
     typed,
 )
+from cluster.setup.accounts import write_accounts
 from lab import processes
 from lab.checkout import guide
 from lab.commands import run
 from lab.controllers.ipmi import system
 from lab.controllers.ipmi.driver import DRIVER, PYGHMI
 from lab.embedded.cluster import Cluster
-from lab.embedded.plan import BMC_OPERATOR, BMC_PASSWORD
+from lab.embedded.plan import BMC_OPERATOR
 
 from vmha.heartbeat.records.revisions import PROPERTY
 from vmha.heartbeat.setup.detection import LENGTHEN
@@ -64,9 +65,6 @@ PAGE = "getting-started.md"
 SETUP = "vmha setup node1 node2"
 UNDO = "vmha setup --undo node1 node2"
 WITNESS = "vmha setup --witness nas"
-# A node is off when all its processes have ended, and that takes a processor.
-UNITS = "/etc/systemd/system/vmha-.service.d"
-NOT_IDLE = "[Service]\nCPUSchedulingPolicy=other\nNice=0\n"
 # All that a set-up leaves on a node, except what is random or measured.
 STATE = """\
 cat /etc/hosts /var/lib/vmha/account.json
@@ -341,13 +339,7 @@ def deliver(nodes: Sequence[Node], desk: Node, debs: Sequence[Path]) -> None:
 
 def prepare(nodes: Sequence[Node], desk: Node, debs: Sequence[Path]) -> None:
     """Give the nodes' apt its packages, and the desk the command and the accounts."""
-    lines = [
-        f"{node.name} {node.bmc.address} {BMC_OPERATOR} {BMC_PASSWORD}\n"
-        for node in nodes
-    ]
-    typed(desk, "umask 077; cat >controllers", "".join(lines))
-    for node in nodes:
-        typed(node, f"mkdir -p {UNITS}; cat >{UNITS}/lab.conf", NOT_IDLE)
+    write_accounts(nodes, desk)
     for place in ("/etc/apt/apt.conf.d/00machine", "/etc/resolv.conf"):
         desk.path(place).write_bytes(nodes[0].path(place).read_bytes())
     files = [deb.name for deb in debs]

@@ -12,7 +12,6 @@ from lab.images import numbered
 from lab.waiting import until
 from lxml import etree
 
-pytestmark = pytest.mark.long
 DISK = (
     "<disk type='file' device='disk'><driver name='qemu' type='raw'/>"
     f"<source file='{GUESTS}/added.raw'/><target dev='vdc' bus='virtio'/></disk>"
@@ -62,6 +61,7 @@ def moved(source, target, *words):
     return report
 
 
+@pytest.mark.long
 def test_nothing_stops_for_a_site_that_cannot_or_must_not_run_the_guest(both):
     north, south = both.north, both.south
     boots = north.boots("db1")
@@ -77,6 +77,7 @@ def test_nothing_stops_for_a_site_that_cannot_or_must_not_run_the_guest(both):
     assert north.boots("db1") == boots
 
 
+@pytest.mark.long
 def test_a_move_and_a_failback_lose_nothing(both):
     north, south = both.north, both.south
     own = config(north).read_text()
@@ -117,6 +118,7 @@ def test_a_site_that_returns_keeps_what_it_never_sent_and_starts_nothing(both):
     assert numbered.moment(*contents(north, kept / "guest.xml")) >= written
 
 
+@pytest.mark.long
 def test_a_killed_move_leaves_the_guest_stopped_until_it_is_undone(both):
     north = both.north
     script = (
@@ -130,6 +132,7 @@ def test_a_killed_move_leaves_the_guest_stopped_until_it_is_undone(both):
     north.wait_writing("db1")
 
 
+@pytest.mark.long
 def test_the_images_are_equal_after_a_failback_with_an_added_and_a_grown_disk(both):
     north, south = both.north, both.south
     moved(north, south, "move", "--all")
@@ -148,6 +151,7 @@ def test_the_images_are_equal_after_a_failback_with_an_added_and_a_grown_disk(bo
     north.wait_writing("db1")
 
 
+@pytest.mark.long
 def test_two_guests_move_in_order_and_come_home_when_the_second_site_is_lost(both):
     """South still has db1 as stopped, and nothing newer than its own images."""
     north, south = both.north, both.south

@@ -157,6 +157,38 @@ def go_back(lab: Lab) -> None:
         vmha(node, f"backup confirm {GUEST} --yes")
 
 
+@pytest.mark.timeout(1100)
+def test_guests_run_through_an_upgrade_and_keep_their_backup_and_snapshot(
+    shop: Lab, debs: list[Path]
+) -> None:
+    old, new, third = shop.nodes
+    with shop.watch() as watch:
+        for guest in HOMES:
+            watch.wait_tick(guest, 0.0, COMMAND_S)
+        (first,) = vmha(old, f"backup create {GUEST}")["copies"]
+        vmha(old, f"snapshot create {GUEST} {SNAPSHOT} --yes")
+
+        install(new, debs)
+        assert build(new) != build(old)
+        vmha(new, f"move {GUEST} {new.name} --yes")
+        (second,) = vmha(old, f"backup create {GUEST}")["copies"]
+        assert second["node"] == new.name
+
+        for node in (old, third):
+            install(node, debs)
+        vmha(old, f"apply {FILE} --yes --wait 180")
+        for guest in HOMES:
+            watch.wait_tick(guest, time.monotonic(), COMMAND_S)
+            assert watch.breaks(guest) == []
+
+        assert [copy["name"] for copy in copies(old)] == [first["name"], second["name"]]
+        disk = Disk(shop)
+        vmha(old, f"snapshot revert {GUEST} {SNAPSHOT} --yes")
+        assert counted(shop, first) <= disk.next_count() < counted(shop, second)
+        assert {watch.most_copies(guest) for guest in HOMES} == {1}
+    assert shop.cluster.status().find("./failures/failure") is None
+
+
 @pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_nothing_is_lost_and_both_versions_work_meanwhile(

@@ -63,6 +63,7 @@ def test_the_guest_is_backed_up_and_restored(node, web):
     assert node.denials() == []
 
 
+@pytest.mark.long
 def test_a_task_runs_as_a_unit_and_is_followed_to_its_result(node, web):
     task = node.run("vmha snapshot list web --detach").split()[-1]
     assert node.run(f"vmha tasks {task}").endswith("has ended: ok.")
