@@ -172,10 +172,20 @@ def declare_equal(volume: Volume, deadline: Deadline) -> None:
 
 
 def declare_current(mirror: Mirror, deadline: Deadline) -> None:
-    """Call this copy up to date without proof: a new one, or on a person's word."""
-    was_primary = state.read(mirror).is_primary
-    _each(mirror.volumes, deadline, "primary", "--force")
-    if not was_primary:
+    """Call this copy up to date without proof, on a person's word.
+
+    A forced promotion without the peer begins two generations (Linux, drbd_set_role()
+    and after_state_ch()). DRBD then forgets the one that the peer has, and reports a
+    split brain at its return. So the handler agrees instead, where that is enough.
+    """
+    before = state.read(mirror)
+    for volume, now in zip(mirror.volumes, before.volumes):
+        if now.is_unconfirmed:
+            with marks.held(mirror.name, marks.TRUSTED, deadline):
+                _each([volume], deadline, "primary")
+        else:
+            _each([volume], deadline, "primary", "--force")
+    if not before.is_primary:
         demote(mirror, deadline)
 
 

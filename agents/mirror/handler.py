@@ -58,6 +58,10 @@ def fence_peer(name: str, log: Log, resumes: bool = False) -> int:
 def is_excluded(mirror: Mirror, cluster: Cluster, deadline: Deadline, log: Log) -> bool:
     """Ask the peer to outdate its copy, and wait for any proof."""
     first, peer = state.read(mirror), mirror.peer.node
+    is_unconfirmed = any(volume.is_unconfirmed for volume in first.volumes)
+    if is_unconfirmed and marks.token_of(mirror.name, marks.TRUSTED):
+        log.warning(f"vmha mirror keep has chosen this copy: {peer} is outdated")
+        return True
     if not may_exclude(first, first.is_primary):
         log.warning(f"{peer} is not excluded, because the mirror is {first}")
         return False

@@ -21,6 +21,7 @@ SURPLUS = "surplus"  # mark: demote it as soon as nothing has it open
 UNSURE = "unsure"  # mark, and question to the peer: see ``agreement``
 THAWED = "thawed"  # mark: its I/O was frozen until then
 ROLE = "role"  # lock: its role is being changed
+TRUSTED = "trusted"  # lock: a person has declared this copy the valid one
 FENCE = "fence"  # lock of all mirrors: the fencer is being asked
 OUTDATE = "outdate"  # lock, and request to the peer: mark your copy as outdated
 PROMOTE = "promote"  # lock, and request to the peer: become the second primary

@@ -39,6 +39,11 @@ class VolumeState(NamedTuple):
         """Whether writes reach the peer."""
         return self.connection in _SETTLED or bool(_RESYNC.search(self.connection))
 
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether it is whole, and only the absent peer knows if it is the newest."""
+        return self.disk == "Consistent" and not self.is_connected
+
 
 class MirrorState(NamedTuple):
     """The volumes of a mirror, in the order of ``Mirror.volumes``."""

@@ -143,11 +143,6 @@ class KeepCopy(Operation[Repair, list[Copies]]):
         """Take the steps; the resync continues by itself."""
         for node, step in plan.details.steps:
             steps.take(context, node, Request(step, self._name))
-            if step == steps.TRUST:
-                context.notice(
-                    "If the other node returns with its old disk, DRBD may report a "
-                    "split brain: then repeat this command."
-                )
         for loser in {node for node, _ in plan.details.steps} - {self.node}:
             _confirm(context, loser, [self._name])
         return show(context, [self.guest])

@@ -108,10 +108,6 @@ def test_after_a_blackout_only_the_primary_returns_at_first(nodes):
     primary, secondary = roles(nodes)
     return_alone(nodes, primary)
     bare.repair(secondary)
-    # A forced promotion can make two generations, and DRBD then forgets the common one.
-    if "StandAlone" in primary.until("grep -E 'cs:(Connected|StandAlone)' /proc/drbd"):
-        primary.until(f"vmha mirror | grep 'keep db1 {primary.name}'")
-        primary.run(f"vmha mirror keep db1 {primary.name} --yes")
     assert_protected_and_complete(nodes)
 
 
