@@ -278,3 +278,20 @@ def test_the_handler_asks_only_for_a_fencing_that_is_owed(
         FIRST, node, node.operation.deadline, node.operation.log
     )
     assert set(node.commands) == asked
+
+
+def test_a_kept_copy_is_promoted_by_the_handler_and_not_by_force(node, monkeypatch):
+    def handler_agrees():
+        deadline, log = node.operation.deadline, node.operation.log
+        return handler.is_excluded(SECOND, node, deadline, log)
+
+    def kernel(words, _deadline):
+        if words[1] == "primary":
+            node.commands.append(("--force" in words, handler_agrees()))
+        return process.Result(0, "", "")
+
+    node.proc.write_text(PROC["outdated"].replace("ds:Outdated", "ds:Consistent"))
+    monkeypatch.setattr(process, "run", kernel)
+    drbd.declare_current(SECOND, node.operation.deadline)
+    assert node.commands == [(False, True)] * len(SECOND.volumes)
+    assert not handler_agrees()
