@@ -142,6 +142,7 @@ def test_a_replacement_proves_its_watchdog_before_it_joins(room, nodes):
     lost, survivor = sorted(nodes, key=Machine.is_on)
     life, resets = survivor.run(LIFE), len(lost.resets())
     bare.break_down(lost)
+    lost.isolate(False)
     bare.reinstall(room, lost)
     assert "add --softdog" in set_up(room, documented()).stderr
     done = set_up(room, documented().replace("--watchdog", "--softdog"))
