@@ -152,8 +152,10 @@ class Site(Lab):
                 "capacity": {"cpu": 8, "memory_mib": 4096},
                 "fencing": [[device]],
             }
+            if node.is_remote:
+                nodes[node.name]["remote"] = True
         policy = {"tolerate": 0, "health": False, "load_threshold_percent": 1000}
-        content = {"cluster": {"name": self.plan.site}, "nodes": nodes}
+        content = {"cluster": {"name": self.plan.site or self.name}, "nodes": nodes}
         quorum = {"quorum": {"tie_break_s": 1}} if len(nodes) == 2 else {}
         self._apply({**content, **quorum, "policy": policy})
 

@@ -20,9 +20,9 @@ def running(nodes, name):
     powered = next(node for node in nodes if node.init())
     for kind in ("service", "timer"):
         unit.read_string(powered.run(["cat", f"{UNITS}/{name}.{kind}"]).stdout)
-    argv = ["env", *shlex.split(unit["Service"]["Environment"])]
+    argv = ["env", *shlex.split(unit["Service"].get("Environment", ""))]
     argv += shlex.split(unit["Service"]["ExecStart"].replace("$$", "$"))
-    pause_s = float(unit["Timer"]["OnUnitInactiveSec"].removesuffix("s"))
+    pause_s = _pause_s(unit["Timer"])
     ended = threading.Event()
     journal = []
 
@@ -41,3 +41,10 @@ def running(nodes, name):
         ended.set()
         for thread in threads:
             thread.join()
+
+
+def _pause_s(timer):
+    if timer.get("OnCalendar") == "minutely":
+        return 60.0
+    interval = timer.get("OnUnitInactiveSec") or timer["OnUnitActiveSec"]
+    return float(interval.removesuffix("s"))

@@ -1,12 +1,13 @@
 /* A guest that is one boot sector; numbered.py says what it does, and defines FIRST,
- * LANES, LANE and LANE_BITS. The BIOS calls and the ports are those of bootsector.S.
+ * LANES, LANE, LANE_BITS, PAUSE and DISKS.
+ * The BIOS calls and the ports are those of bootsector.S.
  */
         .code16
         .set BLOCK, 0x8000
         .set READ, 0x4200
         .set WRITE, 0x4300
         .set VDA, 0x80
-        .set VDB, 0x81
+        .set VDB, VDA + DISKS - 1
         .set SERIAL, 0x3f8
         .set PM_STATUS, 0x600
         .set PM_ENABLE, 0x602
@@ -42,8 +43,9 @@ _start: xor %ax, %ax
         call last
 
 next:   sti
+        .rept PAUSE
         hlt
-        hlt
+        .endr
         mov $PM_STATUS, %dx
         in %dx, %ax
         test $POWER_BUTTON, %ax

@@ -26,9 +26,13 @@ USED_MIB = (FIRST + LANES * LANE) * SECTOR >> 20
 FOUND = re.compile(r"found (\d+)\r?\n")
 
 
-def program(is_idle: bool = False) -> bytes:
-    """Return the first sector of vda; an idle guest ticks, and writes nothing."""
+def program(is_idle: bool = False, rate: int = 9, disks: int = 2) -> bytes:
+    """Return the first sector of vda; an idle guest ticks, and writes nothing.
+
+    ``rate`` is blocks a second. With one disk, that gets each block twice.
+    """
     layout = {"FIRST": FIRST, "LANE": LANE, "LANES": LANES, "LANE_BITS": LANE_BITS}
+    layout.update(PAUSE=18 // rate, DISKS=disks)
     defined = [f"-D{name}={value}" for name, value in layout.items()]
     with tempfile.TemporaryDirectory() as folder:
         sector, source = Path(folder, "sector"), str(Path(__file__).with_suffix(".S"))
@@ -76,11 +80,23 @@ def moment(vda: bytes, vdb: bytes) -> int:
     return second
 
 
+def reach(disk: bytes) -> int:
+    """Return the block up to which a disk has all."""
+    last = 0
+    while _block(disk, last + 1) == (last + 1).to_bytes(4, "little") * 128:
+        last += 1
+    return last
+
+
+def _block(disk: bytes, number: int) -> bytes:
+    offset = (FIRST + number % LANES * LANE + number // LANES) * SECTOR
+    return disk[offset : offset + SECTOR]
+
+
 def _last(disk: bytes) -> int:
     last, empty = 0, bytes(SECTOR)
     for number in range(1, LANES * LANE):
-        offset = (FIRST + number % LANES * LANE + number // LANES) * SECTOR
-        if (block := disk[offset : offset + SECTOR]) != empty:
+        if (block := _block(disk, number)) != empty:
             assert block == number.to_bytes(4, "little") * 128, f"{number} is damaged"
             assert number == last + 1, f"block {number} is there, but not {last + 1}"
             last = number

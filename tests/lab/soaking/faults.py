@@ -1,0 +1,121 @@
+"""Each fault is a context manager: it begins on entry, and has ended on exit."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack, contextmanager
+from functools import partial
+
+JUMP_S = 3600
+
+
+@contextmanager
+def power(_cluster, host, _guest):
+    """The controller still answers, and fencing may switch the host on again."""
+    host.power_off()
+    yield
+    host.power_on()
+
+
+@contextmanager
+def blackout(cluster, host, _guest):
+    """All members of the host's site lose power, and the backup server with them."""
+    members = [h for h in cluster.hosts if h.site == host.site and h.is_member]
+    for member in members:
+        member.power_off()
+    if host.site in cluster.backup_servers:
+        cluster.backup_servers[host.site].cut_power()
+    yield
+    for member in members:
+        member.power_on()
+
+
+def cable(_cluster, host, _guest):
+    return host.cut()
+
+
+@contextmanager
+def one_way(port, _cluster, host, _guest):
+    """The switch drops what the host sends to other hosts, or what they send to it."""
+    table = f"table bridge {port}_{host.name}"
+    rule = f"{port} {host.name} ether type ip drop"
+    host.nft(
+        f"{table} {{ chain loss {{ type filter hook forward priority 0; {rule}; }}; }}"
+    )
+    yield
+    host.nft(f"add {table}; delete {table}")
+
+
+def controller(_cluster, host, _guest):
+    return host.dead_controller()
+
+
+def hung_storage(_cluster, host, _guest):
+    return host.failing_storage("hang")
+
+
+@contextmanager
+def full_storage(cluster, host, _guest):
+    with ExitStack() as stack:
+        for other in cluster.hosts:
+            if other.site == host.site:
+                stack.enter_context(other.failing_storage("full"))
+        yield
+
+
+@contextmanager
+def killed(pattern, _cluster, host, _guest):
+    """Its unit, or Pacemaker, has to start it again."""
+    host.shell(f"pkill -KILL -o '^({pattern})'")
+    yield
+
+
+@contextmanager
+def dead_corosync(_cluster, host, _guest):
+    """Its unit does not restart it, so the fault lasts until it is started."""
+    host.shell("pkill -KILL -x corosync")
+    yield
+    host.start_cluster()
+
+
+@contextmanager
+def clock(offset_s, _cluster, host, _guest):
+    host.set_clock(offset_s)
+    yield
+    host.set_clock(0)
+
+
+@contextmanager
+def line(cluster, _host, _guest):
+    cluster.sites.cut()
+    yield
+    cluster.sites.heal()
+
+
+@contextmanager
+def absent_disk(_cluster, host, guest):
+    """Its QEMU dies, and it cannot start. Not for rounds that restore that disk."""
+    disk = host.export / f"{guest}-vda.qcow2"
+    hidden = disk.rename(disk.with_suffix(".away"))
+    host.shell(f"pkill -KILL -f '[g]uest={guest},'")
+    yield
+    hidden.rename(disk)
+
+
+FAULTS = {
+    "power": power,
+    "blackout": blackout,
+    "cable": cable,
+    "loss-outward": partial(one_way, "iifname"),
+    "loss-inward": partial(one_way, "oifname"),
+    "controller": controller,
+    "hung-storage": hung_storage,
+    "full-storage": full_storage,
+    "kill-qemu": partial(killed, "qemu-system"),
+    "kill-libvirtd": partial(killed, "libvirtd"),
+    "kill-pacemaker": partial(killed, "pacemaker-contr|pacemaker-remot"),
+    "kill-corosync": dead_corosync,
+    "clock-ahead": partial(clock, JUMP_S),
+    "clock-back": partial(clock, -JUMP_S),
+    "line": line,
+    "absent-disk": absent_disk,
+}

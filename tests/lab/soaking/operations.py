@@ -1,0 +1,45 @@
+"""What the soak types. A new command that changes a cluster gets a line here."""
+
+from __future__ import annotations
+
+import re
+
+SPARE = "spare"  # the guest that is created and removed
+# {host} is the step's host. {place} are the shape's options for a new guest.
+COMMANDS = {
+    "create": f"vmha create {SPARE} --cpu 1 --memory 64 --network none {{place}} --yes",
+    "remove": f"vmha remove {SPARE} --delete-disks --yes",
+    "move": "vmha move {guest} --uncovered --yes",
+    "maintain": "vmha maintain {host} --uncovered --yes -- true",
+    "resize": "vmha resize {guest} --disk vda=+4M --tolerate 0 --yes",
+    "backup": "vmha backup create {guest}",
+    "restore": "vmha backup restore {guest} --yes",
+    "apply": "vmha apply /var/tmp/changed.yaml --yes",
+    "site-move": "vmha site move {guest} --yes",
+}
+# These run first, and are not killed.
+PREPARATIONS = {
+    "apply": "vmha edit --print | sed -E 's/(threshold_percent: )[0-9]+/\\1{new}/' "
+    ">/var/tmp/changed.yaml",
+}
+# After the verdict, so that no unfinished work makes the next round's commands refuse.
+END_MAINTENANCE = "vmha maintain --undo --yes"
+TIDYING = {
+    "resize": "vmha resize {guest} --undo --yes",
+    "restore": "vmha backup confirm {guest} --yes",
+}
+# Only these choose between data. "vmha start" is no decision.
+DECISIONS = {
+    "restore": r"vmha backup restore {guest}\b[^,;.]*",
+    "site-move": r"vmha site move {guest}\b[^,;.]*",
+    "keep": r"vmha mirror keep {guest} \w+",
+}
+
+
+def decision(guest, answer):
+    """Return the kind and the command that status prints for a guest, else None."""
+    texts = [p["text"] for p in answer["problems"] if guest in p["subjects"]]
+    for kind, pattern in DECISIONS.items():
+        if found := re.search(pattern.format(guest=guest), "\n".join(texts)):
+            return kind, f"{found[0]} --yes"
+    return None

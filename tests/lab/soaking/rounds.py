@@ -1,0 +1,271 @@
+"""A round: the steps overlap, all faults end, the guests return, the judge decides."""
+
+from __future__ import annotations
+
+import json
+import math
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from itertools import cycle
+
+from . import disks, judge, operations
+from .consoles import LOOK_S, Consoles, repeated
+from .faults import FAULTS
+from .judge import DOWN, UNTRUE, Violation
+from .timeline import Status
+
+NOTICE_S = 30.0  # so far may status and the ledger be behind
+HEALS_S = 480.0  # the longest pause between two retries is five minutes
+LEDGER_S = 180.0
+COMMAND_S = 900.0
+ASKS_S = 8.0
+POLL_S = 2.0
+OUTCOMES = {0: "done", 1: "refused or failed", 2: "refused or failed"}
+
+
+class Soak:
+    """Plays rounds on a cluster, inside ``observed``."""
+
+    def __init__(self, shape, cluster, timeline):
+        self._guests, self._slowness = shape.guests, shape.slowness
+        self._cluster, self._timeline = cluster, timeline
+        self._hosts = {host.name: host for host in cluster.hosts}
+        self._members = [host for host in cluster.hosts if host.is_member]
+        self._has_backups = "backup" in shape.commands
+        self._aborted = threading.Event()
+        self._unknown_s = {}
+        self._problems = {}
+
+    @contextmanager
+    def observed(self):
+        """Read the consoles, and ask one member after the other for its status."""
+        consoles = Consoles(self._cluster.hosts, self._guests, self._timeline)
+        members = cycle(self._members)
+        asking = repeated(lambda: self._status(next(members)), ASKS_S * self._slowness)
+        with repeated(consoles.look, LOOK_S), asking:
+            trouble = self._awaited(self._silent, HEALS_S)
+            assert not trouble, f"the guests do not begin: {trouble}"
+            for host in self._members:
+                host.shell("vmha metrics --write")
+            if self._has_backups:
+                for guest in self._guests:
+                    line = operations.COMMANDS["backup"].format(guest=guest)
+                    self._type("backup", self._host(guest), guest, line).checked()
+            yield
+
+    def play(self, steps):
+        """Return the violations of a round; without any, the next one can begin."""
+        began_s = self._timeline.now_s()
+        with ThreadPoolExecutor(len(steps)) as pool:
+            try:
+                list(pool.map(self._take, steps))
+            except BaseException:
+                self._aborted.set()
+                for host in self._cluster.hosts:
+                    host.power_off()  # that ends the commands, for which the pool waits
+                raise
+        self._timeline.note("all faults and commands have ended")
+        violations = self._unsafe() or self._awaited(self._recovery, HEALS_S)
+        if not violations:
+            self._timeline.note("all guests write")
+            violations = self._awaited(self._incomplete, HEALS_S)
+        if violations:
+            return list(dict.fromkeys([*self._unsafe(), *violations]))
+        self._tidy(began_s)
+        violations = self._awaited(self._stored, NOTICE_S)
+        violations += self._awaited(lambda: self._ledger(began_s), LEDGER_S)
+        return [*self._unsafe(), *violations, *self._untrue()]
+
+    def _host(self, name):
+        """Return the host of that name, or the one where that guest wrote last."""
+        if name in self._guests:
+            name = self._timeline.writes[name][-1].host
+        return self._hosts[name]
+
+    def _member(self, site):
+        return next(host for host in self._members if host.site == site)
+
+    def _events(self, since_s):
+        return [event for event in self._timeline.events if event.began_s >= since_s]
+
+    def _take(self, step):
+        if self._aborted.wait(step.at_s):
+            return
+        host = self._host(step.host)
+        if step.kind not in FAULTS:
+            self._command(step, host)
+            return
+        event = self._timeline.begin(step.kind, host, step.guest)
+        self._timeline.note(f"FAULT {step.kind} on {host.name}")
+        with FAULTS[step.kind](self._cluster, host, step.guest):
+            self._aborted.wait(step.for_s)
+        event.ended_s = self._timeline.now_s()
+        self._timeline.note(f"end of {step.kind} on {host.name}")
+
+    def _command(self, step, host):
+        """Type it on a member of the guest's site."""
+        home = self._host(step.guest)
+        if host.site != home.site:
+            host = home
+        values = {"guest": step.guest, "host": host.name, "place": self._cluster.place}
+        if not host.is_member:
+            host = self._member(host.site)
+        if preparation := operations.PREPARATIONS.get(step.kind):
+            host.shell(preparation.format(new=500 + len(self._timeline.events) % 500))
+        line = operations.COMMANDS[step.kind].format(**values)
+        self._type(step.kind, host, step.guest, line, step.for_s)
+
+    def _type(self, kind, host, guest, line, killed_s=0):
+        event = self._timeline.begin(kind, host, guest)
+        self._timeline.note(f"{host.name}# {line}")
+        limited = f"timeout --foreground -s KILL {killed_s or COMMAND_S} {line}"
+        done = host.shell(limited, 2 * COMMAND_S)
+        event.ended_s = self._timeline.now_s()
+        event.outcome = OUTCOMES.get(done.code, "killed")
+        text = f"{kind} on {host.name}: {event.outcome}"
+        self._timeline.note(text, done.stdout + done.stderr)
+        return done
+
+    def _status(self, host):
+        """Return and record its answer; None if it has none."""
+        asked_s = self._timeline.now_s()
+        answer = _json(host.shell("vmha status --json"))
+        if answer is None:
+            return None
+        status = Status(asked_s, self._timeline.now_s(), host.name, answer)
+        self._timeline.statuses.append(status)
+        codes = ", ".join(sorted({p["code"] for p in answer["problems"]})) or "well"
+        if codes != self._problems.get(host.site):
+            self._problems[host.site] = codes
+            texts = "\n".join(problem["text"] for problem in answer["problems"])
+            self._timeline.note(f"status on {host.name}: {codes}", texts)
+        return answer
+
+    def _awaited(self, find, limit_s):
+        """Return what ``find`` still finds when the time is up."""
+        ends_s = time.monotonic() + limit_s * self._slowness
+        while (found := list(find())) and time.monotonic() < ends_s:
+            time.sleep(POLL_S * self._slowness)
+        return found
+
+    def _silent(self):
+        since_s = self._timeline.now_s() - POLL_S * self._slowness
+        writes = self._timeline.writes
+        return [
+            g for g in self._guests if not writes[g] or writes[g][-1].seen_s < since_s
+        ]
+
+    def _recovery(self):
+        """Yield the guests that are down. Do nothing but what status asks for."""
+        for host in self._cluster.hosts:
+            host.power_on()  # a fencing may have lost its controller before "on"
+        for guest in self._silent():
+            host = self._member(self._host(guest).site)
+            answer = self._status(host)
+            if decision := answer and operations.decision(guest, answer):
+                self._timeline.note(f"status asks for a decision on {guest}")
+                self._type(decision[0], host, guest, decision[1])
+            said = [p["text"] for p in answer["problems"]] if answer else "nothing"
+            yield Violation(DOWN, f"{guest} does not write; status says {said}")
+
+    def _tidy(self, since_s):
+        for event in self._events(since_s):
+            if line := operations.TIDYING.get(event.kind):
+                line = line.format(guest=event.guest)
+                done = self._hosts[event.host].shell(line, COMMAND_S)
+                self._timeline.note(f"{event.host}# {line}", done.stdout + done.stderr)
+
+    def _incomplete(self):
+        """Yield what keeps the cluster from being whole; end unfinished work."""
+        yield from self._recovery()
+        for host in self._cluster.hosts:
+            host.start_cluster()  # Pacemaker stays down if told of its own fencing
+        for site in {host.site for host in self._members}:
+            answer = self._status(self._member(site))
+            if not answer or not answer["dc"]:
+                yield Violation(DOWN, "the cluster does not form again")
+                return
+            for node in answer["nodes"]:
+                if node["state"] != "online" and not node["is_maintained"]:
+                    yield Violation(DOWN, f"{node['name']} stays {node['state']}")
+                    return
+                if node["is_maintained"]:
+                    self._member(site).shell(operations.END_MAINTENANCE, COMMAND_S)
+                    yield Violation(DOWN, f"the maintenance of {node['name']} lasts")
+            for row in answer["guests"]:
+                if row["state"] not in ("running", "stopped"):
+                    yield Violation(DOWN, "{name} is {state}: {why}".format(**row))
+            for mirror in answer["mirrors"]:
+                if not mirror["protected"]:
+                    yield Violation(DOWN, f"a mirror stays {mirror['state']}")
+
+    def _unsafe(self):
+        violations = []
+        if watch := self._cluster.watch:
+            for guest in watch.guests():
+                violations += judge.second_emulators(guest, watch.copies(guest))
+        for guest in self._guests:
+            writes = list(self._timeline.writes[guest])
+            violations += judge.second_copies(guest, writes)
+            violations += judge.lost_writes(guest, writes, self._timeline.events)
+        return violations
+
+    def _stored(self):
+        for guest in self._guests:
+            writes = list(self._timeline.writes[guest])
+            yield from disks.of_guest(self._host(guest), guest, writes[-1].block)
+            for site in {host.site for host in self._members}:
+                owed = judge.backed_up(guest, site, writes, self._timeline.events)
+                if owed is not None:
+                    yield from disks.of_backups(self._member(site), guest, owed)
+
+    def _untrue(self):
+        timeline, notice_s = self._timeline, NOTICE_S * self._slowness
+        for status in list(timeline.statuses):
+            timeline.statuses.remove(status)
+            yield from judge.untrue_status(
+                status, timeline.writes, timeline.events, notice_s
+            )
+
+    def _ledger(self, since_s):
+        timeline = self._timeline
+        for host in self._members:
+            host.shell("vmha metrics --write")  # what its timer does within a minute
+        for guest in self._guests:
+            site = self._host(guest).site
+            answer = _json(self._member(site).shell(f"vmha sla {guest} --json"))
+            if answer is None:
+                yield Violation(UNTRUE, f"the ledger has nothing about {guest}")
+                continue
+            outages = [
+                (
+                    o["began_s"] - timeline.epoch_s,
+                    (o["ended_s"] or math.inf) - timeline.epoch_s,
+                )
+                for o in answer["outages"]
+            ]
+            # The other site's ledger has the time until the guest came here.
+            writes = list(timeline.writes[guest])
+            away = [w.seen_s for w in writes if self._hosts[w.host].site != site]
+            from_s = max([since_s, *away])
+            own = [write for write in writes if write.seen_s > from_s]
+            totals = self._unknown_s.setdefault((guest, site), {})
+            before_s = max(
+                (s for at_s, s in totals.items() if at_s < since_s), default=0
+            )
+            totals[since_s] = answer["guests"][0]["unknown_s"]
+            unknown_s = max(0, totals[since_s] - before_s)
+            events, notice_s = self._events(since_s), NOTICE_S * self._slowness
+            yield from judge.untrue_ledger(
+                guest, own, events, outages, unknown_s, notice_s
+            )
+
+
+def _json(done):
+    """Return the answer of status or sla, None if it had none."""
+    with suppress(ValueError):
+        if done.code in (0, 1):
+            return json.loads(done.stdout)
+    return None

@@ -1,0 +1,120 @@
+"""Each rule of the soak's judge objects to a made-up timeline, and accepts its twin."""
+
+import math
+import subprocess
+import sys
+from itertools import islice
+
+import pytest
+from lab.soaking import judge, operations, schedule
+from lab.soaking.main import ROOT
+from lab.soaking.shapes import SHAPES
+from lab.soaking.timeline import Event, Status, Write
+
+
+def wrote(host, boot, from_s, to_s, block=None):
+    """Return one write a second; by default the block has the second's number."""
+    first = from_s if block is None else block
+    seconds = enumerate(range(from_s, to_s), first)
+    return [Write(at_s - 0.1, at_s, host, boot, number) for number, at_s in seconds]
+
+
+def rules(violations):
+    return [violation.rule for violation in violations]
+
+
+@pytest.mark.parametrize("boot", ["a", "b"], ids=["migration", "restart"])
+@pytest.mark.parametrize(("from_s", "expected"), [(10, []), (8, [judge.TWICE])])
+def test_a_second_copy_may_only_follow_the_first(boot, from_s, expected):
+    writes = sorted(wrote("n1", "a", 1, 10) + wrote("n2", boot, from_s, 20))
+    assert rules(judge.second_copies("db", writes)) == expected
+
+
+BACKUP = Event("backup", "n1", "db", 5.5, 7, "done")
+RESTORE = Event("restore", "n1", "db", 8, 25, "killed")
+
+
+@pytest.mark.parametrize(
+    ("block", "events", "is_lost"),
+    [
+        (10, [], False),
+        (9, [], True),
+        (6, [BACKUP], True),
+        (6, [BACKUP, RESTORE], False),
+        (5, [BACKUP, RESTORE], True),
+        (6, [BACKUP, Event("restore", "n1", "other", 8, 25, "done")], True),
+        (6, [Event("restore", "n1", "db", 1, 2, "done")], True),
+    ],
+)
+def test_only_a_restore_goes_back_and_only_to_the_last_backup(block, events, is_lost):
+    writes = wrote("n1", "a", 1, 10) + wrote("n1", "b", 20, 30, block)
+    assert (judge.LOST in rules(judge.lost_writes("db", writes, events))) == is_lost
+
+
+@pytest.mark.parametrize(
+    ("state", "node", "until_s", "fault", "is_untrue"),
+    [
+        ("running", "n1", 200, "", False),
+        ("running", "n1", 80, "", False),
+        ("running", "n1", 60, "", True),
+        ("running", "n1", 60, "hung-storage", False),
+        ("running", "n2", 200, "", True),
+        ("running", "n1", 200, "cable", True),
+        ("stopped", None, 200, "", True),
+        ("stopped", None, 95, "", False),
+    ],
+)
+def test_status_may_lag_but_not_err(state, node, until_s, fault, is_untrue):
+    guests = [{"name": "db", "state": state, "node": node}]
+    answer = {"guests": guests, "nodes": [{"name": "n1"}], "quorum": True, "well": True}
+    status = Status(100, 101, "n1", answer)
+    writes = {"db": wrote("n1", "a", 1, until_s)}
+    found = judge.untrue_status(status, writes, [Event(fault, "n1", "db", 50)], 30)
+    assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+@pytest.mark.parametrize(
+    ("outages", "unknown_s", "is_untrue"),
+    [
+        ([(8, 99)], 0, False),
+        ([], 90, False),
+        ([], 0, True),
+        ([(8, 30)], 10, True),
+        ([(8, math.inf)], 0, True),
+    ],
+)
+def test_the_ledger_counts_no_silence_as_up(outages, unknown_s, is_untrue):
+    writes = wrote("n1", "a", 1, 10) + wrote("n1", "b", 100, 110)
+    found = judge.untrue_ledger("db", writes, [], outages, unknown_s, 30)
+    assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+def test_a_start_by_hand_is_no_decision():
+    def asked(text):
+        return operations.decision(
+            "db", {"problems": [{"subjects": ["db"], "text": text}]}
+        )
+
+    assert asked("Guest db is down: run vmha start db.") is None
+    assert asked(
+        "If it was killed, run vmha site move db, or vmha site move db --abort."
+    ) == (
+        "site-move",
+        "vmha site move db --yes",
+    )
+
+
+@pytest.mark.parametrize("shape", SHAPES.values(), ids=SHAPES)
+def test_a_seed_fixes_the_steps_and_five_rounds_have_every_kind(shape):
+    def played(seed):
+        return list(islice(schedule.rounds(seed, shape), 5))
+
+    assert played(1) == played(1) != played(2)
+    kinds = {step.kind for steps in played(1) for step in steps}
+    assert kinds == {*shape.faults, *shape.commands}
+
+
+def test_the_soak_loads_no_code_of_vmha():
+    code = "import sys; sys.modules['vmha'] = None; import lab.soaking.main"
+    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT / "tests", check=False)
+    assert done.returncode == 0
