@@ -154,6 +154,8 @@ def test_a_replacement_proves_its_watchdog_before_it_joins(room, nodes):
     assert survivor.run(LIFE) == life, "the survivor and its guest were left alone"
     lost.run("systemctl stop pacemaker")
     lost.cut_power()
+    survivor.until(f"crm_node --list | grep '{lost.name} lost'")
+    survivor.run("crm_resource --wait")
 
 
 def test_it_is_the_second_level_behind_a_dead_controller(room, nodes):
