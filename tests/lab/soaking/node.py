@@ -80,8 +80,7 @@ class Host:
             init = node.init()
             if init and init.pid != self._mounted_in and node.path("/run/lab").exists():
                 node.storage.end()
-                # libvirt migrates only from file systems that it knows to be shared.
-                node.storage.serve(self.export, MOUNT, init.pid, subtype="glusterfs")
+                node.storage.serve(self.export, MOUNT, init.pid)
                 self._mounted_in = init.pid
             if faults := self._storage_faults[:1]:
                 node.storage.fail(*faults)

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import re
 
-SPARE = "spare"  # the guest that is created and removed
 # {host} is the step's host. {place} are the shape's options for a new guest.
 COMMANDS = {
-    "create": f"vmha create {SPARE} --cpu 1 --memory 64 --network none {{place}} --yes",
-    "remove": f"vmha remove {SPARE} --delete-disks --yes",
+    "create": "vmha create spare --cpu 1 --memory 64M --network none {place} --yes",
+    "remove": "vmha remove spare --delete-disks --yes",
     "move": "vmha move {guest} --uncovered --yes",
     "maintain": "vmha maintain {host} --uncovered --yes -- true",
     "resize": "vmha resize {guest} --disk vda=+4M --tolerate 0 --yes",

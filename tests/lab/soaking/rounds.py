@@ -126,6 +126,7 @@ class Soak:
         event.outcome = OUTCOMES.get(done.code, "killed")
         text = f"{kind} on {host.name}: {event.outcome}"
         self._timeline.note(text, done.stdout + done.stderr)
+        assert not done.stderr.startswith("usage:"), f"{line} is mistyped"
         return done
 
     def _status(self, host):
