@@ -97,6 +97,23 @@ class Loss(NamedTuple):
         """When its guests were down at the latest."""
         return self.blackout.dark_s if self.blackout else self.began_s
 
+    @property
+    def released_s(self) -> float:
+        """Since when Pacemaker could start its guests elsewhere."""
+        if self.blackout:
+            return self.blackout.resumed_s
+        return self.off.at_s if self.off else self.began_s
+
+    def explains(self, event: Event) -> bool:
+        """Return whether the event's node was lost by this at the event's time.
+
+        A node that is cut off reports the guests of all others as ended with them.
+        """
+        back_s = self.released_s if self.blackout else self.back_s or math.inf
+        is_over = event.at_s - event.error_s > max(back_s, self.released_s) + ONE_LOSS_S
+        has_begun = self.began_s <= event.at_s + event.error_s
+        return self.concerns(event.node) and has_begun and not is_over
+
     def concerns(self, node: str) -> bool:
         """Return whether a node was lost with it."""
         return node in (self.blackout.returns if self.blackout else (self.node,))

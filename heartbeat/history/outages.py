@@ -204,6 +204,8 @@ class Life:
         tried = self.downs[-1].failed_starts if self._is_down else ()
         if tried and loss.began_s < tried[-1].at_s + RETRIED_S:
             return False
+        if self._is_down and loss.has_booted:
+            return False  # its records are read, and have no start
         return not self._is_down or loss.began_s > self._down_since_s() + STARTS_S
 
     def _down_since_s(self) -> float:
@@ -211,9 +213,7 @@ class Life:
         down = self.downs[-1]
         if down.failed_starts:
             return down.failed_starts[-1].at_s
-        return (
-            down.loss.off.at_s if down.loss and down.loss.off else down.outage.began_s
-        )
+        return down.loss.released_s if down.loss else down.outage.began_s
 
     def _end_unseen(self, loss: Loss) -> None:
         """End an outage whose end only the lost node has on record."""
@@ -309,8 +309,7 @@ class Life:
 
     def _end(self, event: Event) -> None:
         if event.result == kinds.WITH_ITS_NODE:
-            lost = [one for one in self._losses if one.concerns(event.node)]
-            lost = [one for one in lost if one.began_s <= event.at_s + event.error_s]
+            lost = [one for one in self._losses if one.explains(event)]
             if lost and self._is_up_on(event.node):
                 self._lose(lost[-1])
         elif event.result != "migrated" and self._is_up_on(event.node):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from vmha.heartbeat.history.losses import Loss
+from vmha.heartbeat.history.losses import Blackout, Loss
 from vmha.heartbeat.history.outages import follow
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import Event
@@ -18,3 +18,35 @@ def test_a_guest_that_is_added_after_the_proof_of_fencing_was_never_down(
     loss = Loss("node2", 100.0, ends=(off,), back_s=back_s)
     start = Event(140.0, kinds.START, "web", "node1", "agent")
     assert len(follow("web", [start], [loss], []).downs) == outages
+
+
+def spans(events, losses):
+    return [down.outage.span for down in follow("web", events, losses, []).downs]
+
+
+def started(at_s, node):
+    return Event(at_s, kinds.START, "web", node, "agent")
+
+
+def fenced(node, at_s, **more):
+    off = Event(at_s + 1, kinds.FENCED, node, "node1", "agent")
+    return Loss(node, at_s, ends=(off,), **more)
+
+
+def test_a_fencing_after_a_blackout_does_not_shorten_it():
+    whole = Blackout(100.0, 900.0, 912.0, {"node1": 900.0, "node2": 900.0}, ())
+    losses = [Loss("", 100.0, blackout=whole), fenced("node2", 910.0)]
+    events = [started(1.0, "node1"), started(915.0, "node1")]
+    assert spans(events, losses) == [(100.0, 915.0)]
+
+
+def test_a_guest_that_is_down_has_not_run_on_a_node_whose_records_say_nothing():
+    stop = Event(100.0, kinds.STOP, "web", "node1", "agent")
+    events = [started(1.0, "node1"), stop, started(915.0, "node1")]
+    assert spans(events, [fenced("node2", 910.0, has_booted=True)]) == [(100.0, 915.0)]
+
+
+def test_the_view_of_a_node_that_is_cut_off_does_not_reopen_an_old_loss():
+    claim = Event(500.0, kinds.ENDED, "web", "node2", "log", result=kinds.WITH_ITS_NODE)
+    losses = [fenced("node2", 100.0, back_s=150.0)]
+    assert spans([started(300.0, "node2"), claim], losses) == []
