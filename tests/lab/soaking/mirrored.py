@@ -24,8 +24,7 @@ PREPARE = """
     sync"""
 # The host's load must not look like a sick node.
 POLICY = """
-    policy='policy: {health: false, load_threshold_percent: 1000}'
-    { vmha edit --print; echo "$policy"; } | vmha apply - --yes"""
+    { vmha edit --print; echo policy:; echo '  health: false'; } | vmha apply - --yes"""
 VOLUME = "/dev/vmha/disk0-db1"
 
 

@@ -22,7 +22,7 @@ LEDGER_S = 180.0
 COMMAND_S = 900.0
 ASKS_S = 8.0
 POLL_S = 2.0
-OUTCOMES = {0: "done", 1: "refused or failed", 2: "refused or failed"}
+OUTCOMES = {0: "done", 1: "refused or failed", 2: "refused or failed", 255: "no node"}
 
 
 class Soak:
@@ -113,7 +113,7 @@ class Soak:
         if not host.is_member:
             host = self._member(host.site)
         if preparation := operations.PREPARATIONS.get(step.kind):
-            host.shell(preparation.format(new=500 + len(self._timeline.events) % 500))
+            host.shell(preparation.format(new=len(self._timeline.events) % 50))
         line = operations.COMMANDS[step.kind].format(**values)
         self._type(step.kind, host, step.guest, line, step.for_s)
 
