@@ -14,6 +14,7 @@ behaviour        the table behind ``tests/bench behaviour``: ours beside Virtual
 fence_behaviour  the table behind ``tests/bench fence-behaviour``: beside fence_ipmilan
 benchmarks       the command ``tests/bench``
 showcase         the command ``tests/demo``
+soaking          the command ``tests/soak``
 tiers            the command ``tests/all``
 
 The modules right here are for all of them: other programs, processes, waiting, errors.

@@ -27,6 +27,8 @@ from .node import MOUNT, OFFSET, Host
 TOKEN_MS, BOOT_S = 3000, 8.0
 RATE = 3  # blocks a second
 IMAGE, CLOCK = "/shared/spare.raw", "/etc/vmha-lab/clock.so"
+# Each block makes such an image grow, so that full storage pauses the guest.
+CONVERT = ("qemu-img", "convert", "-fraw", "-Oqcow2", "-ocluster_size=512")
 TIMERS = ("vmha-recover", "vmha-ledger")
 SITE_TIMERS = ("vmha-replica", "vmha-site-agree")
 
@@ -62,7 +64,7 @@ class SoakedLab(Site):
             raw.truncate(numbered.USED_MIB << 20)
             for target in numbered.TARGETS:
                 image = f"{export}/{name}-{target}.qcow2"
-                run(["qemu-img", "convert", "-fraw", "-Oqcow2", raw.name, image], 120)
+                run([*CONVERT, raw.name, image], 120)
         console = f"{files.SERIALS}/{name}.serial"
         xml = numbered.definition(name, MOUNT, console, self.bridge)
         (export / f"{name}.xml").write_text(xml)

@@ -41,7 +41,8 @@ def rounds(seed, shape):
             steps.append(step(kind, dice.randint(15, 35), dice.randint(10, 50)))
         for kind in islice(commands, COMMANDS_A_ROUND):
             is_killed = dice.random() < KILLED_SHARE
-            for_s = dice.randint(4, 32) / 8 if is_killed else 0
+            # Up to 16 s, and mostly early: most commands are short.
+            for_s = round((dice.randint(4, 32) / 8) ** 2, 2) if is_killed else 0
             steps.append(step(kind, dice.randint(0, 30), for_s))
         yield sorted(steps)
 

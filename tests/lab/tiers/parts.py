@@ -71,6 +71,7 @@ MINUTES = {
     "cluster/setup/membership": 35,
     "cluster/setup/setup": 45,
     "cluster/sites": 55,
+    "cluster/soak": 50,
     "cluster/storage": 30,
     "cluster/upgrade/mixed_releases": 10,
     "cluster/upgrade/mixed_versions": 20,
