@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple
 
-from vmha.agents.protocol import files
+from vmha.agents.protocol import durable, files
 from vmha.agents.protocol.errors import BadOnThisNode, NotInstalled
 
 FOLDER = "/etc/drbd.d"
@@ -137,17 +137,13 @@ def write(mirror: Mirror, secret: str) -> None:
     """Write this node's file; raises OSError, BadOnThisNode."""
     content = text(mirror, secret, os.uname().nodename)
     files.write_atomically(path_of(mirror.name), content)
-    folder = os.open(FOLDER, os.O_RDONLY)
-    try:
-        os.fsync(folder)
-    finally:
-        os.close(folder)
 
 
 def remove(name: str) -> None:
     """Delete this node's file, after ``drbd.down``."""
     with suppress(FileNotFoundError):
         os.unlink(path_of(name))
+    durable.sync_name(path_of(name))
 
 
 def text(mirror: Mirror, secret: str, host_name: str) -> str:
