@@ -1,8 +1,9 @@
-"""Times in which no node ran, as after a power cut. No survivor has recorded them.
+"""Times in which no member ran, as after a power cut. No survivor has recorded them.
 
 Pure. Called by ``finding``. The evidence is a Corosync that starts while no other node
 shows that it runs, although the last one has not ended in order. A node that does not
-answer, and is a member again, may have run: then nothing is claimed.
+answer, and is a member again, may have run: then nothing is claimed. Remote hosts may
+outlive it with their guests.
 """
 
 from __future__ import annotations
@@ -29,17 +30,30 @@ def among(losses: Sequence[Loss], events: Sequence[Event]) -> list[Loss]:
     """Return the losses, with one for each blackout in place of its nodes' losses."""
     nodes = {e.subject for e in events if e.kind in _OF_NODES}
     signs = [e for e in events if _is_sign(e) and e.node in nodes]
+    # Only a remote host is also a resource.
+    remote = nodes & {e.subject for e in events if e.kind == kinds.START}
     found = list(losses)
     for boot in (e for e in events if e.kind == BOOTED):
-        if not _had_failed(boot, signs, events) or _is_second(boot, found):
-            continue
         returns = {n: _return_s(n, boot, events) for n in nodes - {boot.node}}
         ended = {n: at_s for n, at_s in returns.items() if at_s is not None}
-        if len(ended) == len(returns) and any(map(math.isfinite, ended.values())):
-            loss = _loss(boot, {**ended, boot.node: boot.at_s}, found, signs)
+        survivors = returns.keys() - ended.keys()
+        if not survivors <= remote or _is_second(boot, found):
+            continue
+        own = [e for e in signs if e.node not in survivors]
+        if _had_failed(boot, own, events) and _is_confirmed(boot, ended, own):
+            loss = _loss(boot, {**ended, boot.node: boot.at_s}, found, own)
             parts = loss.blackout.parts if loss.blackout else ()
             found = [*(one for one in found if one not in parts), loss]
     return sorted(found, key=lambda one: one.began_s)
+
+
+def _is_confirmed(
+    boot: Event, others: dict[str, float], signs: Sequence[Event]
+) -> bool:
+    """Return whether another node was down too, or this one has a quorum alone."""
+    if others:
+        return any(map(math.isfinite, others.values()))
+    return any(e.kind == kinds.QUORUM and e.is_ok and e.at_s > boot.at_s for e in signs)
 
 
 def _is_sign(event: Event) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from vmha.heartbeat.history.finding import incidents
 from vmha.heartbeat.history.losses import Blackout, Loss
 from vmha.heartbeat.history.outages import follow
 from vmha.heartbeat.records import event as kinds
@@ -50,3 +51,20 @@ def test_the_view_of_a_node_that_is_cut_off_does_not_reopen_an_old_loss():
     claim = Event(500.0, kinds.ENDED, "web", "node2", "log", result=kinds.WITH_ITS_NODE)
     losses = [fenced("node2", 100.0, back_s=150.0)]
     assert spans([started(300.0, "node2"), claim], losses) == []
+
+
+@pytest.mark.parametrize("members", [["node1"], ["node1", "node2"]])
+def test_a_blackout_of_the_members_counts_although_a_remote_host_ran_on(members):
+    events = [
+        Event(1.0, kinds.START, "far", "host", "agent"),
+        Event(100.0, kinds.ALIVE, "node1", "node1", "ledger"),
+        *(Event(200.0, kinds.BOOTED, node, node, "log") for node in members),
+        Event(202.0, kinds.QUORUM, "node1", "node1", "log"),
+        Event(205.0, kinds.START, "host", "node1", "log"),
+        Event(205.0, kinds.JOINED, "host", "node1", "log"),
+        started(210.0, "node1"),
+    ]
+    (outage,) = (
+        o for one in incidents(events, ["web", "far"], 300) for o in one.outages
+    )
+    assert (outage.guest, round(outage.began_s), outage.ended_s) == ("web", 100, 210)
