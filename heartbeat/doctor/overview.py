@@ -238,6 +238,7 @@ def of(
     unproven: Sequence[Unproven] = (),
 ) -> Overview:
     """Put the overview together; ``classes`` names guests' classes where known."""
+    observed = _with_unconnected(observed)
     now = ObservedPlacement(cib, observed)
     rows = [_device(device, observed) for device in cib.devices]
     covered = {target for row in rows for target in row.targets}
@@ -276,6 +277,16 @@ def of(
         ),
         banned=_banned(cib, observed),
     )
+
+
+def _with_unconnected(observed: Observed) -> Observed:
+    """crm_mon calls a remote host online while a member only tries to reach it."""
+    nodes = dict(observed.nodes)
+    for name, node in observed.nodes.items():
+        connection = observed.resources.get(name)
+        if node.is_remote and connection and connection.pending == "Starting":
+            nodes[name] = node._replace(is_online=False, is_pending=True)
+    return observed._replace(nodes=nodes)
 
 
 def _banned(cib: Cib, observed: Observed) -> tuple[tuple[str, str], ...]:
