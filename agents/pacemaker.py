@@ -94,6 +94,11 @@ def _nodes(deadline: Deadline) -> list[tuple[str, bool]]:
     return [(str(n.get("name")), n.get("online") == "true") for n in hosts]
 
 
+MONITORING = "Monitoring"
+"""A pending first monitor. It moves nothing, and must not be waited for: if it ends as
+degraded, Pacemaker 2.1 shows it as pending for good, also after the guest has left."""
+
+
 class ResourceStatus:
     """Pacemaker's status of a resource.
 

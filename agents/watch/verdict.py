@@ -37,7 +37,10 @@ def judge(
         return Verdict.LEAVE if is_certain else Verdict.LATER
     if status is None or not is_certain or status.pending:
         return Verdict.LATER
-    is_expected = status.is_managed and status.role == "Started"
-    if not is_expected or status.has_failed or status.nodes != [node]:
-        return Verdict.LEAVE
-    return Verdict.REPORT
+    return Verdict.REPORT if is_expected(status, node) else Verdict.LEAVE
+
+
+def is_expected(status: ResourceStatus, node: str) -> bool:
+    """Return whether Pacemaker expects a resource to run on this node alone."""
+    is_started = status.is_managed and status.role == "Started"
+    return is_started and not status.has_failed and status.nodes == [node]

@@ -291,7 +291,7 @@ def _resource(element: etree._Element) -> ResourceState:
         role,
         tuple(str(node.get("name")) for node in element.iterfind("node")),
         str(element.get("target_role") or ""),
-        role if role in UNDER_WAY else str(element.get("pending") or ""),
+        role if role in UNDER_WAY else _pending(element),
         _is(element, "managed"),
         _is(element, "failed"),
         _is(element, "blocked"),
@@ -322,3 +322,8 @@ def _fencing(element: etree._Element) -> Fencing:
 
 def _is(element: etree._Element, name: str, wanted: str = "true") -> bool:
     return element.get(name) == wanted
+
+
+def _pending(element: etree._Element) -> str:
+    task = str(element.get("pending") or "")
+    return "" if task == pacemaker.MONITORING else task

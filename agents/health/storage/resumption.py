@@ -14,7 +14,7 @@ import time
 
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.state import State
-from vmha.agents.protocol import exitcodes
+from vmha.agents.pacemaker import MONITORING
 from vmha.agents.vm import storage
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable
@@ -22,11 +22,11 @@ from vmha.agents.vm.presence.observation import Observer
 from vmha.agents.vm.presence.record import BROKEN, LEFT, MOVES, PAUSED, STARTS, STOPS
 from vmha.agents.vm.presence.states import PAUSED_BY_DISK
 from vmha.agents.vm.storage import Condition
-from vmha.agents.watch.verdict import Verdict, judge
+from vmha.agents.watch.verdict import is_expected
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.agents.pacemaker import Cluster
+    from vmha.agents.pacemaker import Cluster, ResourceStatus
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.protocol.log import Log
     from vmha.agents.vm.presence.observation import Observation
@@ -164,11 +164,13 @@ class Resumption:
         self._since_s = {
             resource: before.get(resource, now_s)
             for resource in resources
-            if seen.has_quorum
-            # What would be reported as failed is expected to run here, and only here.
-            and judge(exitcodes.GENERIC, True, seen.resources.get(resource), self._node)
-            is Verdict.REPORT
+            if seen.has_quorum and self._belongs_here(seen.resources.get(resource))
         }
+
+    def _belongs_here(self, status: ResourceStatus | None) -> bool:
+        if status is None or status.pending not in ("", MONITORING):
+            return False
+        return is_expected(status, self._node)
 
     def _resume(self, claim: Claim, deadline: Deadline) -> None:
         """Resume a guest, unless an operation has begun or it has changed.

@@ -312,3 +312,27 @@ def test_a_shutdown_does_not_claim_to_stop_what_the_host_may_run(vmha):
     context = Context({"CIB_file": str(vmha.cib)})
     refusals = ClusterShutdown(False, 60).plan(context).refusals
     assert [(one.code, one.facts) for one in refusals] == [("unproven", {"node": "r1"})]
+
+
+def pend(cib, resource, operation, interval):
+    """Record on n1 that an action has begun."""
+    call = etree.fromstring(CALL.format(resource, "own", operation, -1, 193, ""))
+    call.attrib.update({"op-status": "-1", "interval": interval})
+    cib.find(f"status/*[@uname='n1']/lrm/*/*[@id='{resource}']")[:] = [call]
+
+
+def test_a_host_is_not_online_while_a_member_only_tries_to_reach_it(vmha, cib):
+    pend(cib, "r1", "start", "0")
+    vmha.cib.write_bytes(etree.tostring(cib))
+    assert vmha("status", "--json") == 1
+    states = {node["name"]: node["state"] for node in json.loads(vmha.said)["nodes"]}
+    assert (states["r1"], states["r2"]) == ("joining", "online")
+
+
+def test_a_monitor_that_stays_pending_is_no_move(vmha, cib):
+    host(cib).set("node_fenced", "1798396751")
+    pend(cib, "db", "monitor", "60000")
+    vmha.cib.write_bytes(etree.tostring(cib))
+    assert vmha("status", "--json") == 1
+    whys = {guest["name"]: guest["why"] for guest in json.loads(vmha.said)["guests"]}
+    assert whys["db"] == whys["web"]

@@ -159,3 +159,9 @@ def test_only_a_disk_error_leads_to_a_resume(state: State) -> None:
                 assert step is Step.WAIT
             elif step is Step.GIVE_UP:
                 assert (state, tries) == (State.IO_ERROR, MOST_TRIES)
+
+
+def test_a_monitor_that_stays_pending_does_not_keep_it_paused(node):
+    node.cluster.resources["web"].pending = "Monitoring"
+    run(node, SETTLED_S + 1)
+    assert node.guests["web"].state is State.RUNNING
