@@ -14,13 +14,13 @@ from xdist.scheduler import LoadScopeScheduling
 # Files that bring their own labs come first: the shared one need not run beside them.
 ROWS = (
     "apply two_nodes lab demo mixed_versions forgotten_host "
-    "migration timing claims controllers faults maintenance resize history",
-    "recovery "
+    "migration timing claims controllers faults maintenance resize history clone",
+    "site_moves recovery remote_hosts "
     "doctor watch upgrade disasters hands storage_guard forgotten topology "
-    "forecast ledger stock no_systemd restore verbs create",
+    "forecast ledger stock no_systemd restore verbs create alerts",
+    "first_day soak "
     "drill failover bad_input switch capacity health backup balance containers "
     "remedies busy strain reported container_life web web_work",
-    "site_moves remote_hosts first_day soak clone alerts",
 )
 
 

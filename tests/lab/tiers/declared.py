@@ -182,7 +182,7 @@ TIERS = (
             "libc6-dev",
         ),
         verbose=True,
-        workers=4,  # one for each row of tests/cluster/order.py
+        workers=3,  # one for each row of tests/cluster/order.py
         by_file=True,
     ),
     Tier(
