@@ -12,6 +12,8 @@ from typing import NamedTuple
 from lab.embedded.watch import overlap_s
 
 TWICE, LOST, DOWN, UNTRUE = "ran twice", "lost data", "stayed down", "said untruth"
+BROKEN = "broken command"
+MONITOR_S = 60.0
 # These block a guest's writes while it runs. Only a probe of its service would notice.
 STALLS = ("hung-storage",)
 
@@ -75,6 +77,7 @@ def lost_writes(guest, writes, events):
     """
     boots = _boots(writes)
     restores = [e for e in events if (e.kind, e.guest) == ("restore", guest)]
+    restores = [e for e in restores if e.outcome not in ("refused", "no node")]
     for older, newer in zip(boots, boots[1:]):
         first = newer[0]
         owed = max(write.block for write in older)
@@ -94,12 +97,21 @@ def lost_writes(guest, writes, events):
             yield Violation(LOST, text)
 
 
+def broken_commands(events):
+    for event in events:
+        if event.outcome in ("hung", "crashed"):
+            yield Violation(BROKEN, f"{event.kind} on {event.host} has {event.outcome}")
+
+
 def _excused(events):
     return [(e.began_s, e.ended_s) for e in events if e.kind in STALLS]
 
 
-def untrue_status(status, writes, events, notice_s):
-    """Status may be ``notice_s`` behind the truth, and no more."""
+def untrue_status(status, writes, events, notice_s, starts=()):
+    """Status may be ``notice_s`` behind the truth, and no more.
+
+    ``starts`` are guest, host and time of emulators; a fault may hit before one writes.
+    """
     since_s, until_s = status.asked_s - notice_s, status.answered_s
     said = f"at {until_s:.1f} s status on {status.host} said"
     window = [(since_s, until_s)]
@@ -111,6 +123,7 @@ def untrue_status(status, writes, events, notice_s):
         # A guest that has just been started writes a moment later.
         near = [w for w in writes[guest] if since_s < w.seen_s < until_s + notice_s / 3]
         hosts = {write.host for write in near}
+        hosts |= {h for g, h, at_s in starts if g == guest and since_s < at_s < until_s}
         if row["state"] == "running" and row["node"] not in hosts and not may_stall:
             truth = f"on {', '.join(sorted(hosts))}" if hosts else "nowhere"
             text = f"{said} that {guest} runs on {row['node']}; it wrote {truth}"
@@ -139,6 +152,13 @@ def untrue_ledger(guest, writes, events, outages, unknown_s, notice_s):
         yield Violation(UNTRUE, f"{guest} writes, but the ledger's outage has no end")
     if any(event.kind.startswith("clock") for event in events):
         return  # its times are those of a wrong clock
+    # An outage begins with the last monitor, and a node that is cut off may write on.
+    cores = [(begin + MONITOR_S + notice_s, end - notice_s) for begin, end in outages]
+    troubled = [(e.began_s, e.ended_s + notice_s) for e in events if not e.outcome]
+    for begin_s, end_s in _without(cores, troubled):
+        if end_s < math.inf and any(begin_s < w.seen_s < end_s for w in writes):
+            text = f"{guest} wrote before {end_s:.1f} s, during an outage of the ledger"
+            yield Violation(UNTRUE, text)
     for before, after in zip(writes, writes[1:]):
         silence = (before.seen_s, after.after_s)
         counted_up = _without([silence], [*outages, *_excused(events)])

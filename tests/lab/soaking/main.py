@@ -85,6 +85,7 @@ def _play(plan, cluster, timeline, replay):
             replay.write_text(json.dumps(again._asdict()).replace("], ", "],\n"))
             timeline.note(f"ROUND {len(played)}")
             if violations := player.play(steps):
+                player.note_history()
                 return violations
             if timeline.now_s() > 60 * plan.minutes:
                 break

@@ -14,6 +14,7 @@ from . import disks, judge, operations
 from .consoles import LOOK_S, Consoles, repeated
 from .faults import FAULTS
 from .judge import DOWN, UNTRUE, Violation
+from .node import UNREACHED
 from .timeline import Status
 
 NOTICE_S = 30.0  # so far may status and the ledger be behind
@@ -22,7 +23,7 @@ LEDGER_S = 180.0
 COMMAND_S = 900.0
 ASKS_S = 8.0
 POLL_S = 2.0
-OUTCOMES = {0: "done", 1: "refused or failed", 2: "refused or failed", 255: "no node"}
+OUTCOMES = {0: "done", 1: "failed", 2: "failed", UNREACHED: "no node"}
 
 
 class Soak:
@@ -72,11 +73,18 @@ class Soak:
             self._timeline.note("all guests write")
             violations = self._awaited(self._incomplete, HEALS_S)
         if violations:
-            return list(dict.fromkeys([*self._unsafe(), *violations]))
+            return list(dict.fromkeys([*self._unsafe(), *violations, *self._untrue()]))
         self._tidy(began_s)
         violations = self._awaited(self._stored, NOTICE_S)
+        violations += judge.broken_commands(self._events(began_s))
         violations += self._awaited(lambda: self._ledger(began_s), LEDGER_S)
         return [*self._unsafe(), *violations, *self._untrue()]
+
+    def note_history(self):
+        """Keep vmha's own account, for the search after a violation."""
+        for site in {host.site for host in self._members}:
+            done = self._member(site).shell("vmha history --stages")
+            self._timeline.note("vmha history --stages", done.stdout + done.stderr)
 
     def _host(self, name):
         """Return the host of that name, or the one where that guest wrote last."""
@@ -123,7 +131,7 @@ class Soak:
         limited = f"timeout --foreground -s KILL {killed_s or COMMAND_S} {line}"
         done = host.shell(limited, 2 * COMMAND_S)
         event.ended_s = self._timeline.now_s()
-        event.outcome = OUTCOMES.get(done.code, "killed")
+        event.outcome = _outcome(done, event.ended_s - event.began_s)
         text = f"{kind} on {host.name}: {event.outcome}"
         self._timeline.note(text, done.stdout + done.stderr)
         assert not done.stderr.startswith("usage:"), f"{line} is mistyped"
@@ -224,10 +232,15 @@ class Soak:
 
     def _untrue(self):
         timeline, notice_s = self._timeline, NOTICE_S * self._slowness
+        starts = []
+        if watch := self._cluster.watch:
+            origin_s = time.monotonic() - timeline.now_s()
+            copies = [copy for guest in self._guests for copy in watch.copies(guest)]
+            starts = [(c.guest, c.node, c.began_s - origin_s) for c in copies]
         for status in list(timeline.statuses):
             timeline.statuses.remove(status)
             yield from judge.untrue_status(
-                status, timeline.writes, timeline.events, notice_s
+                status, timeline.writes, timeline.events, notice_s, starts
             )
 
     def _ledger(self, since_s):
@@ -262,6 +275,16 @@ class Soak:
             yield from judge.untrue_ledger(
                 guest, own, events, outages, unknown_s, notice_s
             )
+
+
+def _outcome(done, took_s):
+    if took_s >= COMMAND_S:
+        return "hung"
+    if "this is a bug in vmha" in done.stderr or "Traceback" in done.stderr:
+        return "crashed"
+    if done.code == 1 and "refused: " in done.stderr:
+        return "refused"
+    return OUTCOMES.get(done.code, "killed")
 
 
 def _json(done):

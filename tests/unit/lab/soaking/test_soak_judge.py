@@ -41,6 +41,7 @@ RESTORE = Event("restore", "n1", "db", 8, 25, "killed")
         (9, [], True),
         (6, [BACKUP], True),
         (6, [BACKUP, RESTORE], False),
+        (6, [BACKUP, Event("restore", "n1", "db", 8, 25, "refused")], True),
         (5, [BACKUP, RESTORE], True),
         (6, [BACKUP, Event("restore", "n1", "other", 8, 25, "done")], True),
         (6, [Event("restore", "n1", "db", 1, 2, "done")], True),
@@ -77,6 +78,7 @@ def test_status_may_lag_but_not_err(state, node, until_s, fault, is_untrue):
     ("outages", "unknown_s", "is_untrue"),
     [
         ([(8, 99)], 0, False),
+        ([(8, 200)], 0, True),
         ([], 90, False),
         ([], 0, True),
         ([(8, 30)], 10, True),
