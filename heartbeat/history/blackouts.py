@@ -9,7 +9,7 @@ outlive it with their guests.
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from vmha.heartbeat.history.losses import ONE_CUT_S, Blackout, Loss
 from vmha.heartbeat.records import event as kinds
@@ -26,7 +26,9 @@ _SIGNS = (
 """Events that their ``node`` records itself, while it is in the cluster."""
 
 
-def among(losses: Sequence[Loss], events: Sequence[Event]) -> list[Loss]:
+def among(
+    losses: Sequence[Loss], events: Sequence[Event], guests: Collection[str]
+) -> list[Loss]:
     """Return the losses, with one for each blackout in place of its nodes' losses."""
     nodes = {e.subject for e in events if e.kind in _OF_NODES}
     signs = [e for e in events if _is_sign(e) and e.node in nodes]
@@ -40,20 +42,24 @@ def among(losses: Sequence[Loss], events: Sequence[Event]) -> list[Loss]:
         if not survivors <= remote or _is_second(boot, found):
             continue
         own = [e for e in signs if e.node not in survivors]
-        if _had_failed(boot, own, events) and _is_confirmed(boot, ended, own):
+        if ended:
+            is_confirmed = any(map(math.isfinite, ended.values()))
+        else:  # the only member
+            is_confirmed = _restarts_guests(boot, events, guests)
+        if is_confirmed and _had_failed(boot, own, events):
             loss = _loss(boot, {**ended, boot.node: boot.at_s}, found, own)
             parts = loss.blackout.parts if loss.blackout else ()
             found = [*(one for one in found if one not in parts), loss]
     return sorted(found, key=lambda one: one.began_s)
 
 
-def _is_confirmed(
-    boot: Event, others: dict[str, float], signs: Sequence[Event]
+def _restarts_guests(
+    boot: Event, events: Sequence[Event], guests: Collection[str]
 ) -> bool:
-    """Return whether another node was down too, or this one has a quorum alone."""
-    if others:
-        return any(map(math.isfinite, others.values()))
-    return any(e.kind == kinds.QUORUM and e.is_ok and e.at_s > boot.at_s for e in signs)
+    """Return whether a node has lost its guests, not only its Corosync."""
+    later = (e for e in events if e.at_s > boot.at_s and e.node == boot.node)
+    first = next((e.kind for e in later if e.subject in guests), "")
+    return first in (kinds.START, kinds.EXECUTES)
 
 
 def _is_sign(event: Event) -> bool:

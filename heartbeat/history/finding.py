@@ -55,7 +55,7 @@ def incidents(
     """Return what happened to nodes and guests, the earliest first."""
     known = sorted(events)
     orders = [one for one in known if one.kind in ORDERS]
-    lost = blackouts.among(losses.find(known), known)
+    lost = blackouts.among(losses.find(known), known, guests)
     own: dict[str, list[Event]] = {guest: [] for guest in guests}
     for event in known:
         if event.subject in own:

@@ -68,3 +68,12 @@ def test_a_blackout_of_the_members_counts_although_a_remote_host_ran_on(members)
         o for one in incidents(events, ["web", "far"], 300) for o in one.outages
     )
     assert (outage.guest, round(outage.began_s), outage.ended_s) == ("web", 100, 210)
+
+
+def test_a_restart_of_the_only_corosync_is_no_outage():
+    events = [
+        started(1.0, "node1"),
+        Event(110.0, kinds.BOOTED, "node1", "node1", "log"),
+        Event(112.0, kinds.QUORUM, "node1", "node1", "log"),
+    ]
+    assert not any(one.outages for one in incidents(events, ["web"], 300))
