@@ -63,8 +63,9 @@ def make_folders(folder: str | os.PathLike[str], mode: int = 0o777) -> None:
     if not os.path.exists(above):
         make_folders(above)
     os.makedirs(folder, mode, exist_ok=True)
-    sync_folder(above)
+    if os.access(above, os.R_OK):  # with root_squash, root may only pass through
+        sync_folder(above)
 
 
 def _folder_of(path: str | os.PathLike[str]) -> str:
-    return os.path.dirname(path) or os.curdir
+    return os.path.dirname(os.fspath(path).rstrip("/") or path) or os.curdir

@@ -44,7 +44,9 @@ sync "$new"
 [ "$(sha256sum < "$new")" = "{digest}  -" ] || exit 4
 mv -f "$new" "$path"
 sync "${{path%/*}}"
-if {makes_folder}; then sync "${{path%/*}}/.." "${{path%/*}}/../.."; fi
+for above in "${{path%/*}}/.." "${{path%/*}}/../.."; do
+    if {makes_folder} && [ -r "$above" ]; then sync "$above"; fi
+done
 """
 REMOVE = """\
 path=$(readlink -m {path})
