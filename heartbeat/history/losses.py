@@ -90,7 +90,7 @@ class Loss(NamedTuple):
     def ends_guests(self) -> bool:
         """Return whether its guests cannot have run on, as after a short cut."""
         is_gone = self.back_s is None or self.has_booted
-        return self.is_fenced or (self.is_failure and is_gone)
+        return self.off is not None or (self.is_failure and is_gone)
 
     @property
     def struck_s(self) -> float:
@@ -112,7 +112,8 @@ class Loss(NamedTuple):
         back_s = self.released_s if self.blackout else self.back_s or math.inf
         is_over = event.at_s - event.error_s > max(back_s, self.released_s) + ONE_LOSS_S
         has_begun = self.began_s <= event.at_s + event.error_s
-        return self.concerns(event.node) and has_begun and not is_over
+        is_current = has_begun and not is_over
+        return self.concerns(event.node) and self.ends_guests and is_current
 
     def concerns(self, node: str) -> bool:
         """Return whether a node was lost with it."""

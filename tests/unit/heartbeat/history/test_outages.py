@@ -77,3 +77,10 @@ def test_a_restart_of_the_only_corosync_is_no_outage():
         Event(112.0, kinds.QUORUM, "node1", "node1", "log"),
     ]
     assert not any(one.outages for one in incidents(events, ["web"], 300))
+
+
+def test_a_node_that_returns_before_it_is_fenced_has_kept_its_guests():
+    order = Event(101.0, kinds.FENCING, "node2", "node1", "log")
+    claim = Event(101.0, kinds.ENDED, "web", "node2", "log", result=kinds.WITH_ITS_NODE)
+    loss = Loss("node2", 100.0, orders=(order,), back_s=150.0)
+    assert spans([started(1.0, "node2"), claim], [loss]) == []
