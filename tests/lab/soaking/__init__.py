@@ -1,7 +1,7 @@
 """The command ``tests/soak``: overlapping faults and killed commands, in rounds.
 
 schedule    what happens when, from a seed
-shapes      the four clusters; ``embedded`` and ``mirrored`` build them
+shapes      the clusters; ``embedded`` and ``mirrored`` build them
 faults      how each fault begins and ends
 operations  the command lines, and the decisions that status may ask for
 timeline    all that was done and seen; ``consoles`` adds the guests' writes

@@ -116,8 +116,8 @@ def _lab(name, members, suite, debs, progress, remotes=0):
 
 
 @contextmanager
-def three(suite, debs, guests, progress, remotes=0):
-    lab = _lab("soak", 3, suite, debs, progress, remotes)
+def one_site(members, remotes, suite, debs, guests, progress):
+    lab = _lab("soak", members, suite, debs, progress, remotes)
     with ExitStack() as stack:
         cluster = Cluster([lab], stack)
         entries = {name: lab.guest_entry(name) for name in guests}
@@ -127,10 +127,6 @@ def three(suite, debs, guests, progress, remotes=0):
             file["guests"] = entries
         cluster.run_timers(TIMERS)
         yield cluster
-
-
-def remote(suite, debs, guests, progress):
-    return three(suite, debs, guests, progress, remotes=2)
 
 
 @contextmanager

@@ -18,8 +18,8 @@ COMMANDS = {
 }
 # These run first, and are not killed.
 PREPARATIONS = {
-    "apply": "vmha edit --print | sed -e /guest_overhead_mib/d "
-    "-e 's/^policy:/&\\n  guest_overhead_mib: {new}/' >/var/tmp/changed.yaml",
+    "apply": "vmha edit --print | grep -v guest_overhead_mib | "
+    "sed 's/^policy:/&\\n  guest_overhead_mib: {new}/' >/var/tmp/changed.yaml",
 }
 # After the verdict, so that no unfinished work makes the next round's commands refuse.
 END_MAINTENANCE = "vmha maintain --undo --yes"

@@ -43,7 +43,7 @@ class Defect(NamedTuple):
 
 DEFECTS = {
     "forgotten-host": Defect(
-        "remote",
+        "one-member",
         "agents/vm/forgotten.py",
         "def require_proof(*_): pass",
         TWICE,

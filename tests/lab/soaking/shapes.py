@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Callable, NamedTuple
 
 from . import embedded, mirrored
@@ -33,8 +34,17 @@ _FAULTS = _but(FAULTS, "line", "absent-disk")
 _COMMANDS = _but(COMMANDS, "site-move")
 _THREE = ("node1", "node2", "node3")
 SHAPES = {
-    "three": Shape(embedded.three, _THREE, _FAULTS, _COMMANDS),
-    "remote": Shape(embedded.remote, (*_THREE, "node4", "node5"), _FAULTS, _COMMANDS),
+    "three": Shape(partial(embedded.one_site, 3, 0), _THREE, _FAULTS, _COMMANDS),
+    "remote": Shape(
+        partial(embedded.one_site, 3, 2),
+        (*_THREE, "node4", "node5"),
+        _FAULTS,
+        _COMMANDS,
+    ),
+    # Three members keep trying to reach a lost host. One gives up, and starts guests.
+    "one-member": Shape(
+        partial(embedded.one_site, 1, 1), _THREE[:2], _FAULTS, _COMMANDS
+    ),
     "sites": Shape(
         embedded.sites,
         ("north1", "north2", "south1"),
