@@ -219,6 +219,8 @@ class Life:
         """End an outage whose end only the lost node has on record."""
         if self._is_down:
             down, ended_s = self.downs[-1], self._down_since_s()
+            if self._node == loss.node:  # it was down there, and no record ends that
+                ended_s = max(ended_s, loss.began_s)
             outage = down.outage._replace(ended_s=ended_s, error_s=STARTS_S)
             self.downs[-1] = down._replace(outage=outage, to=loss.node)
 

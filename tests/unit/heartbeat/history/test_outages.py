@@ -84,3 +84,9 @@ def test_a_node_that_returns_before_it_is_fenced_has_kept_its_guests():
     claim = Event(101.0, kinds.ENDED, "web", "node2", "log", result=kinds.WITH_ITS_NODE)
     loss = Loss("node2", 100.0, orders=(order,), back_s=150.0)
     assert spans([started(1.0, "node2"), claim], [loss]) == []
+
+
+def test_a_pause_lasts_until_its_node_is_lost():
+    pause = Event(100.0, kinds.PAUSED, "web", "node2", "agent")
+    events = [started(1.0, "node2"), pause, started(905.0, "node1")]
+    assert spans(events, [fenced("node2", 900.0)]) == [(100.0, 900.0), (900.0, 905.0)]
