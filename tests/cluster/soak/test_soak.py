@@ -1,13 +1,19 @@
 """Five minutes of the soak. tests/soak runs it longer, and with other seeds."""
 
+from itertools import islice
+
 import pytest
+from lab.soaking import schedule
 from lab.soaking.main import Plan, soak
+from lab.soaking.shapes import SHAPES
 
 pytestmark = pytest.mark.timeout(1800)
 SEED = 1
+ROUNDS = 3  # the same steps on a machine of any speed
 
 
 def test_three_nodes_survive_mixed_faults(debs, suite, figures):
-    report = soak(Plan("three", suite, SEED, minutes=5), debs)
+    rounds = list(islice(schedule.rounds(SEED, SHAPES["three"]), ROUNDS))
+    report = soak(Plan("three", suite, SEED, rounds=rounds), debs)
     assert not report.violations, report.text
     figures.append(report.text)
