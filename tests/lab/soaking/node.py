@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 
 from lab.commands import Result, run
 from lab.embedded import files, network
-from lab.errors import LabError, NotUp, TimedOut
+from lab.errors import CommandFailed, LabError, NotUp, TimedOut
 
 MOUNT = "/srv/guests"
 OFFSET = "/etc/vmha-lab/clock"
@@ -63,9 +63,10 @@ class Host:
 
     @contextmanager
     def dead_controller(self):
-        self._node.bmc.set_fault("refuse")
+        with suppress(CommandFailed):  # another step has unplugged it
+            self._node.bmc.unplug()
         yield
-        self._node.bmc.set_fault("refuse", None)
+        self._node.bmc.plug()
 
     @contextmanager
     def failing_storage(self, fault):
