@@ -1,4 +1,4 @@
-"""``vmha node-facts``, ``node-events`` and ``node-ledger``: answers to other nodes.
+"""``vmha node-facts``, ``node-events``, ``node-ledger``, ``node-clock``: this node.
 
 The caller waits, so each imports only what it needs.
 """
@@ -36,6 +36,18 @@ def node_events(
     place = node.here(deadline)
     events = node.tell(began_s - DAY if since_s is None else since_s, place, deadline)
     return node.as_json(events, place, began_s)
+
+
+def node_clock(context: Context) -> None:
+    """Record whether this node's clock has been set."""
+    from vmha.heartbeat.records import clock_steps
+
+    if context.is_saved or not context.is_root:
+        raise CannotDo("vmha node-clock needs root, and takes no saved CIB")
+    try:
+        clock_steps.note()
+    except OSError as error:
+        raise CannotDo(f"{clock_steps.PATH} cannot be written: {error}") from error
 
 
 def node_ledger(context: Context, lines: Sequence[str]) -> list[str]:

@@ -142,6 +142,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("site-receive", "receive the replicas of another site"),
     Subcommand("node-account", "make the account for fencing on this node's BMC"),
     Subcommand("node-boot", "delay Pacemaker until the other nodes have booted"),
+    Subcommand("node-clock", "record whether this node's clock has been set"),
     Subcommand("node-facts", "print this node's data for vmha check"),
     Subcommand("node-fence", "this node's part in the fencing of a guest"),
     Subcommand("node-guests", "print this node's data for vmha list"),

@@ -54,6 +54,7 @@ class Book(NamedTuple):
     ``unreadable`` names the lines that are not counted. Up to ``missing_s`` lines are
     missing; it is infinite if a whole file cannot be read. ``served`` has the spans in
     which a guest named a service; it answered while ``probed``, except in its ``gaps``.
+    ``reported_s`` is when the last line with an incident was written.
     """
 
     incidents: tuple[Incident, ...] = ()
@@ -64,6 +65,7 @@ class Book(NamedTuple):
     served: Mapping[str, tuple[Span, ...]] = {}
     probed: tuple[Span, ...] = ()
     gaps: tuple[Gap, ...] = ()
+    reported_s: float = 0.0
 
     @property
     def outages(self) -> dict[str, list[Outage]]:
@@ -102,6 +104,7 @@ def read(lines: Iterable[Line]) -> Book:
         served=_existing(served),
         probed=tuple(joined(line.probes.span for line in ordered if line.probes)),
         gaps=_gaps(ordered),
+        reported_s=max((one.written_s for one in ordered if one.incident), default=0.0),
     )
 
 

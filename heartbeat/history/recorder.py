@@ -24,11 +24,13 @@ from vmha.heartbeat.history.ledger import GAP_S, Ledger
 from vmha.heartbeat.history.probes import Probes
 from vmha.heartbeat.history.recent import Recent
 from vmha.heartbeat.history.spans import Span
+from vmha.heartbeat.records import clock_steps
 
 SETTLES_S = 180.0
 """So long after a change more may be learnt: a guest answers, a node is back."""
 SELDOM_S = 3600.0
 MARGIN_S = 900.0
+LATER_S = 0.001
 DAY_S = 86400.0
 FIRST_S = 30 * DAY_S
 
@@ -102,6 +104,8 @@ def keep(
     """
     if not seen.has_quorum:
         return  # this node does not know what the others run, so it does not watch
+    if clock_steps.read().ahead_s:
+        return  # lines are never changed, and this clock may be wrong
     changed_s = _watch(ledger, seen, now_s)
     is_due = now_s - changed_s < SETTLES_S or abs(now_s - ledger.copied_s()) > SELDOM_S
     if seen.is_dc and is_due:
@@ -111,7 +115,7 @@ def keep(
 
 def keep_services(ledger: Ledger, cib: Configuration, own: str, now_s: float) -> None:
     """Note what is known of the services, after a round of probes; raises OSError."""
-    if is_true(cib.root.get("have-quorum")):
+    if is_true(cib.root.get("have-quorum")) and not clock_steps.read().ahead_s:
         note_services(ledger, services.of(cib), own, now_s)
 
 
@@ -173,7 +177,9 @@ def _write_down(
     older = [one for one in older if recent.lasts_into(one, since_s)]
     after = [one for one in after if not entries.is_rest(one, older)]
     new = entries.news(before, after, not found.unasked)
-    lines = [Line(now_s, seen.own, incident=one) for one in new]
+    # The last line counts, also against one from a clock that was ahead.
+    written_s = max(now_s, known.reported_s + LATER_S)
+    lines = [Line(written_s, seen.own, incident=one) for one in new]
     own = tuple(guest for guest in seen.guests if guest not in seen.away)
     if own != current(known):
         lines.append(Line(now_s, seen.own, guests=own))

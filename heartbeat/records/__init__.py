@@ -3,6 +3,7 @@
 - ``event``      one event, and its kinds
 - ``gathering``  the events of all nodes, by one clock
 - ``clocks``     how far the nodes' clocks differ
+- ``clock_steps``  when this node's clock was set
 - ``node``       what one node has written down: ``vmha node-events``
 - ``written``    reads the agents' event log, and Pacemaker's alerts
 - ``pacemaker``, ``corosync``  read their messages

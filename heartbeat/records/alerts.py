@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.text import one_line
 from vmha.heartbeat.records import event
+from vmha.heartbeat.records.clock_steps import NO_STEPS, Steps
 from vmha.heartbeat.records.event import ALERT, OK, Event
 
 TYPE_CHECKING = False
@@ -154,13 +155,16 @@ def _operation(said: _Fields, at_s: float, error_s: float) -> Event | None:
     )
 
 
-def read(node: str, since_s: float, folders: Iterable[str] = FOLDERS) -> Records:
+def read(
+    node: str, since_s: float, folders: Iterable[str] = FOLDERS, steps: Steps = NO_STEPS
+) -> Records:
     """Return this node's records since a time, in their order."""
     events, mangled = [], 0
     for path, status in files(folders).items():
-        if status.st_mtime >= since_s:
+        if status.st_mtime >= steps.earliest_s(since_s):
             found = parsed(content(path), node)
-            events += [one for one in found.events if one.at_s >= since_s]
+            corrected = steps.corrected(found.events)
+            events += [one for one in corrected if one.at_s >= since_s]
             mangled += found.mangled
     return Records(tuple(sorted(events)), mangled)
 

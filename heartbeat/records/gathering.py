@@ -37,6 +37,8 @@ from vmha.heartbeat.records.node import Place, Written
 MEMBERSHIP = (LOST, JOINED)
 ANSWER_S = 2.0
 """For ssh, of the time that a node has to answer."""
+BEHIND_S = 30.0
+"""A node whose clock is further behind is asked again, by its own clock."""
 
 
 class Gathered(NamedTuple):
@@ -85,7 +87,9 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     unasked = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
     unasked.update(dict.fromkeys(asleep, "it is asleep"))
     known = [e for name in unasked for e in state.operations(place.cib, name)]
-    events = [*by_one_clock(told, place.own), *(e for e in known if e.at_s > since_s)]
+    now_s = time.time()  # a silent node's clock cannot be compared, and may be ahead
+    known = [e for e in known if since_s < e.at_s < now_s + BEHIND_S]
+    events = [*by_one_clock(told, place.own), *known]
     inside = guest_nodes.of(place.cib)
     events = [e for e in events if not (e.subject in inside and e.kind in MEMBERSHIP)]
     events = [e for e in events if not is_of_instance(e, cib)]
@@ -114,13 +118,15 @@ def is_of_instance(event: Event, cib: Configuration) -> bool:
 def by_one_clock(answers: Mapping[str, NodeRecords], own: str) -> list[Event]:
     """Return the events of all nodes, with their times by the clock of ``own``."""
     rings = answers[own].written.rings if own in answers else {}
+    misdated = [span for one in answers.values() for span in one.written.misdated]
     found: list[Event] = []
     for name, answer in answers.items():
+        events = node.well_dated(answer.written.events, misdated)
         if name == own:
-            found += answer.written.events
+            found += events
             continue
         known = [answer.clock, *clocks.of_rings(rings, answer.written.rings)]
-        for event in answer.written.events:
+        for event in events:
             clock = clocks.nearest(event.at_s, known)
             at_s, error_s = event.at_s - clock.offset_s, event.error_s + clock.error_s
             found.append(event._replace(at_s=at_s, error_s=error_s))
@@ -133,6 +139,15 @@ def _own(since_s: float, place: Place, deadline: Deadline) -> NodeRecords:
 
 
 def _other(
+    name: str, since_s: float, nodes: remote.Nodes, deadline: Deadline
+) -> NodeRecords:
+    records = _asked(name, since_s, nodes, deadline)
+    if records.clock.offset_s + records.clock.error_s < -BEHIND_S:
+        return _asked(name, max(0.0, since_s + records.clock.offset_s), nodes, deadline)
+    return records
+
+
+def _asked(
     name: str, since_s: float, nodes: remote.Nodes, deadline: Deadline
 ) -> NodeRecords:
     asked_s = time.time()
@@ -151,4 +166,5 @@ def parse(text: str, name: str, asked_s: float) -> NodeRecords:
         except BadRecord as error:
             answer.unknown["events"] = str(error)
     clock = clocks.of_answer(asked_s, answer.began_s, answer.ended_s, answered_s)
-    return NodeRecords(Written(events, answer.rings, answer.unknown), clock)
+    written = Written(events, answer.rings, answer.unknown, answer.misdated)
+    return NodeRecords(written, clock)

@@ -20,6 +20,7 @@ from typing import BinaryIO, NamedTuple, cast
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.records.clock_steps import NO_STEPS, Steps
 
 JOURNALCTL = "/usr/bin/journalctl"
 MONTHS = b"JanFebMarAprMayJunJulAugSepOctNovDec"
@@ -47,6 +48,7 @@ def of_files(
     wanted: re.Pattern[bytes],
     deadline: Deadline,
     unread: dict[str, str] | None = None,
+    steps: Steps = NO_STEPS,
 ) -> list[Line]:
     """Return the wanted lines of a log file and of its rotated predecessors, in order.
 
@@ -61,10 +63,11 @@ def of_files(
         raise FileNotFoundError(path)
     found: list[Line] = []
     for written_s, one in sorted(known, reverse=True):
-        if written_s < since_s:
+        if written_s < steps.earliest_s(since_s):
             break
         try:
-            found += _of_file(one, min(written_s, now_s), since_s, wanted, deadline)
+            latest_s = min(written_s, now_s)
+            found += _of_file(one, latest_s, since_s, wanted, deadline, steps)
         except Refused as error:
             if not found:
                 raise
@@ -80,6 +83,7 @@ def _of_file(
     since_s: float,
     wanted: re.Pattern[bytes],
     deadline: Deadline,
+    steps: Steps,
 ) -> list[Line]:
     """Return a file's lines; its last one tells the time zone in which it was written.
 
@@ -90,7 +94,8 @@ def _of_file(
     try:
         with gzip.open(path) if path.endswith(".gz") else open(path, "rb") as file:
             if not path.endswith(".gz"):
-                _skip(cast(BinaryIO, file), since_s - DAY_S, written_s)
+                first_s = steps.earliest_s(since_s) - DAY_S
+                _skip(cast(BinaryIO, file), first_s, written_s)
             for number, raw in enumerate(file):
                 if number % 10000 == 0 and deadline.expired():
                     raise Refused(f"{path} is too long to be read in time")
@@ -102,8 +107,10 @@ def _of_file(
     except (EOFError, gzip.BadGzipFile):
         pass  # compressed only in part: what was read counts
     shift_s = _shift_s(last, written_s) if last else 0.0
-    moved = (line._replace(at_s=line.at_s + shift_s) for line in found)
-    return [line for line in moved if line.at_s >= since_s]
+    if any(abs(abs(shift_s) - size_s) < ZONE_ERROR_S for size_s in steps.sizes_s):
+        shift_s = 0.0  # it is the clock that was set, not the zone
+    moved = [line._replace(at_s=line.at_s + shift_s) for line in found]
+    return [line for line in steps.corrected(moved) if line.at_s >= since_s]
 
 
 def _shift_s(last: Line, written_s: float) -> float:
@@ -194,6 +201,7 @@ def of_journal(
     since_s: float,
     wanted: re.Pattern[bytes],
     deadline: Deadline,
+    steps: Steps = NO_STEPS,
 ) -> list[Line]:
     """Return the wanted lines that the journal has of these programs.
 
@@ -203,11 +211,11 @@ def of_journal(
     fields = "MESSAGE,SYSLOG_IDENTIFIER,_SOURCE_REALTIME_TIMESTAMP"
     words = ["--no-pager", "--quiet", "--output=json", f"--output-fields={fields}"]
     names = [f"--identifier={name}" for name in programs]
-    since = f"--since=@{int(since_s)}"
+    since = f"--since=@{max(0, int(steps.earliest_s(since_s)))}"
     result = process.run([JOURNALCTL, *words, *names, since], deadline)
     if result.exit_code != 0:
         raise Refused(f"journalctl does not answer: {result.stderr.strip()}")
-    return list(_entries(result.stdout, wanted))
+    return steps.corrected(list(_entries(result.stdout, wanted)))
 
 
 def _entries(text: str, wanted: re.Pattern[bytes]) -> Iterator[Line]:

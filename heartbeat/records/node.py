@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from lxml import etree
@@ -27,6 +27,7 @@ from vmha.heartbeat.cluster.live import parsed
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.records import (
     alerts,
+    clock_steps,
     controller,
     corosync,
     lines,
@@ -34,7 +35,8 @@ from vmha.heartbeat.records import (
     state,
     written,
 )
-from vmha.heartbeat.records.event import JOINED, LOST, Event, merged
+from vmha.heartbeat.records.clock_steps import Span, Steps
+from vmha.heartbeat.records.event import CLUSTER, JOINED, LOST, Event, merged
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 from vmha.heartbeat.text.times import moment
 
@@ -52,11 +54,15 @@ OLDER = "older events"
 
 
 class Written(NamedTuple):
-    """The events of one node, when it formed each ring, and what it could not read."""
+    """The events of one node, when it formed each ring, and what it could not read.
+
+    ``misdated`` are the times that its clock has shown while it was wrong.
+    """
 
     events: list[Event]
     rings: dict[str, tuple[float, float]]
     unknown: dict[str, str]
+    misdated: tuple[Span, ...] = ()
 
 
 class EventsAnswer(NamedTuple):
@@ -68,6 +74,7 @@ class EventsAnswer(NamedTuple):
     events: list[object]
     ended_s: float
     node: str = ""
+    misdated: tuple[Span, ...] = ()
 
 
 FORMAT = Record(
@@ -108,20 +115,23 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
     deadline = deadline.part(max(0.0, deadline.remaining_s() - READ_S))
     rings: dict[str, tuple[float, float]] = {}
     skipped: dict[str, str] = {}
+    steps = clock_steps.read()
 
     def of_corosync() -> list[Event]:
-        found, seen = corosync.read(
-            _corosync_lines(since_s, deadline, skipped), place.names, place.own
-        )
+        logged = _corosync_lines(since_s, deadline, skipped, steps)
+        found, seen = corosync.read(logged, place.names, place.own)
         rings.update(seen)
         return found
 
+    def of_state(events: list[Event]) -> list[Event]:
+        return steps.corrected(well_dated(events, steps.misdated))
+
     questions = {
-        "agents": lambda: _of_agents(since_s, place, skipped),
-        "alerts": lambda: _of_alerts(since_s, place, skipped),
-        "fencing history": lambda: _fencings(deadline),
-        "CIB": lambda: state.operations(place.cib, place.own),
-        "Pacemaker's log": lambda: _pacemaker(since_s, place, deadline, skipped),
+        "agents": lambda: _of_agents(since_s, place, skipped, steps),
+        "alerts": lambda: _of_alerts(since_s, place, skipped, steps),
+        "fencing history": lambda: of_state(_fencings(deadline)),
+        "CIB": lambda: of_state(state.operations(place.cib, place.own)),
+        "Pacemaker's log": lambda: _pacemaker(since_s, place, deadline, skipped, steps),
         "Corosync's log": of_corosync,
         "controller's log": lambda: controller.events(since_s, place.own, deadline),
     }
@@ -135,21 +145,38 @@ def tell(since_s: float, place: Place, deadline: Deadline) -> Written:
         skipped[OLDER] = (
             f"only the last {MOST} are read, from {moment(recent[-MOST].at_s)}"
         )
-    return Written(recent[-MOST:], rings, {**skipped, **unknown})
+    return Written(recent[-MOST:], rings, {**skipped, **unknown}, steps.misdated)
 
 
-def _of_agents(since_s: float, place: Place, skipped: dict[str, str]) -> list[Event]:
+def well_dated(events: Iterable[Event], misdated: Sequence[Span]) -> list[Event]:
+    """Leave out what Pacemaker's state has from a wrong clock.
+
+    Its entries have no order and travel between nodes, so they cannot be corrected.
+    The logs have the same events.
+    """
+    return [
+        event
+        for event in events
+        if event.source != CLUSTER
+        or not any(from_s <= event.at_s <= to_s for from_s, to_s in misdated)
+    ]
+
+
+def _of_agents(
+    since_s: float, place: Place, skipped: dict[str, str], steps: Steps
+) -> list[Event]:
     """Return the agents' events; ``skipped`` gets why one since then is missing."""
     events = []
-    for entry in written.entries(
-        _text([f"{log.PATH}.1", log.PATH], since_s), place.own
-    ):
+    first_s = steps.earliest_s(since_s)
+    text = _text([f"{log.PATH}.1", log.PATH], first_s)
+    for entry in written.entries(text, place.own):
         if not isinstance(entry, Event):
             skipped["agents"] = str(entry)
             continue
         events.append(entry)
-        if entry.at_s < since_s:  # so are the lines before it
+        if entry.at_s < first_s:  # so are the lines before it
             skipped.pop("agents", None)
+    events = steps.corrected(events)
     older = f"{log.PATH}.1"
     is_rotated = os.path.isfile(older) and os.path.getmtime(older) >= since_s
     if is_rotated and events and events[0].at_s > since_s:
@@ -160,9 +187,11 @@ def _of_agents(since_s: float, place: Place, skipped: dict[str, str]) -> list[Ev
     return events
 
 
-def _of_alerts(since_s: float, place: Place, skipped: dict[str, str]) -> list[Event]:
+def _of_alerts(
+    since_s: float, place: Place, skipped: dict[str, str], steps: Steps
+) -> list[Event]:
     """Return the events of Pacemaker's alerts; no node reports its own loss."""
-    found, mangled = alerts.read(place.own, since_s)
+    found, mangled = alerts.read(place.own, since_s, steps=steps)
     if mangled:
         skipped["alerts"] = f"damaged lines in {alerts.FOLDERS[0]}: {mangled}"
     for path, status in alerts.files().items():
@@ -191,15 +220,21 @@ def _fencings(deadline: Deadline) -> list[Event]:
 
 
 def _pacemaker(
-    since_s: float, place: Place, deadline: Deadline, skipped: dict[str, str]
+    since_s: float,
+    place: Place,
+    deadline: Deadline,
+    skipped: dict[str, str],
+    steps: Steps,
 ) -> list[Event]:
     """Read both logs: the file has more, the journal often the more exact times."""
     found: list[Event] = []
     problems = []
     wanted = pacemaker.WANTED
     sources: tuple[Callable[[], list[lines.Line]], ...] = (
-        lambda: lines.of_files(PACEMAKER_LOG, since_s, wanted, deadline, skipped),
-        lambda: lines.of_journal(pacemaker.PROGRAMS, since_s, wanted, deadline),
+        lambda: lines.of_files(
+            PACEMAKER_LOG, since_s, wanted, deadline, skipped, steps
+        ),
+        lambda: lines.of_journal(pacemaker.PROGRAMS, since_s, wanted, deadline, steps),
     )
     for source in sources:
         try:
@@ -214,17 +249,17 @@ def _pacemaker(
 
 
 def _corosync_lines(
-    since_s: float, deadline: Deadline, skipped: dict[str, str]
+    since_s: float, deadline: Deadline, skipped: dict[str, str], steps: Steps
 ) -> list[lines.Line]:
     """Return the lines of the log file, without one those of the journal."""
     wanted: re.Pattern[bytes] = corosync.WANTED
     path = next((path for path in COROSYNC_LOGS if os.path.exists(path)), "")
     if path:
-        found = lines.of_files(path, since_s, wanted, deadline, skipped)
+        found = lines.of_files(path, since_s, wanted, deadline, skipped, steps)
         if found and all(line.error_s < lines.WHOLE_S for line in found):
             return found
     try:
-        exact = lines.of_journal(("corosync",), since_s, wanted, deadline)
+        exact = lines.of_journal(("corosync",), since_s, wanted, deadline, steps)
     except AgentError:
         if not path:
             raise
@@ -236,7 +271,7 @@ def as_json(told: Written, place: Place, began_s: float) -> dict[str, object]:
     """Return the answer to another node; both times are by this node's clock."""
     events: list[object] = [_fields(event) for event in told.events]
     answer = EventsAnswer(
-        began_s, told.rings, told.unknown, events, time.time(), place.own
+        began_s, told.rings, told.unknown, events, time.time(), place.own, told.misdated
     )
     return dict(FORMAT.as_json(answer))
 

@@ -157,11 +157,12 @@ systemctl try-restart vmha-ups.service >/dev/null 2>&1 || :
 # Pacemaker starts them with itself. Where it runs already, they are (re)started now.
 if systemctl --quiet is-active pacemaker 2>/dev/null; then
     systemctl restart vmha-alerts.service vmha-ledger.timer vmha-backup.timer \
-        vmha-offsite.timer vmha-snapshots.timer vmha-recover.timer \
+        vmha-offsite.timer vmha-snapshots.timer vmha-recover.timer vmha-clock.timer \
         vmha-restore-drill.timer vmha-mirror-verify.timer >/dev/null 2>&1 || :
 elif systemctl --quiet is-active pacemaker_remote 2>/dev/null; then
     systemctl restart vmha-ledger.timer vmha-backup.timer vmha-offsite.timer \
-        vmha-snapshots.timer vmha-restore-drill.timer >/dev/null 2>&1 || :
+        vmha-snapshots.timer vmha-restore-drill.timer vmha-clock.timer \
+        >/dev/null 2>&1 || :
 fi
 
 %post agents
@@ -192,6 +193,7 @@ if [ $1 -eq 0 ]; then
         vmha-restore-drill.timer vmha-restore-drill.service \
         vmha-mirror-verify.timer vmha-mirror-verify.service \
         vmha-recover.timer vmha-recover.service \
+        vmha-clock.timer vmha-clock.service \
         vmha-backup.service vmha-offsite.service vmha-snapshots.service \
         vmha-verify.service vmha-replica.service vmha-site-agree.service \
         >/dev/null 2>&1 || :
@@ -273,6 +275,8 @@ fi
 %{_unitdir}/vmha-ups.service
 %{_unitdir}/vmha-balance.service
 %{_unitdir}/vmha-balance.timer
+%{_unitdir}/vmha-clock.service
+%{_unitdir}/vmha-clock.timer
 %{_unitdir}/vmha-ledger.service
 %{_unitdir}/vmha-ledger.timer
 %{_unitdir}/vmha-verify.service

@@ -81,6 +81,8 @@ FIXED = {
         "/usr/lib/systemd/system/vmha-site-agree.service",
         "/usr/lib/tmpfiles.d/vmha-alerts.conf",
         "/usr/lib/vmha/alert",
+        "/usr/lib/systemd/system/vmha-clock.service",
+        "/usr/lib/systemd/system/vmha-clock.timer",
         "/usr/lib/systemd/system/vmha-ledger.service",
         "/usr/lib/systemd/system/vmha-ledger.timer",
         "/usr/lib/systemd/system/vmha-backup.service",

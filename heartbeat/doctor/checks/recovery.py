@@ -33,6 +33,7 @@ PANIC_DEVICE, HANG_POLICY = "panic_device", "hang_policy"
 TIMERS = {
     "vmha-recover": "failed starts are not tried again while this node is the DC",
     "vmha-ledger": "it records no outage, and announces no storage that fills",
+    "vmha-clock": "a step of its clock would put the history out of order",
 }
 
 Lack = tuple[str, str]
@@ -243,7 +244,8 @@ def _guard_command(storage: str, is_in_file: bool) -> str:
     "Timer of vmha that does not run",
     Severity.WARNING,
     "vmha-recover.timer tries failed starts again. vmha-ledger.timer records outages "
-    "and warns of storage that fills. Both start with Pacemaker on each member.",
+    "and warns of storage that fills. vmha-clock.timer records steps of the clock. "
+    "They start with Pacemaker on each member.",
     "On the node: systemctl unmask TIMER; systemctl start TIMER.",
     (FACTS + "units",),
 )

@@ -78,7 +78,7 @@ UNITS = (
     "virtlockd",
     "virtqemud",
 )
-TIMERS = ("vmha-ledger.timer", "vmha-recover.timer")
+TIMERS = ("vmha-ledger.timer", "vmha-recover.timer", "vmha-clock.timer")
 SYSTEMCTL = "/usr/bin/systemctl"
 _PROPERTIES = "Id,ActiveState,UnitFileState,After,ExecStop"
 

@@ -197,6 +197,7 @@ def facts_of(node: str, nodes: tuple[str, ...] = NODES) -> dict[str, Any]:
             "units": {
                 "libvirt-guests": {"active": "inactive", "enabled": "disabled"},
                 "pacemaker": {"active": "active", "enabled": "enabled", "after": []},
+                "vmha-clock": {"active": "active"},
                 "vmha-ledger": {"active": "active"},
                 "vmha-recover": {"active": "active"},
             },

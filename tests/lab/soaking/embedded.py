@@ -103,6 +103,7 @@ class Cluster:
         for lab in self._labs:
             for name in names:
                 self._stack.enter_context(timer.running(lab.members, name))
+            self._stack.enter_context(timer.running(lab.nodes, "vmha-clock"))
 
     def keep_logs(self, folder):
         for lab in self._labs:

@@ -19,8 +19,8 @@ SETUP = "vmha setup node1 node2 --mirror /dev/ubdb --controllers controllers --y
 CREATE = "vmha create {} --cpu 1 --memory 128 --network none {} --yes"
 PREPARE = """
     virsh capabilities >/dev/null
-    systemctl unmask vmha-ledger.timer
-    systemctl start vmha-ledger.timer
+    systemctl unmask vmha-ledger.timer vmha-clock.timer
+    systemctl start vmha-ledger.timer vmha-clock.timer
     sync"""
 # The host's load must not look like a sick node.
 POLICY = """

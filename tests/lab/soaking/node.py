@@ -54,6 +54,11 @@ class Host:
     def set_clock(self, offset_s):
         with (self._node.disk / OFFSET[1:]).open("r+b") as file:
             file.write(struct.pack("l", offset_s))
+        self._note_clock()
+
+    def _note_clock(self):
+        """Do what vmha-clock.timer does at boot and after a step."""
+        self.shell("vmha node-clock")
 
     @contextmanager
     def cut(self):
@@ -83,6 +88,7 @@ class Host:
                 node.storage.end()
                 node.storage.serve(self.export, MOUNT, init.pid)
                 self._mounted_in = init.pid
+                self._note_clock()
             if faults := self._storage_faults[:1]:
                 node.storage.fail(*faults)
             else:

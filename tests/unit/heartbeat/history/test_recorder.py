@@ -15,10 +15,13 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.process import Result
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.history import recorder, sla
+from vmha.heartbeat.history.entries import Line
 from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.history.recent import Recent
 from vmha.heartbeat.history.recorder import Observation
+from vmha.heartbeat.records import clock_steps
+from vmha.heartbeat.records.clock_steps import Period, Steps
 
 SAVED = (ROOT / "tests/data/doctor/cib.xml").read_text(encoding="utf-8")
 NOW_S = 1_000_000.0
@@ -181,3 +184,23 @@ def test_a_quiet_day_is_no_unknown_time(cluster: Cluster) -> None:
     assert account.unknown_s == 0
     (account, _) = sla.accounts(found, cluster.now_s + 750)
     assert account.unknown_s == 600
+
+
+def test_nothing_is_written_while_the_clock_has_just_been_set(cluster, monkeypatch):
+    stepped = [Period("", 0, 0, 1000), Period("", 3600, 1010, 1020)]
+    monkeypatch.setattr(clock_steps, "read", lambda: Steps(stepped))
+    cluster.minute()
+    assert (cluster.asked, cluster.ledgers["n1"].remembered()) == ([], {})
+    stepped.append(Period("", 0, 1030, 1030))
+    cluster.minute()
+    assert cluster.asked
+
+
+def test_an_outage_that_a_clock_ahead_has_left_open_is_ended(cluster):
+    over = failover(NOW_S)
+    outages = tuple(one._replace(ended_s=None) for one in over.outages)
+    going_on = over._replace(is_over=False, outages=outages)
+    cluster.ledgers["n1"].write([Line(NOW_S + 3600, "n2", incident=going_on)])
+    cluster.incidents = [over]
+    cluster.minute()
+    assert cluster.ledgers["n1"].read().incidents == (over,)

@@ -24,6 +24,7 @@ from vmha.heartbeat.history.alerts import delivery, news
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.nodes.maintenance import record as maintenance
 from vmha.heartbeat.records import attempts, copies, node, trials
+from vmha.heartbeat.records.clock_steps import NO_STEPS
 from vmha.heartbeat.records.restores import (
     Kind,
     Part,
@@ -123,7 +124,7 @@ def test_an_unreadable_event_is_named_for_its_time(tmp_path, monkeypatch, bad, w
     monkeypatch.setattr(node.log, "PATH", str(file))
     for since_s, is_named in ((40, True), (60, False)):
         skipped: dict[str, str] = {}
-        assert len(node._of_agents(since_s, Mock(own="n1"), skipped)) == 1
+        assert len(node._of_agents(since_s, Mock(own="n1"), skipped, NO_STEPS)) == 1
         assert (word in skipped.get("agents", "")) == is_named
 
 
