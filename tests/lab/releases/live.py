@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -62,7 +63,17 @@ def _run(lab: Lab, line: str) -> Result:
     sys.stderr.write(f"$ {line}\n  {result.code}: {answer[:1000]}\n")
     if "--yes" in line and result.ok:
         lab.wait_idle()
+    if line == "vmha node-events --json" and result.ok:
+        return _with_events_of(lab.nodes[2], result)
     return result
+
+
+def _with_events_of(survivor: Node, result: Result) -> Result:
+    """Only the DC logs its decisions, and either survivor may have been the DC."""
+    own = json.loads(result.stdout)
+    other = survivor.run(["vmha", "node-events", "--json"], COMMAND_S)
+    own["events"] += json.loads(other.stdout)["events"]
+    return Result(result.argv, result.code, json.dumps(own), result.stderr)
 
 
 def _run_qemu_as_root(node: Node) -> None:
