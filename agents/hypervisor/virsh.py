@@ -27,8 +27,9 @@ for kind in qemu lxc; do
     for uuid in $(active $kind); do virsh -c "$kind:///system" shutdown "$uuid"; done
 done
 while [ -n "$(active qemu)$(active lxc)" ]; do sleep 1; done"""
+# Debian 12's libvirt defines that network, but only recommends its dnsmasq.
 START_DEFAULT_NETWORK = """\
-if virsh net-info default >/dev/null 2>&1; then
+if command -v dnsmasq >/dev/null && virsh net-info default >/dev/null 2>&1; then
     virsh -q net-autostart default
     virsh -q net-list --name | grep -qx default || virsh -q net-start default
 fi"""

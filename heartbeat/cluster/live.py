@@ -36,13 +36,15 @@ ENVIRONMENT = ("CIB_file", "CIB_shadow", "CIB_shadow_dir")
 
 
 class Moved(AgentError):
-    """The configuration has changed since it was read; nothing was applied."""
+    """The CIB has changed since it was read; nothing was applied."""
 
     def __init__(self, read: str, found: str) -> None:
         self.read = read
         self.found = found
+        is_status = read.rpartition(".")[0] == found.rpartition(".")[0]
+        part = "status" if is_status else "configuration"
         super().__init__(
-            "nothing was changed: the cluster's configuration has changed since the "
+            f"nothing was changed: the cluster's {part} has changed since the "
             f"difference was shown (version {read} then, {found} now); look at the "
             "difference again"
         )

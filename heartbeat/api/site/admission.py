@@ -78,7 +78,9 @@ def ask_hosts(context: Context, hosts: Hosts, incoming: Incoming, xml: str) -> N
         incoming.warnings += losses * (len(hosts.names) > 1)
         lacks[node] = [lack for lack in needs.lacks(answer) if lack not in losses]
     texts = [f"{node}: {lack}" for node in lacks for lack in lacks[node]]
-    if all(lacks.values()):
+    if not lacks:
+        incoming.refuse("cannot-run", "no host is online: see vmha status", FORCE)
+    elif all(lacks.values()):
         incoming.refuse("cannot-run", "; ".join(texts), FORCE)
     else:
         incoming.warnings += texts

@@ -210,8 +210,16 @@ def test_a_cluster_that_changed_since_the_diff_is_refused(vmha: Vmha) -> None:
     vmha.change(edit)
     before = vmha.cib.read_bytes()
     assert vmha.on_file("apply", "--yes", "--against", version) == 2
-    assert "has changed since the difference was shown" in vmha.said
+    assert "configuration has changed since the difference was shown" in vmha.said
     assert vmha.cib.read_bytes() == before
+
+
+def test_a_change_of_the_status_alone_is_not_called_one_of_the_configuration(vmha):
+    vmha.on_file("diff", "--json")
+    epochs, _, updates = json.loads(vmha.said)["version"].rpartition(".")
+    other = f"{epochs}.{int(updates) + 1}"
+    assert vmha.on_file("apply", "--yes", "--against", other) == 2
+    assert "status has changed since the difference was shown" in vmha.said
 
 
 def test_pacemaker_refuses_a_patch_of_a_configuration_that_moved(vmha: Vmha) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import io
+import subprocess
 import tarfile
 from collections import defaultdict
 from typing import TYPE_CHECKING
@@ -15,7 +16,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.setup import plan
 from vmha.heartbeat.setup.machine import PACKAGES
 from vmha.heartbeat.setup.plan import Step
-from vmha.heartbeat.setup.steps import Steps
+from vmha.heartbeat.setup.steps import LEAVE_GUESTS, Steps
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -104,3 +105,18 @@ def test_a_stopped_member_is_started_without_pcsd(shells: Shells) -> None:
     steps(shells).take(Step(plan.START, ("node2",), ""), site(member(1), member(2)))
     started = [n for n in NAMES if "start pacemaker" in "".join(shells.scripts[n])]
     assert started == ["node2"]
+
+
+@pytest.mark.parametrize("has_dnsmasq", [True, False])
+def test_libvirts_own_network_is_started_only_where_it_can_run(tmp_path, has_dnsmasq):
+    programs = (
+        ["virsh", "systemctl", "dnsmasq"] if has_dnsmasq else ["virsh", "systemctl"]
+    )
+    for name in programs:
+        (tmp_path / name).write_text(f'#!/bin/sh\necho "$*" >>{tmp_path}/calls\n')
+        (tmp_path / name).chmod(0o755)
+    (tmp_path / "grep").symlink_to("/bin/grep")
+    subprocess.run(["/bin/sh", "-c", LEAVE_GUESTS], env={"PATH": tmp_path}, check=True)
+    calls = (tmp_path / "calls").read_text()
+    assert ("net-start default" in calls) == has_dnsmasq
+    assert calls.endswith("mask libvirt-guests\n")
