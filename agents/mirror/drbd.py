@@ -179,12 +179,15 @@ def declare_current(mirror: Mirror, deadline: Deadline) -> None:
     split brain at its return. So the handler agrees instead, where that is enough.
     """
     before = state.read(mirror)
-    for volume, now in zip(mirror.volumes, before.volumes):
-        if now.is_unconfirmed:
-            with marks.held(mirror.name, marks.TRUSTED, deadline):
-                _each([volume], deadline, "primary")
-        else:
-            _each([volume], deadline, "primary", "--force")
+    with marks.held(mirror.name, marks.ROLE, deadline):
+        if not before.is_primary:  # after a kill, the keeper demotes it
+            marks.put(mirror.name, marks.SURPLUS)
+        for volume, now in zip(mirror.volumes, before.volumes):
+            if now.is_unconfirmed:
+                with marks.held(mirror.name, marks.TRUSTED, deadline):
+                    _each([volume], deadline, "primary")
+            else:
+                _each([volume], deadline, "primary", "--force")
     if not before.is_primary:
         demote(mirror, deadline)
 

@@ -93,6 +93,7 @@ class Reminder:
     def __init__(self, peer: str, cluster: Cluster, limit: Deadline, log: Log) -> None:
         self._peer, self._cluster, self._limit, self._log = peer, cluster, limit, log
         self._pause, self._was_owed = limit.part(OVERDUE_S), False
+        self._has_asked = False
 
     def look(self) -> None:
         """Ask if it was owed at two looks in a row; one mirror asks for all."""
@@ -105,7 +106,10 @@ class Reminder:
             if option and was_owed:
                 self._log.warning(f"{self._peer} is lost: asking Pacemaker to fence it")
                 words = ["stonith_admin", option, self._peer, f"--timeout={FENCING_S}"]
-                words.append(f"--tolerance={OVERDUE_S:.0f}")
+                # Only once: after a step back of the clock, any fencing seems recent.
+                if not self._has_asked:
+                    words.append(f"--tolerance={OVERDUE_S:.0f}")
+                self._has_asked = True
                 pacemaker.answer(words, self._limit, {})
         self._pause = self._limit.part(OVERDUE_S)
 

@@ -143,8 +143,13 @@ class KeepCopy(Operation[Repair, list[Copies]]):
         """Take the steps; the resync continues by itself."""
         for node, step in plan.details.steps:
             steps.take(context, node, Request(step, self._name))
-        for loser in {node for node, _ in plan.details.steps} - {self.node}:
-            _confirm(context, loser, [self._name])
+        for node, step in plan.details.steps:
+            if step == steps.INVALIDATE:
+                context.notice(
+                    f"{node} gets a full resync once the mirror's link works"
+                )
+            elif node != self.node:
+                _confirm(context, node, [self._name])
         return show(context, [self.guest])
 
 

@@ -252,9 +252,10 @@ def loss(guest: str, node: str, peer: str, is_unconfirmed: bool) -> str:
     """
     if is_unconfirmed:
         return (
-            "Nothing is lost if both nodes went down together, as in a power cut. If "
-            f"{guest} ran on {peer} after {node} went down, all that it wrote then is "
-            "lost, confirmed writes too. vmha cannot tell which is the case."
+            "Nothing is lost if both nodes went down together and in sync, as in a "
+            f"power cut. If {guest} ran on {peer} while {node} was down or on standby, "
+            "all that it wrote then is lost, confirmed writes too. vmha cannot tell "
+            "which is the case."
         )
     return (
         f"All that {guest} has written on {peer} since {node} was last in sync is "

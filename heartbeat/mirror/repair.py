@@ -87,8 +87,12 @@ def keeping(copies: Copies, node: str, is_peer_off: bool) -> Repair:
         return _refused("no-copy", f"{node} has no usable copy of {guest}: {why}")
     if state == mirrors.SPLIT_BRAIN and other.state.is_up and not _is_torn(kept):
         amount = size(other.state.out_of_sync_kib * 1024)
+        has_met = kept.state.is_standalone or other.state.is_standalone
         repair = Repair(
-            [(peer, steps.DISCARD), (node, steps.CONNECT)],
+            [
+                (peer, steps.DISCARD if has_met else steps.INVALIDATE),
+                (node, steps.CONNECT),
+            ],
             f"All that {guest} has written on {peer} since the split is lost "
             f"(DRBD has marked {amount}).",
         )
@@ -135,6 +139,8 @@ def _trusting(copies: Copies, node: str, peer: str, is_peer_off: bool) -> Repair
     is_unconfirmed = all(volume.disk == CONSISTENT for volume in kept.state.volumes)
     loses = mirrors.loss(guest, node, peer, is_unconfirmed and not kept.is_split)
     step = steps.CONNECT if kept.state.is_up_to_date else steps.TRUST
+    if step == steps.TRUST and other.problem and not is_unconfirmed:
+        loses += f" If {peer} returns with a split brain, repeat the command."
     return Repair([(node, step)], loses, refusals)
 
 

@@ -26,6 +26,7 @@ from vmha.heartbeat.text.sizes import size
 
 LOOK, PARTS, REBUILD, ADOPT = "look", "parts", "rebuild", "adopt"
 DISCARD, CONNECT, OVERWRITE, TRUST = "discard", "connect", "overwrite", "trust"
+INVALIDATE = "invalidate"
 VERIFY, VERIFIED = "verify", "verified"
 LOOK_S, STEP_S = 45.0, 180.0
 
@@ -95,6 +96,7 @@ def answered(request: Request) -> Reply:
     deadline = Deadline(STEP_S)
     changes: dict[str, Callable[[Mirror, Deadline], None]] = {
         DISCARD: _discard,
+        INVALIDATE: _invalidate,
         CONNECT: _connect,
         OVERWRITE: _overwrite,
         TRUST: _trust,
@@ -130,6 +132,20 @@ def _discard(mirror: Mirror, deadline: Deadline) -> None:
         _require(mirror, not (now.is_primary or now.is_connected))
         drbd.outdate(mirror, deadline)  # no guest starts on what is being given up
         drbd.connect(mirror, deadline, discards=True)
+
+
+def _invalidate(mirror: Mirror, deadline: Deadline) -> None:
+    """Give up a side that DRBD has not compared yet, at the cost of a full resync.
+
+    DRBD heeds discard-my-data only if it finds a split brain itself. Otherwise it may
+    take this side for the newer one, unless it is inconsistent (drbd_sync_handshake()).
+    """
+    with marks.held(mirror.name, marks.ROLE, deadline):
+        now = state.read(mirror)
+        _require(mirror, not (now.is_primary or now.is_connected))
+        drbd.disconnect(mirror, deadline)
+        drbd.invalidate(mirror, deadline)
+        drbd.connect(mirror, deadline)
 
 
 def _connect(mirror: Mirror, deadline: Deadline) -> None:

@@ -8,7 +8,7 @@ returned with the reason, never left out.
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import NamedTuple
 
@@ -22,10 +22,13 @@ from vmha.heartbeat.records import clocks, node, remote_hosts, state
 from vmha.heartbeat.records.clocks import Comparison
 from vmha.heartbeat.records.event import (
     AGENT,
+    CLUSTER,
+    FENCED,
     JOINED,
     LOG,
     LOST,
     MONITOR,
+    SAME_S,
     START,
     STOP,
     Event,
@@ -119,9 +122,16 @@ def by_one_clock(answers: Mapping[str, NodeRecords], own: str) -> list[Event]:
     """Return the events of all nodes, with their times by the clock of ``own``."""
     rings = answers[own].written.rings if own in answers else {}
     misdated = [span for one in answers.values() for span in one.written.misdated]
+    logged = [
+        event
+        for answer in answers.values()
+        for event in answer.written.events
+        if event.kind == FENCED and event.source != CLUSTER
+    ]
     found: list[Event] = []
     for name, answer in answers.items():
         events = node.well_dated(answer.written.events, misdated)
+        events = [event for event in events if not _is_copy(event, logged)]
         if name == own:
             found += events
             continue
@@ -131,6 +141,20 @@ def by_one_clock(answers: Mapping[str, NodeRecords], own: str) -> list[Event]:
             at_s, error_s = event.at_s - clock.offset_s, event.error_s + clock.error_s
             found.append(event._replace(at_s=at_s, error_s=error_s))
     return merged(found)
+
+
+def _is_copy(event: Event, logged: Iterable[Event]) -> bool:
+    """Return whether a fencer has copied this entry from a node that has logged it.
+
+    It keeps the time of that node's clock (Pacemaker, fenced_history.c).
+    """
+    if (event.kind, event.source) != (FENCED, CLUSTER):
+        return False
+    return any(
+        (one.subject, one.is_ok) == (event.subject, event.is_ok)
+        and abs(one.at_s - event.at_s) <= SAME_S + one.error_s + event.error_s
+        for one in logged
+    )
 
 
 def _own(since_s: float, place: Place, deadline: Deadline) -> NodeRecords:

@@ -108,9 +108,11 @@ def mac(name: str) -> str:
     return f"52:54:00:aa:00:{NUMBERS[name]:02}"
 
 
-def cached(debs: Sequence[Path], progress: Progress, is_user_mode: bool) -> Path:
+def cached(
+    debs: Sequence[Path], progress: Progress, is_user_mode: bool, suite: str = SUITE
+) -> Path:
     """The folder with system.raw, the kernels, initrd, id_ed25519 and known_hosts."""
-    base = [root.base(SUITE, progress, wanted=PACKAGES)]
+    base = [root.base(suite, progress, wanted=PACKAGES)]
     kernel = ""
     if is_user_mode:
         kernel = str(root.base(KERNEL_SUITE, progress, wanted=["user-mode-linux"]))

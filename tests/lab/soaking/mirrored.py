@@ -102,9 +102,7 @@ class Cluster:
 
 @contextmanager
 def pair(suite, debs, guests, progress):
-    if suite != disk.SUITE:
-        raise LabError(f"the machines for mirrors exist only with {disk.SUITE}")
-    with bare.opened_bare(disk.cached(debs, progress, True), progress) as room:
+    with bare.opened_bare(disk.cached(debs, progress, True, suite), progress) as room:
         room.boot("node1", "node2", spare="512M")
         nodes = room.machines
         for node in nodes:

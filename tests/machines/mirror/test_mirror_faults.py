@@ -198,6 +198,23 @@ def test_only_a_person_gives_up_writes_and_resolves_the_split_brain(web, nodes):
     other.run(keep)
 
 
+def test_a_split_brain_is_resolved_before_drbd_has_seen_it(web, nodes):
+    home, other = nodes
+    keep = f"vmha mirror keep web {other.name} --yes"
+    with web.cut():
+        assert web.writer() is home
+        home.cut_power()
+        web.stays_down(other, "outdated")
+        (home.outside / "web.console").write_text("")  # these writes are given up
+        other.run(keep)
+        assert web.writer() is other
+        web.cluster.bring_back(home)
+        other.until("vmha status | grep 'split brain'")
+        other.run(keep)
+        assert "ds:UpToDate" not in home.run("cat /proc/drbd")
+        assert web.writer() is other
+
+
 def test_after_all_this_both_disks_are_equal(web):
     web.stop()
     digests = {

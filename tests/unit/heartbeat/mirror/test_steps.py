@@ -1,10 +1,13 @@
 """A node's own steps, from its resource file and /proc/drbd to DRBD's commands."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from vmha.agents.mirror import drbd, marks, netlink, resource, state
 from vmha.agents.mirror.resource import Host, Mirror
-from vmha.heartbeat.mirror import steps
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.mirror import repair, steps
 from vmha.heartbeat.mirror.steps import Request, answered
 from vmha.heartbeat.storage import half, side, volumes
 from vmha.heartbeat.storage.volumes import LogicalVolume
@@ -44,6 +47,8 @@ def node(tmp_path, monkeypatch):
     [
         (steps.DISCARD, GOOD),
         (steps.DISCARD, IN_USE.replace("Connected", "StandAlone")),
+        (steps.INVALIDATE, GOOD),
+        (steps.INVALIDATE, IN_USE.replace("Connected", "WFConnection")),
         (steps.OVERWRITE, IN_USE),
         (steps.TRUST, GOOD.replace("ds:UpToDate", "ds:Outdated")),
         (steps.REBUILD, GOOD.replace("UpToDate/UpToDate", "Diskless/Inconsistent")),
@@ -53,6 +58,35 @@ def test_no_data_is_given_up_once_the_state_has_changed(node, step, now):
     done = node(now, now)
     assert "has changed" in answered(Request(step, "m")).refused
     assert done == []
+
+
+APART = "WFConnection ro:Secondary/Unknown ds:UpToDate/Outdated C r----- oos:8"
+
+
+@pytest.mark.parametrize(
+    ("connection", "step"),
+    [("WFConnection", steps.INVALIDATE), ("StandAlone", steps.DISCARD)],
+)
+def test_drbd_chooses_no_direction_in_a_split_that_it_has_not_seen(
+    node, connection, step
+):
+    node(*[APART.replace("WFConnection", connection)] * 2)
+    marks.put("m", marks.SPLIT)
+    copies = repair.Copies("db", "m", dict.fromkeys(("n1", "n2"), side.look("m")))
+    assert repair.keeping(copies, "n1", False).steps[0] == ("n2", step)
+
+
+def test_a_side_is_invalidated_only_after_it_has_stopped_looking_for_its_peer(node):
+    done = node(APART, APART)
+    assert not answered(Request(steps.INVALIDATE, "m")).refused
+    assert [line.split()[1] for line in done] == ["disconnect", *["invalidate"] * 2]
+
+
+def test_a_copy_that_is_trusted_only_in_part_is_left_to_be_demoted(node, monkeypatch):
+    node(*[APART.replace("UpToDate/Outdated", "Outdated/DUnknown")] * 2)
+    monkeypatch.setattr(drbd, "_run", Mock(side_effect=[None, Refused("killed")]))
+    assert answered(Request(steps.TRUST, "m")).refused
+    assert marks.has("m", marks.SURPLUS)
 
 
 def test_only_the_disk_that_differs_is_overwritten(node):

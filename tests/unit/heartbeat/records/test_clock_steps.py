@@ -149,3 +149,16 @@ def test_a_node_whose_clock_is_behind_is_asked_by_its_own_clock():
 
     records = gathering._other("n2", time.time() - 900, Mock(call=call), Deadline(60))
     assert [event.kind for event in records.written.events] == ["start"]
+
+
+@pytest.mark.parametrize("ahead_s", [30.0, -300.0])
+def test_the_fenced_nodes_copy_of_its_fencing_is_not_moved_by_its_own_clock(ahead_s):
+    logged = Event(BOOTED_S, "fenced", "n2", "n1", "log", 0.001)
+    copied = logged._replace(at_s=BOOTED_S + 0.4, source="cluster", error_s=0.5)
+    answers = {
+        name: gathering.NodeRecords(
+            node.Written([event], {}, {}), Comparison(BOOTED_S, offset_s, 0.0)
+        )
+        for name, event, offset_s in (("n1", logged, 0.0), ("n2", copied, ahead_s))
+    }
+    assert gathering.by_one_clock(answers, "n1") == [logged]
