@@ -273,7 +273,16 @@ def news(
             not is_repeated(before, one) and (is_complete or not before.is_over)
         ):
             new.append(one)
-    for one in known if is_complete else ():
-        if not one.is_over and not any(is_same(one, other) for other in found):
+    if is_complete:
+        for one in unconfirmed(known, found):
             new.append(one._replace(is_over=True, outages=(), sentence=""))
     return new
+
+
+def unconfirmed(known: Sequence[Incident], found: Sequence[Incident]) -> list[Incident]:
+    """Return the incidents that were going on, and were not found again."""
+    return [
+        one
+        for one in known
+        if not one.is_over and not any(is_same(one, other) for other in found)
+    ]

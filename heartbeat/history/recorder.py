@@ -20,6 +20,7 @@ from vmha.heartbeat.cluster import connections, ownership, remote, services
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.history import entries, probes, recent
 from vmha.heartbeat.history.entries import Book, Line
+from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.history.ledger import GAP_S, Ledger
 from vmha.heartbeat.history.probes import Probes
 from vmha.heartbeat.history.recent import Recent
@@ -176,7 +177,14 @@ def _write_down(
     older = [one for one in known.incidents if one.at_s < since_s]
     older = [one for one in older if recent.lasts_into(one, since_s)]
     after = [one for one in after if not entries.is_rest(one, older)]
-    new = entries.news(before, after, not found.unasked)
+    is_complete = not found.unasked
+    if is_complete and (missed := entries.unconfirmed(before, after)):
+        # After a step of a clock they have moved, and must not be taken back for that.
+        reach_s = max([DAY_S, *clock_steps.read().sizes_s]) + MARGIN_S
+        wider = ask(max(0.0, since_s - reach_s), seen.guests, environ, deadline, now_s)
+        after += _moved(missed, wider.incidents, since_s)
+        is_complete = not wider.unasked
+    new = entries.news(before, after, is_complete)
     # The last line counts, also against one from a clock that was ahead.
     written_s = max(now_s, known.reported_s + LATER_S)
     lines = [Line(written_s, seen.own, incident=one) for one in new]
@@ -186,6 +194,20 @@ def _write_down(
     if seen.served != _listed(known.served):
         lines.append(Line(now_s, seen.own, served=seen.served))
     ledger.write(lines)
+
+
+def _moved(
+    missed: Sequence[Incident], found: Sequence[Incident], since_s: float
+) -> list[Incident]:
+    """Return the incidents of the same guests that begin earlier, and last longer."""
+    guests = {outage.guest for one in missed for outage in one.outages}
+    return [
+        one
+        for one in found
+        if one.at_s < since_s
+        and recent.lasts_into(one, since_s)
+        and any(outage.guest in guests for outage in one.outages)
+    ]
 
 
 def current(known: Book) -> tuple[str, ...]:

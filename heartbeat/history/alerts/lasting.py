@@ -29,6 +29,7 @@ CALM_S = 3600.0
 SAME_CRASH_S = 5.0
 RETRIED_S = 600.0
 """A guest that is down so long after a crash is not only waiting for its retry."""
+DOWN_S = 60.0
 SILENT_S = 60.0
 LATE_S = 300.0
 """So long after a successful start, another node may still report an earlier one."""
@@ -79,6 +80,33 @@ class Sieve:
         self._follow_services()
         self._follow_warnings(warnings)
         return [*kept, *self._made]
+
+    def newly_down(self, has_message: bool) -> list[Report]:
+        """Note the guests that are down; return those that the target has not heard of.
+
+        Each message about an idle cluster names them. There may be none: the last start
+        has failed as before, or none was tried. They are then reported after DOWN_S,
+        because a cluster also looks idle between two steps of a restart.
+        """
+        state = self._state
+        if state.is_busy or state.shutdown or not state.has_quorum:
+            return []
+        for told in self.told:
+            if told.kind == STAYS_DOWN and told.subject not in state.down:
+                self._drop(told)
+        reports = []
+        for guest in state.down:
+            crashes_told = self._told.get((LOOP, guest, ""))
+            is_slowed = crashes_told is not None and LOOP in crashes_told.marks
+            first = Told(STAYS_DOWN, guest, "", self._now_s)
+            told = self._told.get((STAYS_DOWN, guest, ""), first)
+            if is_slowed or told.marks:
+                continue
+            if has_message or abs(self._now_s - told.at_s) >= DOWN_S:
+                told = told._replace(marks=(STAYS_DOWN,))
+                reports.append(self._report(STAYS_DOWN, guest, f"{guest} is down"))
+            self._keep(told)
+        return reports
 
     def _is_retry(self, event: Event) -> bool:
         """Note a failed start; return whether it has failed in that way before."""
@@ -206,5 +234,7 @@ class Sieve:
         del self._told[told.kind, told.subject, told.node]
 
     def _make(self, kind: str, subject: str, text: str) -> None:
-        event = Event(self._now_s, kind, subject, "", CLUSTER, text=text)
-        self._made.append(Report(0, 1, event))
+        self._made.append(self._report(kind, subject, text))
+
+    def _report(self, kind: str, subject: str, text: str) -> Report:
+        return Report(0, 1, Event(self._now_s, kind, subject, "", CLUSTER, text=text))

@@ -278,9 +278,12 @@ class Sender:
         sieve = lasting.Sieve(self._own.told.get(target, ()), self._state, time.time())
         sifted = sieve.sift(reports, self._warnings())
         message = compose(sifted, self._state, target in self._awaited)
+        newly_down = sieve.newly_down(has_message=message is not None)
+        if message is None and newly_down:
+            message = compose([*sifted, *newly_down], self._state)
         if message is not None:
             due_s = self._repetition_s(target, message)
-            if due_s > now_s:
+            if due_s > now_s and not newly_down:
                 return due_s
             try:
                 answer = self._send(target, self._state.alerts, message, self._node)

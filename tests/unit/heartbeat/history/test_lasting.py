@@ -188,3 +188,45 @@ def test_the_retries_of_3000_guests_fit_into_one_argument():
     own = news.News(told={"mail": told, "webhook": told}, told_number=3)
     assert news.parsed(news.text(own)) == own
     assert len(news.text(own)) < 128 * 1024
+
+
+def test_a_guest_whose_starts_fail_slowly_is_urgent_once(world):
+    for _ in range(3):
+        world.change(is_busy=True, down=())
+        for node in NODES:
+            world.fail_start("web1", node)
+            world.run(80)
+        world.change(is_busy=False, down=("web1",))
+        world.run(300)
+    assert [m.subject for _, _, m in world.sent if m.is_urgent] == [
+        "[shop] ACT NOW: web1 is down"
+    ]
+
+
+def test_a_guest_that_a_known_crash_loop_displaces_is_announced(world):
+    for _ in range(2):
+        world.crash()
+        world.run(300)
+    world.crash()
+    world.change(down=("web2",))
+    assert world.heard(600) == ["ACT NOW: web2 is down"]
+
+
+def test_a_guest_that_is_down_again_does_not_wait_behind_its_all_clear(world):
+    world.change(down=("web1", "web2"))
+    world.fail_start("web1")
+    world.run(90)
+    world.change(down=("web2",), running=frozenset({("web1", "node2")}))
+    assert "web1 runs again" in world.heard()[0]
+    world.change(down=("web1", "web2"), running=frozenset())
+    world.fail_start("web1")
+    assert world.heard() == ["ACT NOW: web1 failed"]
+
+
+def test_a_moment_between_two_steps_of_a_restart_pages_nobody(world):
+    world.crash()
+    world.run(300)
+    world.change(down=("web2",))
+    assert world.heard(40) == []
+    world.change(down=())
+    assert world.heard(300) == []

@@ -196,6 +196,20 @@ def test_nothing_is_written_while_the_clock_has_just_been_set(cluster, monkeypat
     assert cluster.asked
 
 
+def test_an_outage_that_lasts_is_not_taken_back_when_a_step_moves_it(cluster):
+    def going_on(at_s):
+        over = failover(at_s)
+        outages = tuple(one._replace(ended_s=None) for one in over.outages)
+        return over._replace(is_over=False, outages=outages)
+
+    cluster.incidents = [going_on(NOW_S - 7200)]
+    cluster.minute()
+    cluster.now_s -= 3600
+    cluster.incidents = [going_on(NOW_S - 10800)]
+    cluster.minute()
+    assert list(cluster.ledgers["n1"].read().incidents) == cluster.incidents
+
+
 def test_an_outage_that_a_clock_ahead_has_left_open_is_ended(cluster):
     over = failover(NOW_S)
     outages = tuple(one._replace(ended_s=None) for one in over.outages)
