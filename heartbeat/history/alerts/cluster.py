@@ -114,7 +114,20 @@ class Cluster:
         return {node: news.parsed(value) for node, value in found.items()}
 
     def state(self) -> State:
-        """Return the state of the cluster, and who is to get messages."""
+        """Return the state of the cluster, and who is to get messages.
+
+        A guest that has just been allowed to start is down, and nothing is pending yet.
+        So it counts as left down only if it still is after Pacemaker has reacted.
+        """
+        first = self._read()
+        if first.is_busy or not first.down:
+            return first
+        Deadline(live.REACTION_S).sleep(live.REACTION_S)
+        second = self._read()
+        is_moving = not set(second.down) <= set(first.down)
+        return second._replace(is_busy=second.is_busy or is_moving)
+
+    def _read(self) -> State:
         deadline = Deadline(ANSWERS_S)
         cib = live.Cluster(self._environ).read(deadline)
         known = Configuration(cib)

@@ -1,5 +1,7 @@
 """What history and alerts say about a shutdown of the whole cluster."""
 
+import pytest
+
 from vmha.heartbeat.cluster.observed import NodeState, Observed
 from vmha.heartbeat.cluster.shutdown import DOWN, PARTIAL, Shutdown
 from vmha.heartbeat.history.alerts import cluster
@@ -48,3 +50,24 @@ def test_a_shutdown_is_no_alarm_and_no_all_clear_and_hides_no_failure():
     assert message(down, event.LOST) is None
     assert message(down, event.LOST, is_unclean=True).is_urgent
     assert message(Shutdown(PARTIAL, held=("web",)), event.SHUTDOWN).is_urgent
+
+
+@pytest.mark.parametrize(
+    ("down", "is_busy", "is_urgent"),
+    [
+        (("db",), True, False),
+        ((), False, False),
+        (("web",), False, False),
+        (("db",), False, True),
+    ],
+)
+def test_a_guest_that_startup_has_just_released_pages_nobody(
+    monkeypatch, down, is_busy, is_urgent
+):
+    released = cluster.State(dc="n1", has_quorum=True, down=("db",))
+    readings = [released, released._replace(down=down, is_busy=is_busy)]
+    monkeypatch.setattr(cluster.Cluster, "_read", lambda _: readings.pop(0))
+    monkeypatch.setattr(cluster.live, "REACTION_S", 0.0)
+    starting = Event(1.0, event.SHUTDOWN, "starting", "n1", AGENT, text="it starts up")
+    message = compose([Report(1, 1, starting)], cluster.Cluster({}).state())
+    assert message.is_urgent == is_urgent
