@@ -31,6 +31,7 @@ def among(
 ) -> list[Loss]:
     """Return the losses, with one for each blackout in place of its nodes' losses."""
     nodes = {e.subject for e in events if e.kind in _OF_NODES}
+    nodes |= {e.node for e in events if e.kind in (LOST, JOINED)}
     signs = [e for e in events if _is_sign(e) and e.node in nodes]
     # Only a remote host is also a resource.
     remote = nodes & {e.subject for e in events if e.kind == kinds.START}
@@ -114,6 +115,7 @@ def _loss(
         for one in losses
         if dark_s - ONE_CUT_S < one.began_s <= returns.get(one.node, 0.0)
         and not (one.off and one.off.at_s < boot.at_s)
+        and (one.back_s is None or one.back_s > dark_s)
     )
     starts = (e for e in signs if e.kind == kinds.START and e.at_s > boot.at_s)
     resumed_s = next((e.at_s for e in starts), math.inf)

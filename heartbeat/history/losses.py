@@ -125,9 +125,15 @@ def find(events: Sequence[Event]) -> list[Loss]:
     seen = [e for e in events if e.kind in (LOST, JOINED, FENCING, FENCED)]
     done: list[Loss] = []
     open_: dict[str, Loss] = {}
+    mistaken: set[tuple[str, str]] = set()  # a node that is cut off, and whom it blames
     for event in seen:
         node = event.subject
         known = open_.get(node)
+        if event.kind == LOST and _is_outvoted(event, seen):
+            mistaken.add((event.node, node))
+        elif event.kind in (LOST, JOINED):
+            mistaken.discard((event.node, node))
+        is_proof = event.kind == FENCED and event.is_ok
         if event.kind == JOINED:
             if (
                 known
@@ -135,7 +141,7 @@ def find(events: Sequence[Event]) -> list[Loss]:
                 and event.at_s > known.began_s + event.error_s
             ):
                 open_[node] = known._replace(back_s=event.at_s)
-        elif event.kind != LOST or not _is_outvoted(event, seen):
+        elif is_proof or (event.node, node) not in mistaken:
             if known is not None and not _goes_on(known, event, seen):
                 done.append(known)
                 known = None
@@ -155,6 +161,9 @@ def _goes_on(loss: Loss, event: Event, events: Sequence[Event]) -> bool:
     if back_s is None:
         return True
     off = loss.off
+    is_failed_end = event.kind == FENCED and not event.is_ok
+    if is_failed_end and loss.orders and event.at_s - back_s < FENCED_S:
+        return True
     if off is None and loss.orders:
         steps = (e for e in events if e.kind in (FENCING, FENCED) and e.at_s >= back_s)
         off = next((e for e in steps if e.subject == loss.node), None)
@@ -194,6 +203,8 @@ def _is_outvoted(loss: Event, events: Sequence[Event]) -> bool:
     against = {e.node for e in losses if e.subject == accuser}
     if not against:
         return False
+    if loser := _first_off(loss, events):
+        return loser == accuser
     is_fenced, is_other_fenced = (
         any(
             e.kind in (FENCING, FENCED)
@@ -206,6 +217,19 @@ def _is_outvoted(loss: Event, events: Sequence[Event]) -> bool:
     if is_fenced != is_other_fenced:
         return is_fenced
     return len(against) > len({e.node for e in losses if e.subject == other})
+
+
+def _first_off(loss: Event, events: Sequence[Event]) -> str:
+    """Return which of two nodes that fence each other has lost; "" if neither has."""
+    for event in events:
+        is_later = -ONE_LOSS_S < event.at_s - loss.at_s < FENCED_S
+        if not is_later or event.subject not in (loss.node, loss.subject):
+            continue
+        if event.kind == FENCED and event.is_ok:
+            return event.subject
+        if event.kind == JOINED and event.at_s > loss.at_s:
+            break
+    return ""
 
 
 def _complete(loss: Loss, events: Sequence[Event]) -> Loss:

@@ -37,6 +37,8 @@ MIGRATE_TO, MIGRATE_FROM = "migrate_to", "migrate_from"
 MONITOR = "monitor"
 """An operation of a resource that has ended, with its result; of monitors only those
 that failed. These "took" their interval: they begin with the last proof of life."""
+FOUND = "found"
+"""A probe has found a resource running, as after a restart of Pacemaker alone."""
 ASYNCMON = "asyncmon"
 """Pacemaker's operation for ``crm_resource --fail``; it is read as a MONITOR."""
 DEGRADED = "degraded"

@@ -24,6 +24,7 @@ from vmha.heartbeat.records.event import (
     AGENT,
     CLUSTER,
     FENCED,
+    FOUND,
     JOINED,
     LOG,
     LOST,
@@ -114,7 +115,8 @@ def is_of_instance(event: Event, cib: Configuration) -> bool:
 
     A lockstep guest starts by a promotion, which only its agent records as a start.
     """
-    is_pacemakers = event.kind in (START, STOP, MONITOR) and event.source != AGENT
+    operations = (START, STOP, MONITOR, FOUND)
+    is_pacemakers = event.kind in operations and event.source != AGENT
     return is_pacemakers and cib.is_lockstep(event.subject)
 
 

@@ -22,6 +22,7 @@ from vmha.heartbeat.records.event import (
     FAILED_THERE,
     FENCED,
     FENCING,
+    FOUND,
     HALTED,
     HUMAN,
     HUNG,
@@ -62,6 +63,7 @@ PROGRAMS = (
     "pacemaker-remoted",
 )
 OPERATIONS = (START, STOP, MIGRATE_TO, MIGRATE_FROM)
+PROBE = "probe"
 CODES = {
     "ok": "0",
     "error": "1",
@@ -203,6 +205,8 @@ class Reader:
         code = OK if code in SUCCESSES else code
         if lower == "cancelled":
             return None
+        if operation == PROBE and code == OK:
+            return self._made(line, FOUND, resource, node)
         if not is_monitor and operation not in OPERATIONS:
             return None
         reason = "" if reason == REPORTED else reason

@@ -90,3 +90,56 @@ def test_a_pause_lasts_until_its_node_is_lost():
     pause = Event(100.0, kinds.PAUSED, "web", "node2", "agent")
     events = [started(1.0, "node2"), pause, started(905.0, "node1")]
     assert spans(events, [fenced("node2", 900.0)]) == [(100.0, 900.0), (900.0, 905.0)]
+
+
+def logged(at_s, kind, subject, node, result="ok"):
+    return Event(at_s, kind, subject, node, "log", result=result)
+
+
+def story(events):
+    found = incidents([started(1.0, "node1"), *events], ["web"], 900)[1:]
+    return [(one.subject, [o.span for o in one.outages]) for one in found]
+
+
+UNFENCED = [
+    logged(100.0, kinds.LOST, "node1", "node2"),
+    logged(101.0, kinds.FENCING, "node1", "node2", kinds.LEFT),
+    logged(101.0, kinds.ENDED, "web", "node1", kinds.WITH_ITS_NODE),
+    logged(120.0, kinds.BOOTED, "node1", "node1"),
+    logged(121.0, kinds.JOINED, "node1", "node2"),
+    logged(125.0, kinds.FENCED, "node1", "node2", "Error occurred"),
+]
+
+
+def test_a_guest_that_a_probe_finds_after_a_restart_of_corosync_was_never_down():
+    found = logged(126.0, kinds.FOUND, "web", "node1")
+    assert story([*UNFENCED, found]) == [("node1", [])]
+
+
+def test_a_probe_after_a_new_start_takes_no_outage_back():
+    found = logged(300.0, kinds.FOUND, "web", "node1")
+    events = [*UNFENCED, started(130.0, "node1"), found]
+    assert story(events) == [("node1", [(100.0, 130.0)])]
+
+
+def test_the_survivor_of_two_nodes_that_fence_each_other_was_not_lost():
+    race = [
+        logged(100.0, kinds.LOST, "node2", "node1"),
+        logged(100.1, kinds.LOST, "node1", "node2"),
+        logged(101.0, kinds.FENCING, "node1", "node2", kinds.LEFT),
+        logged(101.1, kinds.FENCING, "node2", "node1", kinds.LEFT),
+        logged(102.0, kinds.FENCED, "node1", "node2", "Error occurred"),
+        logged(103.0, kinds.FENCED, "node2", "node1"),
+    ]
+    assert story(race) == [("node2", [])]
+
+
+def test_a_blackout_does_not_begin_with_a_loss_that_was_over():
+    events = [
+        logged(100.0, kinds.LOST, "node1", "node2"),
+        logged(120.0, kinds.JOINED, "node1", "node2"),
+        logged(140.0, kinds.ALIVE, "node1", "node1"),
+        *(logged(200.0, kinds.BOOTED, node, node) for node in ("node1", "node2")),
+        started(210.0, "node1"),
+    ]
+    assert story(events)[-1] == ("", [(pytest.approx(140.0, abs=0.01), 210.0)])

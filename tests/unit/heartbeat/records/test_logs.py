@@ -96,6 +96,11 @@ C, F, E = (
         ),
         (f"{C}Result of probe operation for db1 on node1: not running", None),
         (
+            f"{C}Result of probe operation for db1 on node1: OK | graph action "
+            "confirmed; call=69 key=db1_monitor_0 rc=0",
+            ("found", "db1", "node1", "ok", 0.0, ""),
+        ),
+        (
             f"{C}Transition 3 aborted by nodes-2-standby doing create standby=on: "
             "Configuration change | cib=0.12.0",
             ("standby", "node2", "node2", "on", 0.0, ""),
