@@ -79,17 +79,17 @@ def _play(plan, cluster, timeline, replay):
     with player.observed():
         if plan.defect:
             DEFECTS[plan.defect].plant(cluster)
+        violations = []
         for steps in plan.rounds or schedule.rounds(plan.seed, shape):
             played.append(steps)
             again = plan._replace(minutes=LONGEST_MINUTES, rounds=played)
             replay.write_text(json.dumps(again._asdict()).replace("], ", "],\n"))
             timeline.note(f"ROUND {len(played)}")
-            if violations := player.play(steps):
-                player.note_history()
-                return violations
-            if timeline.now_s() > 60 * plan.minutes:
+            violations = player.play(steps)
+            if violations or timeline.now_s() > 60 * plan.minutes:
                 break
-    return []
+        player.note_history(replay.parent)
+    return violations
 
 
 def _figures(plan, timeline):

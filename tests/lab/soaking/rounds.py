@@ -80,8 +80,11 @@ class Soak:
         violations += self._awaited(lambda: self._ledger(began_s), LEDGER_S)
         return [*self._unsafe(), *violations, *self._untrue()]
 
-    def note_history(self):
-        """Keep vmha's own account, for the search after a violation."""
+    def note_history(self, folder):
+        """Keep vmha's own account, and the events from which it is made."""
+        for host in self._cluster.hosts:
+            events = host.shell("vmha node-events --json").stdout
+            (folder / f"{host.name}-events.json").write_text(events)
         for site in {host.site for host in self._members}:
             done = self._member(site).shell("vmha history --stages")
             self._timeline.note("vmha history --stages", done.stdout + done.stderr)
