@@ -199,7 +199,8 @@ def test_only_a_person_gives_up_writes_and_resolves_the_split_brain(web, nodes):
 
 
 def test_a_split_brain_is_resolved_before_drbd_has_seen_it(web, nodes):
-    home, other = nodes
+    other, home = nodes
+    web.migrate()  # so both consoles have writes
     keep = f"vmha mirror keep web {other.name} --yes"
     with web.cut():
         assert web.writer() is home
