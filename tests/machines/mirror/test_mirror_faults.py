@@ -212,7 +212,7 @@ def test_a_split_brain_is_resolved_before_drbd_has_seen_it(web, nodes):
         web.cluster.bring_back(home)
         other.until("vmha status | grep 'split brain'")
         other.run(keep)
-        assert "ds:UpToDate" not in home.run("cat /proc/drbd")
+        assert home.run("cat /proc/drbd").count("ds:Inconsistent") == 2
         assert web.writer() is other
 
 
