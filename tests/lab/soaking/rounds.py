@@ -133,12 +133,20 @@ class Soak:
         self._timeline.note(f"{host.name}# {line}")
         limited = f"timeout --foreground -s KILL {killed_s or COMMAND_S} {line}"
         done = host.shell(limited, 2 * COMMAND_S)
+        outcome = _outcome(done, self._timeline.now_s() - event.began_s)
+        if kind == "restore" and outcome not in ("done", "refused"):
+            self._awaited(lambda: self._restoring(guest), COMMAND_S)
         event.ended_s = self._timeline.now_s()
-        event.outcome = _outcome(done, event.ended_s - event.began_s)
+        event.outcome = outcome
         text = f"{kind} on {host.name}: {event.outcome}"
         self._timeline.note(text, done.stdout + done.stderr)
         assert not done.stderr.startswith("usage:"), f"{line} is mistyped"
         return done
+
+    def _restoring(self, guest):
+        """A restore is relayed to the guest's host, and outlives its caller there."""
+        search = f"pgrep -f '^[^ ]*python3.* [^ ]*vmha backup restore {guest}\\b'"
+        return [host for host in self._cluster.hosts if host.shell(search).ok]
 
     def _status(self, host):
         """Return and record its answer; None if it has none."""
