@@ -60,7 +60,10 @@ def incidents(
     for event in known:
         if event.subject in own:
             own[event.subject].append(event)
-    lives = [follow(guest, own[guest], lost, orders) for guest in sorted(own)]
+    lives = []
+    for guest in sorted(own):
+        suffered = [loss for loss in lost if not loss.has_spared(own[guest])]
+        lives.append(follow(guest, own[guest], suffered, orders))
     downs = [down for life in lives for down in life.downs]
     of_guests = [event for guest in own for event in own[guest]]
     found = []

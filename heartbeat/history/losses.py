@@ -15,10 +15,12 @@ from vmha.heartbeat.records.event import (
     CONNECTION,
     FENCED,
     FENCING,
+    FOUND,
     JOINED,
     LINK_DOWN,
     LOST,
     SILENT,
+    START,
     Event,
 )
 
@@ -114,6 +116,18 @@ class Loss(NamedTuple):
         has_begun = self.began_s <= event.at_s + event.error_s
         is_current = has_begun and not is_over
         return self.concerns(event.node) and self.ends_guests and is_current
+
+    def has_spared(self, of_guest: Sequence[Event]) -> bool:
+        """Return whether the guest with these events ran on: only daemons were lost."""
+        back_s = self.blackout.booted_s if self.blackout else self.back_s
+        if self.off is not None or back_s is None:
+            return False
+        for event in of_guest:
+            if event.kind == START and event.at_s > self.struck_s:
+                return False
+            if event.kind == FOUND and event.at_s + event.error_s > back_s:
+                return self.concerns(event.node)
+        return False
 
     def concerns(self, node: str) -> bool:
         """Return whether a node was lost with it."""

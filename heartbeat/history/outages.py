@@ -385,26 +385,10 @@ class Life:
         return event, causes.of_monitor(event)
 
 
-def _has_survived(loss: Loss, events: Sequence[Event]) -> bool:
-    """Return whether a guest ran on: only the cluster's daemons had been lost."""
-    if loss.off is not None:
-        return False
-    back_s = loss.blackout.booted_s if loss.blackout else loss.back_s
-    if back_s is None:
-        return False
-    for event in events:
-        if event.kind == kinds.START and event.at_s > loss.struck_s:
-            return False
-        if event.kind == kinds.FOUND and event.at_s + event.error_s > back_s:
-            return loss.concerns(event.node)
-    return False
-
-
 def follow(
     guest: str, events: Sequence[Event], losses: Sequence[Loss], orders: list[Event]
 ) -> Life:
     """Follow a guest through its events and the losses of nodes, in their order."""
-    losses = [loss for loss in losses if not _has_survived(loss, events)]
     life = Life(guest, losses, orders)
     waiting = [loss for loss in losses if loss.ends_guests]
     for event in events:
