@@ -4,6 +4,7 @@ guest      the tiny guest, with ``initramfs``, which builds it; also runs withou
 counter    the same guest without Linux, for the many tests that need no more
 server     the same guest with Debian's programs and a network
 emulator   how libvirt starts QEMU, so that a migration loses none of a guest's writes
+luks       encrypted disk images
 root       the nodes' Debian, with ``sources``: where its packages come from
 cache      where all of it is kept, and how it is written and removed
 

@@ -9,6 +9,7 @@ import pytest
 from lab.hosts import guests
 from lab.hosts.backups import STORE, back_up, configure, write
 from lab.hosts.command import CIB, vmha
+from lab.images import luks
 from lab.stock import USER
 
 from vmha.agents.protocol.errors import Refused
@@ -92,7 +93,8 @@ class Kinds:
 
     def _create(self, form, *options):
         if not Path(self.path).exists():
-            self.host.run("qemu-img", "create", "-f", form, *options, self.path, SIZE)
+            create = ["qemu-img", "create", "-f", form, *options, self.path, SIZE]
+            luks.create(self.host.inside(create))
 
     def _encrypted(self):
         uuid, file = self.guest.uuid, Path(f"{self.path}.secret")

@@ -14,6 +14,7 @@ from lab.hosts import guests
 from lab.hosts.guests import disk
 from lab.hosts.host import Host
 from lab.hosts.operation import Answer, Resource
+from lab.images import luks
 from lab.images.guest import Guest
 from lab.waiting import until
 
@@ -147,7 +148,7 @@ def test_a_secret_that_is_not_there_keeps_the_guest_here(alpha, beta, agent, fre
     secret = f"/run/guests/{guest.name}-secret.xml"
     key = ["--object", "secret,id=key,data=sesame", "-o", "key-secret=key,iter-time=1"]
     create = ["qemu-img", "create", "-q", "-f", "luks", *key, alpha.path(path), "1M"]
-    subprocess.run(create, check=True, timeout=120)
+    luks.create(create)
     beta.path(path).write_bytes(alpha.path(path).read_bytes())
 
     def define(host):
