@@ -34,8 +34,8 @@ def show(context: Context, guests: Sequence[str] = ()) -> list[Copies]:
     """Ask the nodes about the mirrors of these guests, or of all."""
     cib = Configuration(context.cluster.read(context.deadline()))
     names = mirrors.configured(cib)
-    for guest in sorted({*guests} - {*names}):
-        raise unknown("mirrored guest", guest, names)
+    if unmirrored := sorted({*guests} - {*names}):
+        raise unknown("mirrored guest", unmirrored[0], names)
     replies = steps.look(context, cib.members) if names else {}
     fences = mirrors.has_fencing(cib)
     return [
