@@ -2,9 +2,10 @@
 
 Called by every capability that changes where guests run or how large they are. An
 operation sets an attribute of its own node, which all nodes see, and then looks for
-those of others. It goes on only if there is none a second later. So of two operations
-that begin together at least one is refused, and one that runs never is. On one node a
-locked file does the same, and ends with its process.
+those of others. It goes on only if there is none when its own has come back through
+Corosync, which gives all nodes the same order. So of two operations that begin together
+at least one is refused, and one that runs never is. On one node a locked file does the
+same, and ends with its process.
 
 The attribute is not in the CIB. It goes when the operation ends, when its guard sees
 that the command has died, and when its node leaves the cluster; after its time nobody
@@ -43,6 +44,7 @@ RELEASE = f"flock --nonblock {LOCK} attrd_updater --name {ATTRIBUTE} -D --privat
 RELEASE_S = 8.0
 GUARD_S = 3.0  # that guard has the lock for a moment, which is no reason to refuse
 POLL_S = 0.1
+AGAIN_S = 0.5
 
 
 class Terms(NamedTuple):
@@ -105,9 +107,25 @@ class Claim:
         value = f"{round(time.time() + longest_s)}:{self._what}"
         self._cluster.set_private_attribute(ATTRIBUTE, value, deadline)
         deadline.sleep(SEEN_S)
-        found = self._cluster.attribute_of_all(ATTRIBUTE, deadline)
+        found = self._claims_with(value, deadline)
         for node, what in rivals(found, self._own, time.time()).items():
             raise Claimed(node, what)
+
+    def _claims_with(self, own_value: str, deadline: Deadline) -> dict[str, str]:
+        """Return all claims, as soon as this one is among them.
+
+        While a member is being lost, Corosync delivers nothing, for many seconds.
+        """
+        while deadline.remaining_s() > AGAIN_S:
+            with contextlib.suppress(Refused):  # no claim has ever arrived
+                found = self._cluster.attribute_of_all(ATTRIBUTE, deadline)
+                if found.get(self._own) == own_value:
+                    return found
+            deadline.sleep(AGAIN_S)
+        raise Refused(
+            "it is unknown whether another operation runs, because the cluster passes "
+            "no messages on: try again when vmha status shows that it has settled"
+        )
 
     def release(self, deadline: Deadline) -> None:
         """Let others begin; raises what Pacemaker's tool answers."""

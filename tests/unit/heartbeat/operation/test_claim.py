@@ -9,6 +9,7 @@ import pytest
 from unit.agents.world import Clock
 
 from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operation.claim import Claim, Claimed, rivals
 
@@ -30,6 +31,22 @@ class Attributes:
 
     def remove_attribute(self, _name: str, _: Deadline) -> None:
         self.values.pop("n1", None)
+
+
+class Delayed(Attributes):
+    """Corosync has lost its token: no attribute arrives, not even at its sender."""
+
+    def __init__(self, looks, is_known, **others):
+        super().__init__(**others)
+        self.looks, self.is_known = looks, is_known
+
+    def attribute_of_all(self, name, deadline):
+        self.looks -= 1
+        if self.looks < 0:
+            return super().attribute_of_all(name, deadline)
+        if self.is_known:
+            return {}
+        raise Refused("attribute does not exist")
 
 
 def quick() -> Deadline:
@@ -64,6 +81,15 @@ def test_a_second_operation_is_refused_until_the_first_has_ended(
 def test_an_operation_on_another_node_is_seen(tmp_path: Path) -> None:
     with pytest.raises(Claimed, match="vmha maintain runs on n3"):
         taken(Attributes(n3="99999999999:maintain"), tmp_path)
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+def test_a_claim_counts_only_when_it_has_come_back(tmp_path, is_known):
+    assert taken(Delayed(3, is_known), tmp_path / "late").is_held
+    with pytest.raises(Claimed, match="vmha move runs on n3"):
+        taken(Delayed(3, is_known, n3="99999999999:move"), tmp_path / "second")
+    with pytest.raises(Refused, match="unknown whether another operation runs"):
+        taken(Delayed(99, is_known), tmp_path / "never")
 
 
 def test_a_claim_that_has_outlived_its_time_counts_no_more() -> None:
