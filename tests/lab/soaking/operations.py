@@ -27,6 +27,8 @@ TIDYING = {
     "resize": "vmha resize {guest} --undo --yes",
     "restore": "vmha backup confirm {guest} --yes",
 }
+# Each needs what the other leaves, so that one is typed before the round if necessary.
+OPPOSITES = {"create": "remove", "remove": "create"}
 # Only these choose between data. "vmha start" is no decision.
 DECISIONS = {
     "restore": r"vmha backup restore {guest}\b[^,;.]*",

@@ -13,7 +13,7 @@ from itertools import cycle
 from . import disks, judge, operations
 from .consoles import LOOK_S, Consoles, repeated
 from .faults import FAULTS
-from .judge import DOWN, UNTRUE, Violation
+from .judge import BROKEN, DOWN, UNTRUE, Violation
 from .node import UNREACHED
 from .timeline import Status
 
@@ -59,6 +59,8 @@ class Soak:
     def play(self, steps):
         """Return the violations of a round; without any, the next one can begin."""
         began_s = self._timeline.now_s()
+        if violations := self._awaited(lambda: self._unprepared(steps), LEDGER_S):
+            return violations
         with ThreadPoolExecutor(len(steps)) as pool:
             try:
                 list(pool.map(self._take, steps))
@@ -100,6 +102,24 @@ class Soak:
 
     def _events(self, since_s):
         return [event for event in self._timeline.events if event.began_s >= since_s]
+
+    def _has_spare(self, host):
+        answer = self._status(host)
+        return bool(answer) and "spare" in [row["name"] for row in answer["guests"]]
+
+    def _unprepared(self, steps):
+        """Give the round's create or remove its work, whatever was killed before."""
+        step = next((s for s in steps if s.kind in operations.OPPOSITES), None)
+        if step is None:
+            return
+        host = self._member(self._host(step.guest).site)
+        if self._has_spare(host) == (step.kind == "remove"):
+            return
+        kind = operations.OPPOSITES[step.kind]
+        line = operations.COMMANDS[kind].format(place=self._cluster.place)
+        done = self._type(kind, host, step.guest, line)
+        if not done.ok:
+            yield Violation(BROKEN, f"{kind} fails without a fault: {done.stderr}")
 
     def _take(self, step):
         if self._aborted.wait(step.at_s):
@@ -196,6 +216,12 @@ class Soak:
                 line = line.format(guest=event.guest)
                 done = self._hosts[event.host].shell(line, COMMAND_S)
                 self._timeline.note(f"{event.host}# {line}", done.stdout + done.stderr)
+            host = self._hosts[event.host]
+            is_cut_short = event.kind == "remove" and event.outcome != "done"
+            if is_cut_short and not self._has_spare(host):
+                done = host.shell(self._cluster.clearing, COMMAND_S)
+                text = f"{event.host}# {self._cluster.clearing}"
+                self._timeline.note(text, done.stdout + done.stderr)
 
     def _incomplete(self):
         """Yield what keeps the cluster from being whole; end unfinished work."""
