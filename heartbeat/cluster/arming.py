@@ -71,12 +71,13 @@ trap 'exec 9>&-; /bin/sh {file}' EXIT
 {fault}
 trap - EXIT
 """
+# crmadmin 2.1.5 waits without end for a node that is lost while it is asked.
 IDLE = """\
 idle() {
-    node=$(crmadmin --output-as=xml --dc_lookup |
+    node=$(timeout 15 crmadmin --output-as=xml --dc_lookup |
         sed -n 's/.*node_name="\\([^"]*\\)".*/\\1/p')
     [ -n "$node" ] &&
-        crmadmin --output-as=xml --status="$node" | grep -q 'state="S_IDLE"'
+        timeout 15 crmadmin --output-as=xml --status="$node" | grep -q 'state="S_IDLE"'
 }
 """
 WHEN_IDLE = """\

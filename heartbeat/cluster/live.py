@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 ADMIN = ("crmadmin", "--output-as=xml")
+ADMIN_S = 15.0
 ANSWERS_S = 30.0
 REACTION_S = 1.0  # after which Pacemaker has seen a change
 PAUSE_S = 0.5
@@ -192,13 +193,15 @@ class Cluster:
         """Return whether there is a deciding node, and it idles (crmadmin(8))."""
         if self._is_saved:  # crmadmin would ask the running cluster
             return False
+        # crmadmin 2.1.5 waits without end for a node that is lost while it is asked.
+        limit = deadline.part(ADMIN_S)
         try:
-            found = _xml(self._run([*ADMIN, "--dc_lookup"], deadline))
+            found = _xml(self._run([*ADMIN, "--dc_lookup"], limit))
             node = found.find("dc")
             if node is None:
                 return False
             name = str(node.get("node_name"))
-            state = _xml(self._run([*ADMIN, f"--status={name}"], deadline))
+            state = _xml(self._run([*ADMIN, f"--status={name}"], limit))
         except (AgentError, etree.XMLSyntaxError):
             return False
         return any(one.get("state") == "S_IDLE" for one in state.iter())
