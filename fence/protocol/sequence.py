@@ -260,11 +260,13 @@ class NotReached(AgentError):
     def __init__(self, goal: str, order: str, facts: Facts, elapsed_s: float) -> None:
         self.goal = goal
         self.state = facts.state
-        seen = facts.state or "not read"
+        seen = "its state was not read"
+        if facts.state:
+            seen = f"the device shows it {facts.state}"
         times = "once" if facts.orders == 1 else f"{facts.orders} times"
         text = (
-            f"the node is not proven {goal} after {elapsed_s:.1f} s: the device shows "
-            f"it {seen}, power {order} was sent {times}"
+            f"the node is not proven {goal} after {elapsed_s:.1f} s: {seen}, "
+            f"power {order} was sent {times}"
         )
         if facts.failure:
             text += f"; {facts.failure}"
