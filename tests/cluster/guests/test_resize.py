@@ -208,8 +208,10 @@ def test_a_new_size_card_and_address_are_kept_in_a_failover(
 
     target = fail_over(addressed, watch)
     assert cards(addressed)[1:] == [f"{BRIDGE} {mac}"]
-    assert everywhere(addressed) == {(2, SMALL)}
     until(60, lambda: reaches(target, NEW), "the new address is lost")
+    addressed.recover()
+    addressed.wait_idle()
+    assert everywhere(addressed) == {(2, SMALL)}
 
 
 def test_a_killed_command_is_undone_on_every_node(roomy: Lab, watch: Watch) -> None:
