@@ -246,12 +246,13 @@ def _of_guests(
     loss: Loss, downs: Sequence[Down], events: Sequence[Event]
 ) -> list[Stage]:
     """Return when the guests were ordered to start, executed, and answered."""
-    places = {(down.outage.guest, down.to) for down in downs if down.to}
+    places = sorted({(down.outage.guest, down.to) for down in downs if down.to})
     back: dict[str, dict[str, Event]] = {}
-    for one in events:
-        is_one = (one.subject, one.node) in places and one.is_ok
-        if is_one and one.at_s > loss.began_s:
-            back.setdefault(one.kind, {}).setdefault(one.subject, one)
+    later = [one for one in events if one.is_ok and one.at_s > loss.began_s]
+    for guest, node in places:
+        own = [one for one in later if (one.subject, one.node) == (guest, node)]
+        for one in _of_first_run(own):
+            back.setdefault(one.kind, {}).setdefault(guest, one)
     found = []
     starts = list(back.get(kinds.START, {}).values())
     if starts:
@@ -262,14 +263,23 @@ def _of_guests(
         stage = Stage(first.began_s, text, "pacemaker", first.error_s, kinds.START)
         found.append(stage)
     runs = back.get(kinds.EXECUTES, {})
-    if runs:
-        found += _reached("execute", "libvirt", runs, kinds.EXECUTES)
-    else:  # without GuestWatch: it began to execute at some moment of its start
-        ends = {o.subject: o._replace(error_s=o.error_s + o.took_s) for o in starts}
-        source = "pacemaker, when the start had ended"
-        found += _reached("run", source, ends, kinds.EXECUTES)
+    found += _reached("execute", "libvirt", runs, kinds.EXECUTES)
+    # Without GuestWatch, or before it: it began to execute at some moment of its start.
+    unseen = [one for one in starts if one.subject not in runs]
+    ends = {o.subject: o._replace(error_s=o.error_s + o.took_s) for o in unseen}
+    source = "pacemaker, when the start had ended"
+    found += _reached("run", source, ends, kinds.EXECUTES)
     answers = back.get(kinds.ANSWERS, {})
     return [*found, *_reached("answer", "guest agent", answers, kinds.ANSWERS)]
+
+
+def _of_first_run(own: Sequence[Event]) -> Sequence[Event]:
+    """Return a guest's events on one node until it comes there a second time."""
+    arrivals = [one for one in own if one.kind in (kinds.START, kinds.MIGRATE_FROM)]
+    for arrival in arrivals[1:]:
+        if arrival.began_s > arrivals[0].at_s + arrivals[0].error_s:
+            return [one for one in own if one.at_s < arrival.began_s]
+    return own
 
 
 def _reached(

@@ -8,10 +8,11 @@ from beginning to end shows no step; ``clocks`` compares it with the other nodes
 
 from __future__ import annotations
 
+import math
 import os
 import time
 from collections.abc import Sequence
-from itertools import groupby
+from itertools import groupby, zip_longest
 from pathlib import Path
 from typing import NamedTuple, Protocol, TypeVar
 
@@ -84,8 +85,13 @@ class Steps:
 
     def __init__(self, periods: Sequence[Period] = ()) -> None:
         self._ranges: list[Range] = []
-        for _, of_boot in groupby(periods, key=lambda period: period.boot):
-            self._ranges += _ranges(list(of_boot))
+        boots = [list(own) for _, own in groupby(periods, key=lambda one: one.boot)]
+        after_s = -math.inf
+        for boot, following in zip_longest(boots, boots[1:], fillvalue=()):
+            begins_s = [one.base_s + following[0].first_s for one in following]
+            base_s = _right_base_s(boot, after_s, max(begins_s, default=math.inf))
+            self._ranges += _ranges(boot, base_s)
+            after_s = base_s + boot[-1].last_s
 
     @property
     def ahead_s(self) -> float:
@@ -154,16 +160,28 @@ def _keep_order(choices: list[list[int]]) -> None:
         most = numbers[-1]
 
 
-def _ranges(periods: Sequence[Period]) -> list[Range]:
-    """Return the ranges of one boot; each step lies somewhere between two readings."""
+def _right_base_s(periods: Sequence[Period], after_s: float, before_s: float) -> float:
+    """Return the base of the period of one boot in which the clock was right.
+
+    If none has settled, it must put the boot between the one before and the next.
+    """
     settled = [period for period in periods if period.length_s >= SETTLED_S]
-    right = settled[-1] if settled else max(periods, key=lambda one: one.length_s)
+    if settled:
+        return settled[-1].base_s
+    least_s = after_s - periods[0].first_s - STEP_S
+    most_s = before_s - periods[-1].last_s + STEP_S
+    fitting = [period for period in periods if least_s <= period.base_s <= most_s]
+    return max(fitting or periods, key=lambda period: period.length_s).base_s
+
+
+def _ranges(periods: Sequence[Period], right_base_s: float) -> list[Range]:
+    """Return the ranges of one boot; each step lies somewhere between two readings."""
     begins_s = [periods[0].first_s, *(period.last_s for period in periods[:-1])]
     ends_s = [period.first_s for period in periods[1:]]
     ends_s.append(periods[-1].last_s + UNSEEN_S)
     ranges = []
     for period, begin_s, end_s in zip(periods, begins_s, ends_s):
-        ahead_s = period.base_s - right.base_s
+        ahead_s = period.base_s - right_base_s
         ranges.append(
             Range(
                 period.base_s + begin_s - STEP_S,

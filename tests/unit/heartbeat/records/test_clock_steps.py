@@ -65,6 +65,14 @@ def test_a_node_that_dies_with_a_wrong_clock_is_corrected_after_its_next_boot():
     assert corrected(periods, 10020 + HOUR_S, 10130) == [10020, 10130]
 
 
+@pytest.mark.parametrize("wrong_s", [HOUR_S, -HOUR_S])
+def test_a_short_boot_was_right_by_the_clock_that_fits_between_its_neighbours(wrong_s):
+    """The clock is set 20 s after the boot, and the power fails before a reading."""
+    short = [(20, 10010 + wrong_s, "second"), (21, 10010, "second")]
+    periods = read_at((10000, 0), *short, (60, 10100, "third"))
+    assert corrected(periods, 10020 + wrong_s, 10070, 10130) == [10020, 10070, 10130]
+
+
 def test_a_step_that_stays_moves_the_past_and_settles():
     fresh = read_at((9990, 0), (10000, HOUR_S), (10060, HOUR_S))
     settled = read_at((9990, 0), (10000, HOUR_S), (10300, HOUR_S))
