@@ -156,5 +156,5 @@ def test_a_later_run_on_the_same_node_is_no_stage_of_a_blackout():
         Event(279.0, kinds.EXECUTES, "web", "node1", "agent"),
         started(280.0, "node1")._replace(took_s=2.0),
     ]
-    stages = incidents(events, ["web"], 300)[0].stages
+    (stages,) = (i.stages for i in incidents(events, ["web"], 300) if not i.subject)
     assert [one.at_s for one in stages if one.kind == kinds.EXECUTES] == [210.0]
