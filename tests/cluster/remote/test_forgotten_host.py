@@ -90,6 +90,7 @@ def test_a_controller_that_returns_fences_the_host(lab):
     member, host = lab.nodes
     host.bmc.plug()
     by_timer(member, [*GUESTS])
+    host.wait_booted()
     assert host.guests() == []
 
 
