@@ -249,10 +249,12 @@ def _report_pause(
         operation.deadline,
     )
     if has_ended:
+        pause.record(state, deadline)
         pause.end(deadline)
-    elif pause.report(state, deadline) and code == exitcodes.OK:
-        # For any other code Pacemaker calls the alert agent itself.
-        pause.alert(state, operation.node or host_name(), deadline)
+    elif pause.report(state, deadline):
+        pause.record(state, deadline)
+        if code == exitcodes.OK:  # else Pacemaker calls the alert agent itself
+            pause.alert(state, operation.node or host_name(), deadline)
 
 
 def _settled(operation: Operation, observer: Observer, guest: Identity) -> Observation:

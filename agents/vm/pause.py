@@ -14,16 +14,17 @@ import time
 from contextlib import suppress
 
 from vmha.agents import attributes
+from vmha.agents.hypervisor.state import State
 from vmha.agents.pacemaker import PAUSE_ATTRIBUTE, Cluster
-from vmha.agents.protocol import process
+from vmha.agents.protocol import events, process
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.vm.presence.record import HALTED, resource_of
+from vmha.agents.vm.presence.states import PAUSED_BY_DISK
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from vmha.agents.hypervisor.state import State
     from vmha.agents.protocol.deadline import Deadline
     from vmha.agents.vm.presence.record import RecordStore
 
@@ -59,6 +60,19 @@ class Pause:
                 self._cluster, self._attribute, state.name.lower(), limit
             )
         return is_new
+
+    def record(self, state: State, deadline: Deadline) -> None:
+        """Log that a disk has paused the guest, or that it executes again.
+
+        GuestWatch may be absent. If it is not, its exact record must have the last
+        word, so this one is dated to the beginning of the operation.
+        """
+        guest = resource_of(self._instance)
+        at_s = round(time.time() - deadline.elapsed_s(), 6)
+        if state in PAUSED_BY_DISK:
+            events.add("paused", guest, at_s=at_s, result="io-error")
+        elif state is State.RUNNING:
+            events.add("executes", guest, at_s=at_s, result="ok")
 
     def alert(self, state: State, node: str, deadline: Deadline) -> None:
         """Call vmha's alert agent as Pacemaker would, if it is installed."""

@@ -33,6 +33,7 @@ from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.vm.presence.record import HALTED, RecordStore
+from vmha.agents.vm.presence.states import PAUSED_BY_DISK
 from vmha.agents.vm.watch_socket import (
     FOLDER,
     NOTHING_INSIDE,
@@ -173,7 +174,16 @@ class Listener:
             if not self._running.has(guest.uuid, guest.name):
                 seen = "it did not run when libvirt answered again"
                 self._notice(GuestEvent(guest.uuid, guest.name, seen))
+                self._note_missed_pause(guest.uuid)
         self._is_complete = True
+
+    def _note_missed_pause(self, uuid: str) -> None:
+        """After a power cut a guest may start, and pause, before the listener runs."""
+        with suppress(AgentError):
+            deadline = Deadline(LIBVIRT_ANSWERS_S)
+            seen = domains.look(self._connected(), deadline, "", uuid)
+            if seen.state in PAUSED_BY_DISK:
+                self._lives.note("paused", uuid, "io-error")
 
     def _check(self, uuids: set[str]) -> None:
         """Update the table of running guests for these guests."""

@@ -6,6 +6,7 @@ Pure. Called by ``finding``.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 
 from vmha.heartbeat.history import wording
 from vmha.heartbeat.history.incident import (
@@ -248,7 +249,7 @@ def _of_guests(
     """Return when the guests were ordered to start, executed, and answered."""
     places = sorted({(down.outage.guest, down.to) for down in downs if down.to})
     back: dict[str, dict[str, Event]] = {}
-    later = [one for one in events if one.is_ok and one.at_s > loss.began_s]
+    later = [one for one in events if one.at_s > loss.began_s]
     for guest, node in places:
         own = [one for one in later if (one.subject, one.node) == (guest, node)]
         for one in _of_first_run(own):
@@ -274,7 +275,9 @@ def _of_guests(
 
 
 def _of_first_run(own: Sequence[Event]) -> Sequence[Event]:
-    """Return a guest's events on one node until it comes there a second time."""
+    """Return a guest's successes on one node until it pauses, or comes there again."""
+    unpaused = takewhile(lambda one: one.kind != kinds.PAUSED, own)
+    own = [one for one in unpaused if one.is_ok]
     arrivals = [one for one in own if one.kind in (kinds.START, kinds.MIGRATE_FROM)]
     for arrival in arrivals[1:]:
         if arrival.began_s > arrivals[0].at_s + arrivals[0].error_s:

@@ -76,7 +76,8 @@ def test_a_failover_is_in_the_ledger_of_every_node(
     kept.recover()
     connect(kept)
     look(kept)
-    assert account(kept.node(source))["guests"][0]["down_s"]["host"] > 0
+    returned = account(kept.node(source))
+    assert returned["guests"][0]["down_s"]["host"] > 0, json.dumps([found, returned])
 
 
 def test_the_metrics_say_that_pacemaker_is_down(kept: Lab) -> None:

@@ -1,5 +1,7 @@
 """A guest that Pacemaker leaves paused is reported to the cluster until it runs."""
 
+import json
+
 import pytest
 from unit.agents.vm.test_monitor import GONE, RUNS, Node
 from unit.agents.world import Clock
@@ -7,6 +9,7 @@ from unit.agents.world import Clock
 from vmha.agents.attributes import remove_noted
 from vmha.agents.hypervisor.state import State
 from vmha.agents.pacemaker import Cluster
+from vmha.agents.protocol import events
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.states import Process
@@ -49,6 +52,21 @@ def test_a_pause_is_reported_until_it_ends(tmp_path, attributes, state, given, c
     assert NAME in attributes, "a libvirt that does not answer ends no pause"
     assert (monitored(node, RUNS), attributes) == (0, {})
     assert monitored(node, RUNS) == 0  # a second removal would raise
+
+
+@pytest.mark.parametrize("state", [State.NO_SPACE, State.IO_ERROR])
+def test_without_guest_watch_the_monitor_logs_a_pause_and_its_end(
+    tmp_path, attributes, monkeypatch, state
+):
+    log, node = tmp_path / "events", Node(tmp_path)
+    monkeypatch.setattr(events, "PATH", str(log))
+    for view in (RUNS, *[(state, Process.PRESENT)] * 2, RUNS, RUNS):
+        monitored(node, view, io_error_policy="ok")
+    logged = [json.loads(line) for line in log.read_text().splitlines()]
+    assert [(one["kind"], one["subject"], one["result"]) for one in logged] == [
+        ("paused", "vm1", "io-error"),
+        ("executes", "vm1", "ok"),
+    ]
 
 
 def test_a_stop_ends_the_report(tmp_path, attributes):

@@ -145,16 +145,20 @@ def test_a_blackout_does_not_begin_with_a_loss_that_was_over():
     assert story(events)[-1] == ("", [(pytest.approx(140.0, abs=0.01), 210.0)])
 
 
-def test_a_later_run_on_the_same_node_is_no_stage_of_a_blackout():
+@pytest.mark.parametrize("end", [kinds.STOP, kinds.PAUSED])
+def test_a_later_run_on_the_same_node_is_no_stage_of_a_blackout(end):
     """After a blackout a guest may start before GuestWatch does."""
     events = [
         started(1.0, "node1"),
         logged(140.0, kinds.ALIVE, "node1", "node1"),
         *(logged(200.0, kinds.BOOTED, node, node) for node in ("node1", "node2")),
         started(210.0, "node1"),
-        Event(250.0, kinds.STOP, "web", "node1", "agent"),
+        Event(250.0, end, "web", "node1", "agent"),
         Event(279.0, kinds.EXECUTES, "web", "node1", "agent"),
-        started(280.0, "node1")._replace(took_s=2.0),
     ]
+    if end == kinds.STOP:
+        events.append(started(280.0, "node1")._replace(took_s=2.0))
+    else:
+        events[-2] = events[-2]._replace(result="io-error")
     (stages,) = (i.stages for i in incidents(events, ["web"], 300) if not i.subject)
     assert [one.at_s for one in stages if one.kind == kinds.EXECUTES] == [210.0]

@@ -1,0 +1,42 @@
+"""What has happened while the listener had no connection."""
+
+import json
+from unittest.mock import Mock
+
+import pytest
+
+from vmha.agents.hypervisor.domains import Sight
+from vmha.agents.hypervisor.state import State
+from vmha.agents.protocol import events
+from vmha.agents.vm.presence.record import Record, RecordStore
+from vmha.agents.watch import listener
+
+URI = "qemu:///system"
+
+
+@pytest.mark.parametrize(
+    ("state", "expected"),
+    [
+        (State.NO_SPACE, [("paused", "web1", "io-error")]),
+        (State.IO_ERROR, [("paused", "web1", "io-error")]),
+        (State.MIGRATING, []),
+    ],
+)
+def test_a_pause_from_before_the_connection_is_logged(
+    tmp_path, monkeypatch, state, expected
+):
+    store, log = RecordStore(str(tmp_path / "records")), tmp_path / "events"
+    store.write("web1", Record("web", "uuid1", "qemu", URI, "web"))
+    log.touch()
+    monkeypatch.setattr(events, "PATH", str(log))
+    monkeypatch.setattr(listener, "RecordStore", lambda: store)
+    monkeypatch.setattr(listener, "Recheck", Mock())
+    monkeypatch.setattr(listener, "Events", Mock())
+    monkeypatch.setattr(listener.domains, "active_uuids", lambda *_: {"uuid1"})
+    monkeypatch.setattr(listener.domains, "look", lambda *_: Sight(state))
+    begun = listener.Listener(URI, "node1", Mock())
+    begun._events.is_connected.return_value = False
+    begun._connect()
+    begun._lives.write()
+    logged = [json.loads(line) for line in log.read_text().splitlines()]
+    assert [(e["kind"], e["subject"], e["result"]) for e in logged] == expected
