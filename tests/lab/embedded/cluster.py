@@ -52,11 +52,18 @@ class Cluster:
 
     def online(self) -> list[str]:
         """The nodes that Pacemaker counts as online; none while it does not answer."""
+        return self._names("[@online='true']")
+
+    def _joined(self) -> list[str]:
+        """crm_mon shows a node as online as soon as its Corosync is."""
+        return self._names("[@online='true'][@pending='false']")
+
+    def _names(self, condition: str) -> list[str]:
         try:
-            nodes = self.status().iterfind("./nodes/node")
+            nodes = self.status().iterfind(f"./nodes/node{condition}")
         except (LabError, ElementTree.ParseError):
             return []
-        return [node.get("name", "") for node in nodes if node.get("online") == "true"]
+        return [node.get("name", "") for node in nodes]
 
     def where(self, resource: str) -> list[str]:
         """The nodes on which Pacemaker believes a resource to run."""
@@ -178,7 +185,7 @@ class Cluster:
         def done() -> bool:
             if remotes:  # only those that have a connection
                 wanted.update(remotes.intersection(self.resources()))
-            online = set(self.online())
+            online = set(self._joined())
             seen(f"online: {' '.join(sorted(online)) or 'none'}")
             return wanted <= online and self.is_idle()
 
