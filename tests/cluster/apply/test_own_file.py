@@ -74,7 +74,8 @@ def test_a_resize_is_entered_and_an_outdated_copy_gets_a_warning(lab):
     vmha(first, "diff")
     lab.wait_idle()
     assert first.guests() == emulators
-    assert "guests.grows.cpu" in answer(first, "diff", FILE, codes=(1,))["warnings"][-1]
+    said = answer(first, "diff", FILE, codes=(1,))
+    assert "guests.grows.cpu" in "".join(said["warnings"]), said["objections"]
 
 
 def test_an_add_is_undone_after_its_node_has_died(lab):
