@@ -68,13 +68,14 @@ def test_clones_are_entered_and_can_be_removed(lab):
 def test_a_resize_is_entered_and_an_outdated_copy_gets_a_warning(lab):
     first, _, third = lab.nodes
     lab.wait_idle()
-    emulators = first.guests()
+    emulators, copy = first.guests(), "/srv/before-resize.yaml"
+    first.path(copy).write_text(printed(first))  # FILE also lacks an edit by now
     vmha(third, "resize", "grows", "--cpu", "2", "--yes")
     assert "    cpu: 2\n" in printed(first)
     vmha(first, "diff")
     lab.wait_idle()
     assert first.guests() == emulators
-    said = answer(first, "diff", FILE, codes=(1,))
+    said = answer(first, "diff", copy, codes=(1,))
     assert "guests.grows.cpu" in "".join(said["warnings"]), said["objections"]
 
 
