@@ -12,7 +12,7 @@ import math
 import os
 import time
 from collections.abc import Sequence
-from itertools import groupby, zip_longest
+from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple, Protocol, TypeVar
 
@@ -87,7 +87,7 @@ class Steps:
         self._ranges: list[Range] = []
         boots = [list(own) for _, own in groupby(periods, key=lambda one: one.boot)]
         after_s = -math.inf
-        for boot, following in zip_longest(boots, boots[1:], fillvalue=()):
+        for boot, following in zip(boots, [*boots[1:], []]):
             begins_s = [one.base_s + following[0].first_s for one in following]
             base_s = _right_base_s(boot, after_s, max(begins_s, default=math.inf))
             self._ranges += _ranges(boot, base_s)

@@ -18,7 +18,7 @@ LONG_TEST_S = 1800
 # These tiers have a folder for each feature.
 BY_FEATURE = ("libvirt", "heartbeat", "cluster", "machines")
 
-# Estimates for two idle processors and built images, not measurements. To split a
+# Estimates for two processors and built images; most are generous. To split a
 # part, replace its line with those of its folders or files.
 MINUTES = {
     "static": 5,
@@ -38,9 +38,9 @@ MINUTES = {
     "bmc": 15,
     "heartbeat": 45,
     "cluster/agent": 40,
-    "cluster/apply": 20,
-    "cluster/backup": 40,
-    "cluster/containers": 10,
+    "cluster/apply": 10,
+    "cluster/backup": 10,
+    "cluster/containers": 5,
     "cluster/doctor": 15,
     "cluster/drills": 45,
     "cluster/failover/disasters": 10,
@@ -49,8 +49,8 @@ MINUTES = {
     "cluster/failover/strain": 60,
     "cluster/failover/timing": 5,
     "cluster/fencing": 15,
-    "cluster/guest_clusters": 45,
-    "cluster/guests": 50,
+    "cluster/guest_clusters": 20,
+    "cluster/guests": 25,
     "cluster/guides/getting_started": 35,
     "cluster/guides/guide": 25,
     "cluster/health": 10,
@@ -64,8 +64,8 @@ MINUTES = {
     "cluster/quorum/two_nodes": 45,
     "cluster/quorum/votes": 15,
     "cluster/recovery": 20,
-    "cluster/remote": 55,
-    "cluster/reports": 20,
+    "cluster/remote": 35,
+    "cluster/reports": 15,
     "cluster/setup/bridge": 15,
     "cluster/setup/bridge_later": 15,
     "cluster/setup/membership": 35,
