@@ -108,8 +108,9 @@ class Claim:
         self._cluster.set_private_attribute(ATTRIBUTE, value, deadline)
         deadline.sleep(SEEN_S)
         found = self._claims_with(value, deadline)
-        for node, what in rivals(found, self._own, time.time()).items():
-            raise Claimed(node, what)
+        if others := rivals(found, self._own, time.time()):
+            node = min(others)
+            raise Claimed(node, others[node])
 
     def _claims_with(self, own_value: str, deadline: Deadline) -> dict[str, str]:
         """Return all claims, as soon as this one is among them.
