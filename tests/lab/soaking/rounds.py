@@ -104,8 +104,11 @@ class Soak:
         return [event for event in self._timeline.events if event.began_s >= since_s]
 
     def _has_spare(self, host):
+        """Return None if status has no answer."""
         answer = self._status(host)
-        return bool(answer) and "spare" in [row["name"] for row in answer["guests"]]
+        if answer is None:
+            return None
+        return "spare" in [row["name"] for row in answer["guests"]]
 
     def _unprepared(self, steps):
         """Give the round's create or remove its work, whatever was killed before."""
@@ -218,7 +221,7 @@ class Soak:
                 self._timeline.note(f"{event.host}# {line}", done.stdout + done.stderr)
             host = self._hosts[event.host]
             is_cut_short = event.kind == "remove" and event.outcome != "done"
-            if is_cut_short and not self._has_spare(host):
+            if is_cut_short and self._has_spare(host) is False:
                 done = host.shell(self._cluster.clearing, COMMAND_S)
                 text = f"{event.host}# {self._cluster.clearing}"
                 self._timeline.note(text, done.stdout + done.stderr)
