@@ -71,13 +71,14 @@ trap 'exec 9>&-; /bin/sh {file}' EXIT
 {fault}
 trap - EXIT
 """
-# crmadmin 2.1.5 waits without end for a node that is lost while it is asked.
+# Without a timeout, crmadmin 2.1.5 spins for ever if the node that it asks is lost.
 IDLE = """\
 idle() {
-    node=$(timeout 15 crmadmin --output-as=xml --dc_lookup |
+    node=$(timeout 15 crmadmin --output-as=xml --timeout=10s --dc_lookup |
         sed -n 's/.*node_name="\\([^"]*\\)".*/\\1/p')
     [ -n "$node" ] &&
-        timeout 15 crmadmin --output-as=xml --status="$node" | grep -q 'state="S_IDLE"'
+        timeout 15 crmadmin --output-as=xml --timeout=10s --status="$node" |
+        grep -q 'state="S_IDLE"'
 }
 """
 WHEN_IDLE = """\

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 
     from vmha.agents.protocol.deadline import Deadline
 
-ADMIN = ("crmadmin", "--output-as=xml")
+# Without a timeout, crmadmin 2.1.5 spins for ever if the node that it asks is lost.
+ADMIN = ("crmadmin", "--output-as=xml", "--timeout=10s")
 ADMIN_S = 15.0
 ANSWERS_S = 30.0
 REACTION_S = 1.0  # after which Pacemaker has seen a change
@@ -193,7 +194,6 @@ class Cluster:
         """Return whether there is a deciding node, and it idles (crmadmin(8))."""
         if self._is_saved:  # crmadmin would ask the running cluster
             return False
-        # crmadmin 2.1.5 waits without end for a node that is lost while it is asked.
         limit = deadline.part(ADMIN_S)
         try:
             found = _xml(self._run([*ADMIN, "--dc_lookup"], limit))
