@@ -59,7 +59,9 @@ def room(request, tmp_path_factory, pytestconfig):
     """
     progress = pytestconfig.stash[PROGRESS]
     debs = list(built_once(tmp_path_factory.getbasetemp()).values())
-    system = disk.cached(debs, progress, getattr(request.module, "USER_MODE", False))
+    is_user_mode = getattr(request.module, "USER_MODE", False)
+    suite = pytestconfig.getoption("--suite") if is_user_mode else disk.SUITE
+    system = disk.cached(debs, progress, is_user_mode, suite)
     opening = opened_bare if getattr(request.module, "BARE", False) else opened
     with progress.step("machines"), opening(system, progress) as empty:
         yield empty

@@ -74,7 +74,7 @@ echo PCSD_WORKER_COUNT=1 >>etc/default/pcsd
 # pcs cluster setup gives each request a minute, and has no option for more.
 cat >>usr/lib/python3/dist-packages/pcs/settings.py <<'END'
 default_request_timeout = 600
-systemctl_binary = "/usr/local/sbin/quick-systemctl"
+systemctl_binary = systemctl_exec = "/usr/local/sbin/quick-systemctl"
 END
 cat >usr/local/sbin/quick-systemctl <<'END'
 #!/bin/sh
