@@ -64,8 +64,8 @@ class Pause:
     def record(self, state: State, deadline: Deadline) -> None:
         """Log that a disk has paused the guest, or that it executes again.
 
-        GuestWatch may be absent. If it is not, its exact record must have the last
-        word, so this one is dated to the beginning of the operation.
+        GuestWatch may be absent. If it is not, a change that it logs meanwhile must
+        come after this record, which is dated to the beginning of the operation.
         """
         guest = resource_of(self._instance)
         at_s = round(time.time() - deadline.elapsed_s(), 6)

@@ -12,12 +12,14 @@ import math
 from collections.abc import Collection, Sequence
 
 from vmha.heartbeat.history.losses import ONE_CUT_S, Blackout, Loss
+from vmha.heartbeat.history.outages import RESUMES_S
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import BOOTED, FENCED, HALTED, JOINED, LOST, Event
 
 ERROR_S = 1.0
 AFTER_S = 0.001
 _OF_NODES = (LOST, JOINED, FENCED, BOOTED, kinds.ALIVE)
+_RUNS = (kinds.START, kinds.EXECUTES, kinds.MIGRATE_FROM, kinds.FOUND)
 _SIGNS = (
     *(*_OF_NODES, kinds.LINK_DOWN, kinds.LINK_UP, kinds.FENCING, kinds.QUORUM),
     *(kinds.START, kinds.STOP, kinds.MIGRATE_TO, kinds.MIGRATE_FROM, kinds.MONITOR),
@@ -47,8 +49,9 @@ def among(
             is_confirmed = any(map(math.isfinite, ended.values()))
         else:  # the only member
             is_confirmed = _restarts_guests(boot, events, guests)
-        if is_confirmed and _had_failed(boot, own, events):
-            loss = _loss(boot, {**ended, boot.node: boot.at_s}, found, own)
+        of_members = [e for e in own if e.node not in remote]
+        if is_confirmed and _had_failed(boot, of_members, events):
+            loss = _loss(boot, {**ended, boot.node: boot.at_s}, found, own, remote)
             parts = loss.blackout.parts if loss.blackout else ()
             found = [*(one for one in found if one not in parts), loss]
     return sorted(found, key=lambda one: one.began_s)
@@ -58,9 +61,19 @@ def _restarts_guests(
     boot: Event, events: Sequence[Event], guests: Collection[str]
 ) -> bool:
     """Return whether a node has lost its guests, not only its Corosync."""
-    later = (e for e in events if e.at_s > boot.at_s and e.node == boot.node)
-    first = next((e.kind for e in later if e.subject in guests), "")
-    return first in (kinds.START, kinds.EXECUTES)
+    runs = [e for e in events if e.subject in guests and e.kind in _RUNS]
+    later = [e for e in runs if e.at_s > boot.at_s]
+    if first := next((e for e in later if e.node == boot.node), None):
+        return first.kind in (kinds.START, kinds.EXECUTES)
+    # Pacemaker may start all of them on remote hosts.
+    places = {e.subject: e.node for e in runs if e.at_s <= boot.at_s}
+    places.update({e.subject: e.node for e in later if e.kind == kinds.FOUND})
+    return any(
+        e.kind == kinds.START
+        and e.at_s < boot.at_s + RESUMES_S
+        and places.get(e.subject, boot.node) == boot.node
+        for e in later
+    )
 
 
 def _is_sign(event: Event) -> bool:
@@ -107,9 +120,12 @@ def _loss(
     returns: dict[str, float],
     losses: Sequence[Loss],
     signs: Sequence[Event],
+    remote: Collection[str],
 ) -> Loss:
     """Return the blackout; a node that was fenced before it has its own failover."""
-    dark_s = max(e.at_s for e in signs if e.at_s < boot.at_s) + AFTER_S
+    last_s = {e.node: e.at_s + AFTER_S for e in signs if e.at_s < boot.at_s}
+    dark_s = max(at_s for node, at_s in last_s.items() if node not in remote)
+    outlived = {node: at_s for node, at_s in last_s.items() if at_s > dark_s}
     parts = tuple(
         one
         for one in losses
@@ -119,6 +135,6 @@ def _loss(
     )
     starts = (e for e in signs if e.kind == kinds.START and e.at_s > boot.at_s)
     resumed_s = next((e.at_s for e in starts), math.inf)
-    whole = Blackout(dark_s, boot.at_s, resumed_s, returns, parts)
+    whole = Blackout(dark_s, boot.at_s, resumed_s, returns, parts, outlived)
     began_s = min([dark_s, *(one.began_s for one in parts)])
     return Loss("", began_s, ERROR_S, has_booted=True, blackout=whole)

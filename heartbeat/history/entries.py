@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.history.incident import DRILL, FAILOVER, Incident, Outage
+from vmha.heartbeat.history.incident import DRILL, FAILOVER, GUEST, Incident, Outage
 from vmha.heartbeat.history.probes import Gap, Probes
 from vmha.heartbeat.history.proofs import proven
 from vmha.heartbeat.history.spans import Span, joined
@@ -227,6 +227,9 @@ def is_same(one: Incident, other: Incident) -> bool:
         return False
     if abs(one.at_s - other.at_s) > SAME_S:
         return False
+    both_stand = bool(one.sentence and other.sentence)
+    if one.kind == GUEST and both_stand and bool(one.outages) != bool(other.outages):
+        return False  # a remark on a start, and an outage beside it
     pairs = [(a, b) for a in one.outages for b in other.outages if a.guest == b.guest]
     return not pairs or any(overlap(a, b) for a, b in pairs)
 
@@ -267,16 +270,20 @@ def news(
     was going on and is not found any more was a mistake: it is taken back.
     """
     new = []
+    if is_complete:  # first, or it would also take back a new one of the same seconds
+        new += map(taken_back, unconfirmed(known, found))
     for one in found:
         before = next((other for other in known if is_same(other, one)), None)
         if before is None or (
             not is_repeated(before, one) and (is_complete or not before.is_over)
         ):
             new.append(one)
-    if is_complete:
-        for one in unconfirmed(known, found):
-            new.append(one._replace(is_over=True, outages=(), sentence=""))
     return new
+
+
+def taken_back(incident: Incident) -> Incident:
+    """Return the report that deletes an incident."""
+    return incident._replace(is_over=True, outages=(), sentence="")
 
 
 def unconfirmed(known: Sequence[Incident], found: Sequence[Incident]) -> list[Incident]:

@@ -39,7 +39,8 @@ class Blackout(NamedTuple):
     """No node ran from ``dark_s`` until ``booted_s``; ``parts`` are the nodes' losses.
 
     ``resumed_s`` is when Pacemaker started the first resource again. ``returns`` says
-    when each node had started, or was proven off.
+    when each node had started, or was proven off. ``outlived`` has the last sign of
+    each remote host that was lost later than the members.
     """
 
     dark_s: float
@@ -47,6 +48,7 @@ class Blackout(NamedTuple):
     resumed_s: float
     returns: Mapping[str, float]
     parts: tuple[Loss, ...]
+    outlived: Mapping[str, float]
 
 
 class Loss(NamedTuple):
@@ -99,6 +101,11 @@ class Loss(NamedTuple):
         """When its guests were down at the latest."""
         return self.blackout.dark_s if self.blackout else self.began_s
 
+    def struck_on(self, node: str) -> float:
+        """Return ``struck_s`` for the guests of one node."""
+        outlived = self.blackout.outlived if self.blackout else {}
+        return outlived.get(node, self.struck_s)
+
     @property
     def released_s(self) -> float:
         """Since when Pacemaker could start its guests elsewhere."""
@@ -137,10 +144,15 @@ class Loss(NamedTuple):
 def find(events: Sequence[Event]) -> list[Loss]:
     """Return the losses in the order in which they began."""
     seen = [e for e in events if e.kind in (LOST, JOINED, FENCING, FENCED)]
+    probes = [e for e in events if e.kind == FOUND]
     done: list[Loss] = []
     open_: dict[str, Loss] = {}
     mistaken: set[tuple[str, str]] = set()  # a node that is cut off, and whom it blames
-    for event in seen:
+    for event in sorted([*seen, *probes], key=lambda one: one.at_s):
+        if event.kind == FOUND:
+            if event.node in open_:
+                open_[event.node] = _probed(open_[event.node], event)
+            continue
         node = event.subject
         known = open_.get(node)
         if event.kind == LOST and _is_outvoted(event, seen):
@@ -164,6 +176,14 @@ def find(events: Sequence[Event]) -> list[Loss]:
     return sorted(
         (_complete(one, events) for one in found), key=lambda one: one.began_s
     )
+
+
+def _probed(loss: Loss, probe: Event) -> Loss:
+    """A node that has lost only Pacemaker never leaves Corosync, and never joins it."""
+    has_left = bool(loss.seers or loss.off)
+    if has_left or loss.back_s is not None:
+        return loss
+    return loss._replace(back_s=probe.at_s)
 
 
 def _goes_on(loss: Loss, event: Event, events: Sequence[Event]) -> bool:

@@ -79,6 +79,8 @@ class Life:
         self._command: Event | None = None  # vmha is about to stop it
         self._unmoved: Event | None = None  # a failed migration: Pacemaker stops it
         self._silence: Event | None = None  # vmha restarts it for its service
+        self._blind_stop: Event | None = None  # nothing shows that it ran until then
+        self._is_booting = False  # only then does its agent's answer end an outage
         self.downs: list[Down] = []
         self.starts: list[Event] = []  # without an outage before
         self.moves: list[Move] = []
@@ -133,12 +135,21 @@ class Life:
             return
         self._left, self._command, self._unmoved = ("", 0.0), None, None
         self._silence = None
+        self._is_booting = True
         self._lose_before(event)
-        if self._is_down:
+        if not self._is_down:
+            if self._node != event.node:
+                self.starts.append(event)
+        elif not self._has_paused_during(event):
             self._up(event)
-        elif self._node != event.node:
-            self.starts.append(event)
         self._node = event.node
+
+    def _has_paused_during(self, start: Event) -> bool:
+        """A start succeeds at the first sight of a guest that executes."""
+        why = self.downs[-1].why
+        if why is None or (why.kind, why.node) != (kinds.PAUSED, start.node):
+            return False
+        return why.at_s > start.began_s
 
     def _fail_to_start(self, event: Event) -> None:
         """All failed starts belong to one outage, which nobody has planned."""
@@ -170,10 +181,26 @@ class Life:
 
     def _lose_before(self, start: Event) -> None:
         """Add the outage that only the start on another node shows."""
+        self._forget_blind_stop(start)
         loss = self._lost_before(start)
         if loss is not None:
             self._end_unseen(loss)
             self._lose(loss)
+
+    def _forget_blind_stop(self, start: Event) -> None:
+        """After a blackout, Pacemaker first stops a guest whose probe has failed."""
+        stop = self._blind_stop
+        self._blind_stop = None
+        if stop is None or not self._is_down or self.downs[-1].why != stop:
+            return
+        if any(
+            loss.blackout
+            and loss.concerns(stop.node)
+            and loss.blackout.booted_s < stop.at_s
+            and start.at_s < loss.blackout.resumed_s + RESUMES_S
+            for loss in self._losses
+        ):
+            self.downs.pop()
 
     def _lost_before(self, start: Event) -> Loss | None:
         """Return the loss after which a guest starts that was not seen to end."""
@@ -230,6 +257,9 @@ class Life:
             return  # the usual clean-up after a migration
         if not event.is_ok or (self._node and self._node != event.node):
             return
+        self._is_booting = True
+        if not (self._node or self.downs):
+            self._blind_stop = event
         if self._is_down:
             down = self.downs[-1]
             if down.why is not None and down.why.kind == kinds.ENDED:
@@ -272,6 +302,7 @@ class Life:
         self._unmoved = None if event.is_ok else event
         if event.is_ok:
             self._left = event.node, event.at_s
+            self._is_booting = False
             self._node = ""  # only the target has its arrival on record
         elif not self._is_down:
             self._node = event.node
@@ -313,6 +344,7 @@ class Life:
         if event.result == kinds.WITH_ITS_NODE:
             lost = [one for one in self._losses if one.explains(event)]
             if lost and self._is_up_on(event.node):
+                self._node = event.node
                 self._lose(lost[-1])
         elif event.result != "migrated" and self._is_up_on(event.node):
             cause, failure = causes.ENDS.get(event.result, UNKNOWN), self._suspicion
@@ -326,10 +358,14 @@ class Life:
     def _pause(self, event: Event) -> None:
         if self._is_up_on(event.node):
             self._down(event, causes.PAUSES.get(event.result, UNKNOWN))
+            self._node = event.node
 
     def _answer(self, event: Event) -> None:
         if self._is_down:
             self._up(event)
+        elif not self._is_booting:
+            return
+        self._is_booting = False
         down = self.downs[-1] if self.downs else None
         if down is None or down.outage.answered or down.to != event.node:
             return
@@ -355,10 +391,11 @@ class Life:
     def _lose(self, loss: Loss) -> None:
         parts = loss.blackout.parts if loss.blackout else ()
         seen = [one.began_s for one in parts if one.node == self._node]
-        began_s = min([loss.struck_s, *seen])
+        began_s = min([loss.struck_on(self._node), *seen])
         outage = Outage(self._guest, began_s, None, HOST, error_s=loss.error_s)
         self.downs.append(Down(outage, loss.node, loss=loss))
         self._node, self._suspicion = "", None
+        self._is_booting = True
 
     def _down(self, why: Event, cause: str, first: Event | None = None) -> None:
         began = first or why
@@ -367,6 +404,8 @@ class Life:
         outage = Outage(self._guest, began_s, None, cause, error_s=began.error_s)
         self.downs.append(Down(outage, began.node, why=why))
         self._suspicion = None
+        if why.kind != kinds.PAUSED or why.result in (kinds.PANICKED, kinds.HUNG):
+            self._is_booting = True
 
     def _up(self, event: Event) -> None:
         down = self.downs[-1]
@@ -392,7 +431,7 @@ def follow(
     life = Life(guest, losses, orders)
     waiting = [loss for loss in losses if loss.ends_guests]
     for event in events:
-        while waiting and waiting[0].struck_s <= event.at_s:
+        while waiting and waiting[0].struck_on(event.node) <= event.at_s:
             life.lose(waiting.pop(0))
         life.take(event)
     for loss in waiting:

@@ -184,7 +184,8 @@ def _write_down(
         wider = ask(max(0.0, since_s - reach_s), seen.guests, environ, deadline, now_s)
         after += _moved(missed, wider.incidents, since_s)
         is_complete = not wider.unasked
-    new = entries.news(before, after, is_complete)
+    new = [entries.taken_back(one) for one in _postdated(before, after, now_s)]
+    new += entries.news(before, after, is_complete)
     # The last line counts, also against one from a clock that was ahead.
     written_s = max(now_s, known.reported_s + LATER_S)
     lines = [Line(written_s, seen.own, incident=one) for one in new]
@@ -194,6 +195,23 @@ def _write_down(
     if seen.served != _listed(known.served):
         lines.append(Line(now_s, seen.own, served=seen.served))
     ledger.write(lines)
+
+
+def _postdated(
+    known: Sequence[Incident], found: Sequence[Incident], now_s: float
+) -> list[Incident]:
+    """Return what was written while the clock was ahead, and is found at its time."""
+    future = [one for one in known if one.at_s > now_s + entries.SAME_S]
+    sizes_s = clock_steps.read().sizes_s
+    postdated = []
+    for incident in future:
+        twins = [
+            entries.taken_back(incident)._replace(at_s=incident.at_s - size_s)
+            for size_s in sizes_s
+        ]
+        if any(entries.is_same(twin, other) for twin in twins for other in found):
+            postdated.append(incident)
+    return postdated
 
 
 def _moved(

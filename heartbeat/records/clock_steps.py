@@ -86,12 +86,13 @@ class Steps:
     def __init__(self, periods: Sequence[Period] = ()) -> None:
         self._ranges: list[Range] = []
         boots = [list(own) for _, own in groupby(periods, key=lambda one: one.boot)]
-        after_s = -math.inf
-        for boot, following in zip(boots, [*boots[1:], []]):
-            begins_s = [one.base_s + following[0].first_s for one in following]
-            base_s = _right_base_s(boot, after_s, max(begins_s, default=math.inf))
-            self._ranges += _ranges(boot, base_s)
-            after_s = base_s + boot[-1].last_s
+        before_s = math.inf
+        next_ahead_s = 0.0
+        for boot, after_s in reversed(list(zip(boots, _earliest_starts_s(boots)))):
+            base_s = _right_base_s(boot, (after_s, before_s), next_ahead_s)
+            self._ranges = _ranges(boot, base_s) + self._ranges
+            before_s = base_s + boot[0].first_s
+            next_ahead_s = boot[0].base_s - base_s
 
     @property
     def ahead_s(self) -> float:
@@ -142,9 +143,6 @@ class Steps:
         return [number for number, one in numbered if one.from_s <= at_s <= one.to_s]
 
 
-NO_STEPS = Steps()
-
-
 def _keep_order(choices: list[list[int]]) -> None:
     """Strike out the periods that would put a line before an earlier one.
 
@@ -160,18 +158,37 @@ def _keep_order(choices: list[list[int]]) -> None:
         most = numbers[-1]
 
 
-def _right_base_s(periods: Sequence[Period], after_s: float, before_s: float) -> float:
-    """Return the base of the period of one boot in which the clock was right.
+def _earliest_starts_s(boots: Sequence[Sequence[Period]]) -> list[float]:
+    """Return when each boot can have begun. Of a short one only the length is sure."""
+    starts_s: list[float] = []
+    ended_s = -math.inf
+    for boot in boots:
+        starts_s.append(ended_s)
+        if boot is boots[0] or any(period.length_s >= SETTLED_S for period in boot):
+            ended_s = _right_base_s(boot, (-math.inf, math.inf), 0.0) + boot[-1].last_s
+        else:
+            ended_s += boot[-1].last_s - boot[0].first_s
+    return starts_s
 
-    If none has settled, it must put the boot between the one before and the next.
+
+def _right_base_s(
+    periods: Sequence[Period], limits: Span, next_ahead_s: float
+) -> float:
+    """Return the base that a right clock would have had in one boot.
+
+    If no period has settled, it must put the boot within the ``limits``. A clock that
+    was never right has passed its error on to the next boot: that is ``next_ahead_s``.
     """
     settled = [period for period in periods if period.length_s >= SETTLED_S]
     if settled:
         return settled[-1].base_s
+    after_s, before_s = limits
     least_s = after_s - periods[0].first_s - STEP_S
     most_s = before_s - periods[-1].last_s + STEP_S
-    fitting = [period for period in periods if least_s <= period.base_s <= most_s]
-    return max(fitting or periods, key=lambda period: period.length_s).base_s
+    longest_first = sorted(periods, key=lambda period: -period.length_s)
+    bases_s = [period.base_s for period in longest_first]
+    bases_s.append(periods[-1].base_s - next_ahead_s)
+    return next((one for one in bases_s if least_s <= one <= most_s), bases_s[0])
 
 
 def _ranges(periods: Sequence[Period], right_base_s: float) -> list[Range]:
@@ -190,6 +207,9 @@ def _ranges(periods: Sequence[Period], right_base_s: float) -> list[Range]:
             )
         )
     return ranges
+
+
+NO_STEPS = Steps()
 
 
 def extended(periods: Sequence[Period], reading: Period) -> list[Period]:

@@ -170,6 +170,11 @@ def merged(events: Iterable[Event]) -> list[Event]:
     last: dict[tuple[str, str, str, bool], int] = {}
     for event in sorted(events):
         key = (event.kind, event.subject, event.node, event.is_ok)
+        # On full storage a guest pauses again within milliseconds.
+        if event.kind in (START, MIGRATE_FROM, EXECUTES):
+            last.pop((PAUSED, event.subject, event.node, False), None)
+        elif event.kind == PAUSED:
+            last.pop((EXECUTES, event.subject, event.node, True), None)
         place = last.get(key)
         if place is not None and _is_same(found[place], event):
             found[place] = _both(found[place], event)

@@ -35,7 +35,7 @@ def fenced(node, at_s, **more):
 
 
 def test_a_fencing_after_a_blackout_does_not_shorten_it():
-    whole = Blackout(100.0, 900.0, 912.0, {"node1": 900.0, "node2": 900.0}, ())
+    whole = Blackout(100.0, 900.0, 912.0, {"node1": 900.0, "node2": 900.0}, (), {})
     losses = [Loss("", 100.0, blackout=whole), fenced("node2", 910.0)]
     events = [started(1.0, "node1"), started(915.0, "node1")]
     assert spans(events, losses) == [(100.0, 915.0)]

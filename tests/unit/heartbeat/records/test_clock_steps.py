@@ -73,6 +73,15 @@ def test_a_short_boot_was_right_by_the_clock_that_fits_between_its_neighbours(wr
     assert corrected(periods, 10020 + wrong_s, 10070, 10130) == [10020, 10070, 10130]
 
 
+@pytest.mark.parametrize("wrong_s", [HOUR_S, -HOUR_S])
+def test_a_wrong_clock_that_outlasts_a_whole_boot_is_corrected_there_too(wrong_s):
+    first = [(200, 9800), (203, 9800 + wrong_s)]
+    third = [(15, 10035 + wrong_s, "third"), (16, 10035, "third"), (90, 10035, "third")]
+    periods = read_at(*first, (12, 10013 + wrong_s, "second"), *third)
+    shown = [9900, 10020 + wrong_s, 10040 + wrong_s, 10100]
+    assert corrected(periods, *shown) == [9900, 10020, 10040, 10100]
+
+
 def test_a_step_that_stays_moves_the_past_and_settles():
     fresh = read_at((9990, 0), (10000, HOUR_S), (10060, HOUR_S))
     settled = read_at((9990, 0), (10000, HOUR_S), (10300, HOUR_S))
