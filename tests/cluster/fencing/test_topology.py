@@ -51,7 +51,7 @@ def hang_with_a_deaf_bmc(node: Node) -> None:
 
 
 def answer_the_login_only(node: Node) -> None:
-    """The BMC lets its caller in and then says nothing more."""
+    """The BMC lets its caller in, and then does not even answer a second login."""
     node.bmc.set_fault("latency", "12")
     node.cut()
 
@@ -183,7 +183,7 @@ def last_of_history(
         ),
         pytest.param(
             answer_the_login_only,
-            "stopped answering",
+            "does not answer",
             SHARE * FENCING_S,
             marks=pytest.mark.long,
         ),
