@@ -93,8 +93,8 @@ def validate(operation: Operation, cluster: Cluster) -> Outcome:
 
         names = operation.values.text("can_host")
         configuration = cluster.read(operation.deadline)
-        for stranger in watch.unknown(configuration, names):
-            accepted = f"{stranger} is not an ocf:vmha:VirtualMachine resource"
+        if unknown := watch.unknown(configuration, names):
+            accepted = f"{unknown[0]} is not an ocf:vmha:VirtualMachine resource"
             raise BadParameter("can_host", names, accepted)
     return Outcome(exitcodes.OK, "the parameters are valid")
 

@@ -61,8 +61,9 @@ class Configuration:
         """
         found: dict[str, str] = {}
         for one in self.sets(owners, tag):
-            for name, value in self.nvpairs(one) if one.find("rule") is None else ():
-                found.setdefault(name, value)
+            if one.find("rule") is None:
+                for name, value in self.nvpairs(one):
+                    found.setdefault(name, value)
         return found
 
     def has_rule(self, owners: Owners, tag: str) -> bool:

@@ -102,14 +102,25 @@ def locations(
                 if is_exclusive and (places or _matches_none(one, nodes)):
                     opened.setdefault(resource, set()).update(p[0] for p in places)
     is_closed = is_opt_in(cib) and not ignores_opt_in
-    for resource in cib.primitives if is_closed or opened else ():
-        if is_closed:
+    if is_closed:
+        for resource in cib.primitives:
             opened[resource] = {one.node for one in found.get(resource, ())}
-        for node in nodes if resource in opened else ():
-            if node not in opened[resource]:
-                closed = Location("", resource, node, -INFINITY)
-                found.setdefault(resource, []).append(closed)
+    if opened:
+        for ban in _implied_bans(cib, opened):
+            found.setdefault(ban.resource, []).append(ban)
     return found
+
+
+def _implied_bans(
+    cib: Configuration, opened: dict[str, set[str]]
+) -> Iterator[Location]:
+    """Ban each resource in ``opened`` from the nodes that are not open to it."""
+    for resource in cib.primitives:
+        if resource not in opened:
+            continue
+        for node in cib.hosts:
+            if node not in opened[resource]:
+                yield Location("", resource, node, -INFINITY)
 
 
 def guestless(cib: Configuration) -> set[str]:

@@ -73,10 +73,12 @@ def _add_monitor(root: etree._Element, path: str) -> None:
     """
     devices = _child(root, "devices")
     if devices.find("serial") is None:  # else the debug port would become the console
-        for console in devices.findall("console")[:1]:
-            if _child(console, "target").get("type", "serial") == "serial":
+        console = devices.find("console")
+        if console is not None:
+            target = _child(console, "target")
+            if target.get("type", "serial") == "serial":
                 console.tag = "serial"
-                console.remove(_child(console, "target"))
+                console.remove(target)
     port = etree.SubElement(devices, "serial", type="unix")
     etree.SubElement(port, "source", mode="bind", path=path)
     etree.SubElement(port, "target", type="isa-debug")

@@ -222,7 +222,7 @@ def agent_reply(output: str) -> Any:
 def console(uri: str, uuid: str, takes_over: bool) -> str:
     """Return the script that connects its terminal to a guest's first console."""
     # The LXC driver accepts no flags, and lets sessions share a console.
-    flags = ["--force"] * (takes_over and not uri.startswith("lxc"))
+    flags = ["--force"] if takes_over and not uri.startswith("lxc") else []
     return f"exec {_line(uri, 'console', uuid, *flags)}"
 
 

@@ -51,9 +51,10 @@ def start(instance: Instance) -> Outcome:
 
 
 def _record(instance: Instance) -> None:
-    operation, node = instance.operation, instance.node
-    for problem in operation.values.problems():  # 6 would stop the primary too
-        raise BadOnThisNode(str(problem))
+    operation = instance.operation
+    node = instance.node
+    if problems := operation.values.problems():  # 6 would stop the primary too
+        raise BadOnThisNode(str(problems[0]))
     host.allowed_definition(operation)
     cib = instance.cluster.read(instance.share(0.25))
     host.require_clone(cib, instance.name, node)

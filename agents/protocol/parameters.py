@@ -151,8 +151,8 @@ class Values:
 
     def require_good(self) -> None:
         """Raise the first of the problems, if there is any."""
-        for problem in self.problems():
-            raise problem
+        if problems := self.problems():
+            raise problems[0]
 
 
 def read(

@@ -31,11 +31,11 @@ def take(operation: Operation) -> None:
 def require_own(operation: Operation, devices: Iterable[str]) -> None:
     """Raise Refused for a device that may be another guest's by now."""
     mirror = _mirror(operation)
-    for device in mirror.foreign(devices):
+    if foreign := mirror.foreign(devices):
         own = ", ".join(volume.device for volume in mirror.volumes)
         raise Refused(
-            f"{device} is not of the mirror {mirror.name}, which has {own}: correct "
-            "the guest's definition"
+            f"{foreign[0]} is not of the mirror {mirror.name}, which has {own}: "
+            "correct the guest's definition"
         )
 
 

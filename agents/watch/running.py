@@ -59,7 +59,9 @@ class Running:
         new = {
             uuid: name for uuid, name in running.items() if not self._keep(uuid, name)
         }
-        for emulator in (self._table.emulators() or ()) if new else ():
+        if not new:
+            return
+        for emulator in self._table.emulators() or ():
             if emulator.uuid in new:
                 self._add(emulator.uuid, new[emulator.uuid], emulator.pid)
 

@@ -59,13 +59,13 @@ def hosts_of(values: Values) -> Mapping[str, str]:
 
 def check(values: Values) -> None:
     """Raise BadParameter for combinations that the declarations cannot exclude."""
-    several = hosts_of(values)
-    if not several:
+    if hosts_of(values):
+        for other in ("ip", "fallback_ip"):
+            if values.text(other):
+                accepted = "leave it out: the addresses are in hosts"
+                raise BadParameter(other, values.text(other), accepted)
+    else:
         address(values)
-    for other in ("ip", "fallback_ip") if several else ():
-        if values.text(other):
-            accepted = "leave it out: the addresses are in hosts"
-            raise BadParameter(other, values.text(other), accepted)
     if values.flag("port_as_ip") and values.text("fallback_ip"):
         accepted = (
             "with port_as_ip every node has its own BMC: use hosts, or one device"

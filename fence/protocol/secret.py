@@ -76,9 +76,13 @@ def check_script(script: str) -> None:
 
 def wants_shell(script: str) -> bool:
     """Return whether a shell would do more with these words than split them."""
-    quote, escaped, begins = "", False, True
+    quote = ""
+    escaped = False
+    begins = True
     for letter in script:
-        acted_on = OF_A_SHELL_QUOTED if quote else OF_A_SHELL + "~" * begins
+        acted_on = OF_A_SHELL_QUOTED if quote else OF_A_SHELL
+        if begins and not quote:
+            acted_on += "~"
         if escaped:
             escaped = False
         elif letter == "\\" and quote != "'":

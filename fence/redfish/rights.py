@@ -43,7 +43,9 @@ def _account(client: Client, deadline: Deadline) -> dict[str, Any]:
     service = _shown(client, path_of(client.root, "AccountService"), deadline)
     accounts = _shown(client, path_of(service, "Accounts"), deadline)
     members = accounts.get("Members")
-    for entry in (members if isinstance(members, list) else [])[:MOST_ACCOUNTS]:
+    if not isinstance(members, list):
+        return {}
+    for entry in members[:MOST_ACCOUNTS]:
         account = _shown(client, path_of({"it": entry}, "it"), deadline)
         if account.get("UserName") == client.access.username:
             return account

@@ -170,7 +170,9 @@ def _from_action_info(
     except diagnoses.Missing:
         return None
     parameters = info.get("Parameters")
-    for parameter in parameters if isinstance(parameters, list) else []:
+    if not isinstance(parameters, list):
+        return None
+    for parameter in parameters:
         if isinstance(parameter, dict) and parameter.get("Name") == "ResetType":
             return parameter.get("AllowableValues")
     return None

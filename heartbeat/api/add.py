@@ -97,10 +97,11 @@ def ask_nodes(
     problems, ties = obstacles(context.nodes, names, str(guest.config), deadline)
     if guest.mirror:  # its devices exist once the cluster has brought it up
         problems = [problem for problem in problems if "/dev/drbd" not in problem]
-    for tie in ties if guest.hypervisor != CONTAINERS else ():
-        context.notice(
-            f"warning: {guest.name} cannot move live, a move restarts it: {tie}"
-        )
+    if guest.hypervisor != CONTAINERS:
+        for tie in ties:
+            context.notice(
+                f"warning: {guest.name} cannot move live, a move restarts it: {tie}"
+            )
     return problems
 
 

@@ -169,11 +169,12 @@ class Apply(ConfigurationChange):
             raise Moved(self.against, version(live))
         proposal = compared(context, live, self.draft, self.scope, deadline)
         _, masked = comments.without_secrets(self.draft.text)
-        for line in masked if context.revisions else ():
-            context.notice(
-                f"warning: line {line} seems to hold a secret, which "
-                f"is left out of {NAME}"
-            )
+        if context.revisions:
+            for line in masked:
+                context.notice(
+                    f"warning: line {line} seems to hold a secret, which "
+                    f"is left out of {NAME}"
+                )
         plan = planned(proposal)
         is_edit = proposal.file_changes and not self.draft.path
         return replace(plan, is_empty=False) if is_edit else plan

@@ -18,16 +18,21 @@ def locate(context: Context, name: str, is_screen: bool) -> tuple[str, GuestDeta
     if not context.is_root:
         raise Refused("vmha console needs root: it gives full control of a guest")
     view = context.view()
-    node, query = view.node_of(name), inventory.query(view.cib, name, True)
+    node = view.node_of(name)
+    query = inventory.query(view.cib, name, True)
     guest = inventory.ask(context, {node: {name: query}})[name]
     if guest.problem:
         raise Refused(f"the console of {name} cannot be opened: {guest.problem}")
     if is_screen and guest.screen is None:
-        other = ": leave out --vnc for its serial console" * guest.has_serial
-        raise Refused(f"{name} has no screen (<graphics type='vnc'>){other}")
+        text = f"{name} has no screen (<graphics type='vnc'>)"
+        if guest.has_serial:
+            text += ": leave out --vnc for its serial console"
+        raise Refused(text)
     if not is_screen and not guest.has_serial:
-        other = ": add --vnc for its screen" * (guest.screen is not None)
-        raise Refused(f"{name} has no serial console (<console type='pty'>){other}")
+        text = f"{name} has no serial console (<console type='pty'>)"
+        if guest.screen is not None:
+            text += ": add --vnc for its screen"
+        raise Refused(text)
     return node, guest
 
 

@@ -274,7 +274,8 @@ class Create(Operation[CreatePlan, Created]):
         self, context: Context, design: Design, agreed: Proposal | None
     ) -> None:
         """Plan the change again; it must touch nothing that the plan did not show."""
-        limits, name = self.limits._replace(wait_s=None), design.machine.name
+        limits = self.limits._replace(wait_s=None)
+        name = design.machine.name
         shown = {change.subject for change in agreed.changes} if agreed else set()
         for _ in range(TRIES):
             # A change aborts Pacemaker's transition, which may be a migration.
@@ -286,9 +287,12 @@ class Create(Operation[CreatePlan, Created]):
             )
             plan = change.plan(context)
             self._stop_for(context, plan.refusals)
-            for part in plan.details.changes if plan.details else ():
-                if part.subject not in shown:
-                    raise Refused(f"{part.subject} has changed meanwhile: try again")
+            if plan.details:
+                for part in plan.details.changes:
+                    if part.subject not in shown:
+                        raise Refused(
+                            f"{part.subject} has changed meanwhile: try again"
+                        )
             change.look_again(context, plan)
             self.may_be_registered = True
             with suppress(Moved, cluster_file.Overtaken):
@@ -297,7 +301,8 @@ class Create(Operation[CreatePlan, Created]):
         raise Refused("the cluster changes all the time: try again later")
 
     def _stop_for(self, context: Context, refusals: Sequence[Refusal]) -> None:
-        for refusal in runner.standing(context, refusals, self.consent):
+        if standing := runner.standing(context, refusals, self.consent):
+            refusal = standing[0]
             way = f"; {refusal.override} accepts that" if refusal.override else ""
             raise Refused(f"{self.options.name} was not made: {refusal.text}{way}")
 
@@ -335,8 +340,11 @@ def described(design: Design) -> dict[str, object]:
 
 
 def _require_free_name(view: ClusterView, name: str) -> None:
-    too_long = f"at most {LONGEST_NAME} characters" * (len(name) > LONGEST_NAME)
-    if accepted := too_long or refused_guest_name(name):
+    if len(name) > LONGEST_NAME:
+        accepted = f"at most {LONGEST_NAME} characters"
+    else:
+        accepted = refused_guest_name(name)
+    if accepted:
         raise CannotDo(f"{name!r} is not accepted: give {accepted}", "NAME")
     ids = (element.get("id") for element in view.document.iterfind("configuration//*"))
     if name in view.cib.hosts or name in ids:

@@ -85,7 +85,9 @@ def _amend(context: Context, known: str, guest: str, edit: Edit) -> None:
     """Change the entry of ``guest``, if the cluster's file has the guest ``known``."""
     if (store := context.revisions) is None:
         return
-    deadline, outcome = context.deadline(AMENDS_S), ""
+    deadline = context.deadline(AMENDS_S)
+    adopt = " --adopt" if guest != known else ""
+    outcome = ""
 
     def amended(live: etree._Element) -> etree._Element:
         nonlocal outcome
@@ -103,7 +105,7 @@ def _amend(context: Context, known: str, guest: str, edit: Edit) -> None:
             return live
         outcome = f"{guest} is updated in {NAME}."
         if after is None:
-            after, adopt = live, " --adopt" * (guest != known)
+            after = live
             outcome += f" The cluster differs from it: see vmha diff{adopt}"
         revision = succession.amended(revision, text, amendment)
         checksum = cluster_file.spread(context, revision, live)
@@ -113,7 +115,7 @@ def _amend(context: Context, known: str, guest: str, edit: Edit) -> None:
     try:
         context.cluster.amend(amended, deadline)
     except (AgentError, CannotDo, BadClusterFile, editing.Unfit) as error:
-        way = "vmha edit" + " --adopt" * (guest != known)
+        way = f"vmha edit{adopt}"
         outcome = f"warning: {guest} is not updated in {NAME} ({error}): run {way}"
     if outcome:
         context.notice(outcome)

@@ -103,8 +103,10 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
 
     def terms(self, plan: GuestPlan) -> Terms | None:
         """Return the claim, whose guard removes the constraint of a restart."""
-        ending = arming.removal_when_idle(marks.RESTART + self.guest, plan.limit_s)
-        return Terms(3 * plan.limit_s, ending=ending * (plan.action == RESTART))
+        ending = ""
+        if plan.action == RESTART:
+            ending = arming.removal_when_idle(marks.RESTART + self.guest, plan.limit_s)
+        return Terms(3 * plan.limit_s, ending=ending)
 
     def plan(self, context: Context) -> Plan[GuestPlan]:
         """Ask for consent only if the guest goes down, or others are disturbed."""
@@ -124,8 +126,9 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
             "target": plan.target,
             "others": [other._asdict() for other in plan.others],
         }
-        question = f"{self.name.capitalize()} {self.guest}?" * asks
-        terms, refusals = self.terms(plan), plan.refusals
+        question = f"{self.name.capitalize()} {self.guest}?" if asks else ""
+        terms = self.terms(plan)
+        refusals = plan.refusals
         return Plan(plan, question, terms, refusals, facts, is_empty=not plan.action)
 
     def look_again(self, context: Context, plan: Plan[GuestPlan]) -> Sequence[Refusal]:

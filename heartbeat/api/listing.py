@@ -55,14 +55,17 @@ class ListedGuest(NamedTuple):
 def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
     """Return these guests, or all; raises AgentError if the cluster does not answer."""
     view = context.view(READ_S)
-    for name in sorted({*names} - {*view.guests}):
-        raise unknown("guest", name, view.guests)
+    if missing := set(names) - set(view.guests):
+        raise unknown("guest", min(missing), view.guests)
     every = overview.of(Cib(view.document), view.state, None, {}).guests
     rows = sorted(row for row in every if not names or row.name in names)
     by_node: dict[str, dict[str, GuestQuery]] = {}
-    for row in () if context.is_saved else rows:
-        query = inventory.query(view.cib, row.name, bool(row.node), with_addresses=True)
-        by_node.setdefault(row.node or context.nodes.own, {})[row.name] = query
+    if not context.is_saved:
+        for row in rows:
+            query = inventory.query(
+                view.cib, row.name, bool(row.node), with_addresses=True
+            )
+            by_node.setdefault(row.node or context.nodes.own, {})[row.name] = query
     answers = inventory.ask(context, by_node) if by_node else {}
     notes = {} if context.is_saved else protection.read()
     backups = {backup.guest: backup for backup in protection.of(view.cib, notes)}
@@ -73,7 +76,8 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
     for row in rows:
         own = answers.get(row.name, GuestDetails("no node is asked about a saved CIB"))
         cpu, memory_mib = size(view.cib, row.name)
-        last_node, backup = view.state.where(row.name), backups.get(row.name)
+        last_node = view.state.where(row.name)
+        backup = backups.get(row.name)
         listed.append(
             ListedGuest(
                 name=row.name,

@@ -73,20 +73,24 @@ class ClusterShutdown(Operation[Schedule, None]):
 
     def plan(self, context: Context) -> Plan[Schedule]:
         """Find the order, and ask the forecast whether all guests would stop."""
-        schedule, claim, refusals = Schedule(), None, []
+        schedule = Schedule()
+        claim = None
+        refusals = []
         try:
             view = context.view(READ_S)
         except ShutDown as down:
             if not (self.powers_off and down.shutdown.phase == record.DOWN):
                 raise
             hosts.name_own(context, down.cib)
-            nodes, present = set(down.shutdown.nodes), hosts.members(context)
+            nodes = set(down.shutdown.nodes)
+            present = hosts.members(context)
         else:
             if self.powers_off:
                 context.require_member("shutdown --power-off", view.cib)
             homes = guests.running(view.cib, view.state)
             schedule = Schedule(order.steps(order.ranks(view.cib, homes), homes), homes)
-            claim, refusals = Terms(self.limit_s), list(self._refusals(view))
+            claim = Terms(self.limit_s)
+            refusals = list(self._refusals(view))
             for mirror in mirrors.unprotected(context.mirrors(view.cib)):
                 context.notice(f"warning: {mirror.text}")
             present = _online(view)
@@ -100,7 +104,9 @@ class ClusterShutdown(Operation[Schedule, None]):
                     refusals.append(Refusal("unreachable", text, facts={"node": node}))
                 else:
                     context.notice(text)
-        question = f"Stop all guests{' and switch the nodes off' * self.powers_off}?"
+        question = "Stop all guests?"
+        if self.powers_off:
+            question = "Stop all guests and switch the nodes off?"
         return Plan(schedule, question, claim, refusals, schedule._asdict())
 
     def _refusals(self, view: ClusterView) -> Iterator[Refusal]:
@@ -177,9 +183,13 @@ class ClusterStartup(Operation[Schedule, Started]):
             view = context.view(READ_S)
         except ShutDown as down:
             hosts.name_own(context, down.cib)
-            cib, claim, missing = down.cib, None, hosts.awaited(down.cib)
+            cib = down.cib
+            claim = None
+            missing = hosts.awaited(down.cib)
         else:
-            cib, claim, missing = view.cib, Terms(self.limit_s), _missing(view)
+            cib = view.cib
+            claim = Terms(self.limit_s)
+            missing = _missing(view)
         former = record.read(cib)
         if former is None:
             return Plan(Schedule(), "", None, (), Schedule()._asdict(), is_empty=True)
@@ -198,8 +208,9 @@ class ClusterStartup(Operation[Schedule, Started]):
             refusals.append(Refusal("on-battery", text, facts={"nodes": nodes}))
         if self.is_forced and missing and mirrors.configured(cib):
             context.notice(mirrors.WITHOUT_PEER)
-        risk = ", and let Pacemaker fence missing nodes" * self.is_forced
-        question = f"Start the guests{risk}?"
+        question = "Start the guests?"
+        if self.is_forced:
+            question = "Start the guests, and let Pacemaker fence missing nodes?"
         return Plan(schedule, question, claim, refusals, schedule._asdict())
 
     def look_again(self, context: Context, plan: Plan[Schedule]) -> Sequence[Refusal]:

@@ -162,8 +162,12 @@ class CreateSnapshot(_SnapshotOperation[running.NewSnapshot]):
         """Check the request; a dry run also makes the checks of the work itself."""
         self._kept_h = _kept_h(self._request.kept)
         self._is_patient = "--yes" in self.consent.overrides
-        kept = ["--for", f"{self._kept_h}h"] if self._request.kept else []
-        route = self._open(context, *["--yes"] * self._is_patient, *kept)
+        flags = []
+        if self._is_patient:
+            flags.append("--yes")
+        if self._request.kept:
+            flags += ["--for", f"{self._kept_h}h"]
+        route = self._open(context, *flags)
         if self.consent.is_dry_run and not route.node:
             with running.opened(self.guest, self._others, self._is_node) as guest:
                 guest.check(self._name, self._parameters, self._is_patient)

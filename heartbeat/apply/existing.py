@@ -104,7 +104,8 @@ def _with_own_start(wanted: Primitive, present: etree._Element | None) -> Primit
 def _loose(cib: Cib, wanted: Configuration) -> str:
     """Return which clone would restart guests once nodes have scores, "" for none."""
     needed = [one.first for one in wanted.constraints if isinstance(one, Order)]
-    for clone in health.loose_clones(cib, scores.HEALTH, needed):
+    if clones := health.loose_clones(cib, scores.HEALTH, needed):
+        clone = clones[0]
         return (
             f"it could restart {clone}, and guests with it. Run pcs resource meta "
             f"{clone} resource-stickiness=INFINITY, then vmha apply"

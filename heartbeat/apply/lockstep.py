@@ -51,7 +51,8 @@ def reshape(root: etree._Element, guest: etree._Element, wanted: Primitive) -> s
         Pairs(parent, _META, own, may_take=True).become(wanted.clone)
     elif is_cloned:
         path = f"{_META}/nvpair[@name='{_ROLE}']"
-        for pairs in guest.findall(_META)[:1] if guest.find(path) is None else ():
+        pairs = guest.find(_META)
+        if pairs is not None and guest.find(path) is None:
             pairs.extend(parent.findall(path))
         next(parent.iterancestors()).replace(parent, guest)
     return ""

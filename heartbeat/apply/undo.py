@@ -73,7 +73,9 @@ def _elements(cib: etree._Element) -> dict[tuple[str, str], etree._Element]:
     """Return every element that is taken back as a whole, by place and id."""
     found = {}
     root = cib.find("configuration")
-    for part in root if root is not None else ():
+    if root is None:
+        return {}
+    for part in root:
         if part.tag == "crm_config":
             for one in part.iterfind("cluster_property_set"):
                 own = f"cluster_property_set[@id='{one.get('id')}']"
@@ -125,7 +127,9 @@ def _with_proof(element: etree._Element, of: etree._Element | None) -> etree._El
         one[:] = [pair for pair in one if pair.get("name") not in PROOFS]
         if not len(one):
             made.remove(one)
-    for one in _sets_with_proof(of) if of is not None else ():
+    if of is None:
+        return made
+    for one in _sets_with_proof(of):
         same = next((s for s in made if s.get("id") == one.get("id")), None)
         if same is None:
             same = etree.SubElement(made, "instance_attributes", id=str(one.get("id")))

@@ -29,7 +29,9 @@ def hidden(steps: list[Step]) -> list[Step]:
                 is_kept = (element.get("id"), key, value) in stay
                 element.set(key, IN_CIB if is_kept else GONE)
         for root in (step.before, step.after):
-            for remark in () if root is None else root.iter(etree.Comment):
+            if root is None:
+                continue
+            for remark in root.iter(etree.Comment):
                 remark.text = comments.masked(remark.text or "")
     return steps
 
@@ -52,7 +54,9 @@ def filled(steps: list[Step], live: etree._Element) -> tuple[list[Step], list[st
 
 def _values(*roots: etree._Element | None) -> Iterator[tuple[etree._Element, str, str]]:
     for root in roots:
-        for element in () if root is None else root.iter("*"):
+        if root is None:
+            continue
+        for element in root.iter("*"):
             for key in ("value", "description"):
                 if value := element.get(key):
                     yield element, key, value

@@ -101,11 +101,12 @@ def _defined(parameters: Mapping[str, str]) -> str:
     from vmha.agents.hypervisor import definitions
     from vmha.agents.hypervisor.connection import connect
 
-    deadline, name = Deadline(ANSWERS_S), parameters.get("domain", "")
+    deadline = Deadline(ANSWERS_S)
+    name = parameters.get("domain", "")
     connection = connect(parameters.get("hypervisor") or SYSTEM, deadline)
     try:
-        for one in definitions.find(connection, deadline, name, ""):
-            return definitions.persistent_xml(connection, deadline, one.domain)
+        if defined := definitions.find(connection, deadline, name, ""):
+            return definitions.persistent_xml(connection, deadline, defined[0].domain)
     finally:
         connection.close(Deadline(1.0))
     raise Refused(f"libvirt on this node has no definition of {name or 'the guest'}")

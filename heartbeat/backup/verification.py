@@ -169,7 +169,9 @@ def _changed(work: Work, copy: Copy, place: Path) -> str:
 
 def _corrupt(work: Work, copy: Copy, place: Path) -> str:
     """Return what QEMU finds: version 1 took its checksums without a comparison."""
-    for disk in () if copy.is_container else copy.disks:
+    if copy.is_container:
+        return ""
+    for disk in copy.disks:
         if damage := images.check(work, str(place / disk.file)):
             return f"{disk.file}: {damage}"
     return ""

@@ -59,9 +59,10 @@ def of_guests(
     known = {**mounted, **absent}
     found: dict[Share, list[str]] = {}
     deadline = deadline.part(ALL_S)
-    for guest in sorted(guests) if any(known.values()) else ():
-        for share in _of_resource(cib.parameters(guest) or {}, known, deadline):
-            found.setdefault(share, []).append(guest)
+    if any(known.values()):
+        for guest in sorted(guests):
+            for share in _of_resource(cib.parameters(guest) or {}, known, deadline):
+                found.setdefault(share, []).append(guest)
     return found
 
 

@@ -52,7 +52,9 @@ def known(deadline: Deadline) -> frozenset[str]:
     answers.
     """
     names = _described(LISTED, deadline)
-    for daemon in () if names else DAEMONS:
+    if names:
+        return frozenset(names)
+    for daemon in DAEMONS:
         for folder in FOLDERS:
             path = os.path.join(folder, daemon)
             if os.access(path, os.X_OK):

@@ -198,9 +198,9 @@ class Pair:
                     "another name, or delete them with "
                     f"vmha remove {shlex.quote(self.name)} --delete-disks"
                 )
-            for path in () if stock.parts else stock.files:
+            if stock.files and not stock.parts:
                 text = "choose another name, or move it away"
-                raise Refused(f"{path} exists already on {node}: {text}")
+                raise Refused(f"{stock.files[0]} exists already on {node}: {text}")
 
     def _numbered(self, stocks: Stocks, disks: int) -> Mirror:
         ports = {port for stock in stocks.values() for port in stock.ports}

@@ -108,8 +108,10 @@ class Nodes:
         except (Refused, Unreachable) as error:
             if progress is None:
                 raise
-            rest = "; the outcome is unknown" * isinstance(error, Unreachable)
-            raise type(error)(f"{node}: {error}{rest}") from error
+            text = f"{node}: {error}"
+            if isinstance(error, Unreachable):
+                text += "; the outcome is unknown"
+            raise type(error)(text) from error
         if result.exit_code != 0 and progress is None:
             raise Refused(f"vmha {command[0]} failed there: {_reason(result)}")
         return result

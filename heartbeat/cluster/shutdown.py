@@ -76,7 +76,9 @@ class Shutdown(NamedTuple):
     @property
     def state(self) -> str:
         """Say how far it is."""
-        return _STATES[self.phase] + " after a power failure" * self.by_ups
+        if self.by_ups:
+            return f"{_STATES[self.phase]} after a power failure"
+        return _STATES[self.phase]
 
     @property
     def text(self) -> str:

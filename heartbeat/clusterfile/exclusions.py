@@ -44,8 +44,12 @@ def devices(root: Section) -> Iterator[tuple[Path, Section]]:
     """Yield each fence device with its path, also of a document with errors."""
     for name, node in root.section("nodes").sections():
         levels = node.get("fencing")
-        for at, level in enumerate(levels if isinstance(levels, list) else ()):
-            for number, device in enumerate(level if isinstance(level, list) else ()):
+        if not isinstance(levels, list):
+            continue
+        for at, level in enumerate(levels):
+            if not isinstance(level, list):
+                continue
+            for number, device in enumerate(level):
                 if isinstance(device, Section):
                     yield ("nodes", name, "fencing", at, number), device
     for name, site in root.section("sites").sections():

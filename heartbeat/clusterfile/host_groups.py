@@ -35,7 +35,9 @@ def _against_rules(file: ClusterFile, guest: Guest, grouped: dict[str, Guest]) -
         if isinstance(rule, (Pin, Avoid)):
             named = set(file.places().resolved(rule.nodes))
             left = left & named if isinstance(rule, Pin) else left - named
-        for other in rule.guests if isinstance(rule, Together) else ():
+        if not isinstance(rule, Together):
+            continue
+        for other in rule.guests:
             if other not in grouped or grouped[other].host_group != guest.host_group:
                 return f"it must run together with {other}: give both the same group"
     return "" if left else "its pin and avoid rules leave it no node of this group"

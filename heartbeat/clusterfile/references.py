@@ -106,7 +106,9 @@ class _Check:
     def rules(self) -> Iterator[Problem]:
         """What rules name: guests, nodes, racks."""
         rules = self._root.get("rules")
-        for at, rule in enumerate(rules if isinstance(rules, list) else ()):
+        if not isinstance(rules, list):
+            return
+        for at, rule in enumerate(rules):
             if not isinstance(rule, Section):
                 continue
             for kind in RULES:

@@ -173,8 +173,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 
 def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
-    machine, files = plan.design.machine, plan.design.files
-    firmware = machine.firmware + " and a TPM" * machine.has_tpm
+    machine = plan.design.machine
+    files = plan.design.files
+    firmware = machine.firmware
+    if machine.has_tpm:
+        firmware += " and a TPM"
     memory = of_mib(machine.memory_mib)
     streams.line(f"{machine.name}, made from {plan.offer.origin}:")
     streams.line(f"  processors: {machine.cpu}, memory: {memory}, firmware: {firmware}")

@@ -114,11 +114,14 @@ def _show(every: Sequence[Copies], streams: Streams) -> None:
     if not every:
         streams.line("The cluster has no mirrored guests.")
     for copies in every:
-        judged, commands = copies.judged, dict(remedies(copies))
+        judged = copies.judged
+        commands = dict(remedies(copies))
         verified = moment(copies.verified_s) if copies.verified_s else "never"
         streams.line(f"{judged.verdict if commands else judged.text}.")
         for node, side in copies.sides.items():
-            words = [judged.sides[node], *["in use"] * side.state.is_primary]
+            words = [judged.sides[node]]
+            if side.state.is_primary:
+                words.append("in use")
             if kib := side.state.out_of_sync_kib:
                 words.append(f"{size(kib * 1024)} out of sync")
             streams.line(f"  {node}: {', '.join(words)} ({side.problem or side.state})")

@@ -81,6 +81,6 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         refusals = [refusal.as_json() for refusal in outcome.refusals]
         streams.json({**outcome.plan.facts, "done": is_done, "refusals": refusals})
     elif is_done:
-        first = "switch one node on, and " * arguments.power_off
+        first = "switch one node on, and " if arguments.power_off else ""
         streams.line(f"The cluster is shut down. To start it, {first}run vmha startup.")
     return terminal.refused(outcome.refusals, streams)

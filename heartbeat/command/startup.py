@@ -52,8 +52,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 
 def _show(started: Started, schedule: Schedule, streams: Streams) -> None:
-    is_same = bool(schedule.homes) and not (started.down or started.elsewhere)
-    streams.line("The shutdown has ended." + " The guests run as before." * is_same)
+    text = "The shutdown has ended."
+    if schedule.homes and not (started.down or started.elsewhere):
+        text += " The guests run as before."
+    streams.line(text)
     for guest, node in started.elsewhere.items():
         streams.line(f"{guest} runs on {node}, not on {schedule.homes[guest]}.")
     for guest in started.down:

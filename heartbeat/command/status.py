@@ -202,7 +202,8 @@ def _show_rest(overview: Overview, failover: Incident | None, streams: Streams) 
         names = [guest.name for guest in overview.guests if guest.state == state]
         if names:
             paragraph(streams, f"{title}: {listed(names)}.")
-    for event in overview.fencings[:1]:
+    if overview.fencings:
+        event = overview.fencings[0]
         if (event.target, event.status) != shown:
             when = f", {reprinted(event.when)}" if event.when else ""
             done = f"{event.action}, {event.status}"

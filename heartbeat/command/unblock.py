@@ -47,7 +47,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.unblock import unblock
 
     def show(plan: Plan[Blocked]) -> None:
-        for node in () if plan.refusals or arguments.dry_run else plan.details.absent:
+        if plan.refusals or arguments.dry_run:
+            return
+        for node in plan.details.absent:
             by = "read just now" if node.power == "off" else "you have seen it"
             streams.line(f"{node.name}: off ({by})")
 

@@ -44,8 +44,10 @@ class Reading:
     def members(self, name: str) -> Iterator[tuple[str, Reading]]:
         """Yield the objects that a member holds, with their names, sorted."""
         part = self.part(name)
-        for key in sorted(part.raw) if part is not None else ():
-            one = part.part(key) if part is not None else None
+        if part is None:
+            return
+        for key in sorted(part.raw):
+            one = part.part(key)
             if one is not None:
                 yield key, one
 

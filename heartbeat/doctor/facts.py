@@ -75,8 +75,9 @@ def gather(deadline: Deadline) -> dict[str, object]:
         if configuration.remote_hosts:
             questions["remote"] = partial(remote.tell, configuration, name, deadline)
     is_remote = isinstance(configuration, Cib) and name in configuration.remote_hosts
-    for part in OF_MEMBERS if is_remote else ():
-        del questions[part]
+    if is_remote:
+        for part in OF_MEMBERS:
+            del questions[part]
     answers = together(questions, deadline)
     silent = {n: str(a) for n, a in answers.items() if isinstance(a, AgentError)}
     return {

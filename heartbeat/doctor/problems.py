@@ -165,7 +165,9 @@ def _of_nodes(overview: Overview) -> Iterator[Problem]:
             yield Problem("remote-host-unproven", text, [host])
     for node in overview.nodes:
         if not node.is_as_wanted and not (may_be_off and node.state == "offline"):
-            text = f"Node {node.name} is {node.state}.{MAINTAINED * node.is_maintained}"
+            text = f"Node {node.name} is {node.state}."
+            if node.is_maintained:
+                text += MAINTAINED
             yield Problem("node-not-online", text, [node.name])
     for node in overview.nodes:
         if node.is_sick:

@@ -44,8 +44,11 @@ def look(cib: Cib) -> tuple[tuple[str, str], ...]:
 
     ``vmha check`` asks every node, also for guests that are defined in libvirt.
     """
-    configs, found = Configs(), []
-    for guest in cib.guests if cib.configuration.utilization_counts else ():
+    if not cib.configuration.utilization_counts:
+        return ()
+    configs = Configs()
+    found = []
+    for guest in cib.guests:
         if not guest.parameters.get("config"):
             continue
         try:

@@ -245,7 +245,9 @@ def is_restarted(fault: Fault, guest: str, cib: Configuration) -> bool:
 
 def _monitors(cib: Configuration, guest: str) -> Iterator[etree._Element]:
     for source in cib.sources(guest):
-        for op in source.iterfind("operations/op") if source is not None else ():
+        if source is None:
+            continue
+        for op in source.iterfind("operations/op"):
             if op.get("name") != "monitor" or is_false(op.get("enabled")):
                 continue
             if times.seconds(op.get("interval")):

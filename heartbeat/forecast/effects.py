@@ -70,8 +70,8 @@ def obstacles(then: Forecast, guest: str, nodes: Sequence[str]) -> str:
     """Return what keeps a guest from these nodes, "" if nothing is known."""
     now = then.now
     placement = ClusterPlacement(Rules(then.cib), now.nodes, now.after, now.scores)
-    return "; ".join(
-        f"{node}: {obstacle.text}"
-        for node in nodes
-        for obstacle in placement.obstacles(guest, node)[:1]
-    )
+    reasons = []
+    for node in nodes:
+        if on_node := placement.obstacles(guest, node):
+            reasons.append(f"{node}: {on_node[0].text}")
+    return "; ".join(reasons)

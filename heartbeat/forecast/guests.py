@@ -47,8 +47,9 @@ def meant_to_run(cib: Configuration) -> dict[str, Guest]:
 def priority_of(cib: Configuration, name: str) -> int:
     """Return the priority by which a guest is placed; in lockstep, its clone's."""
     meta = cib.meta(name)
-    for clone in cib.outer(name) if cib.is_lockstep(name) else ():
-        meta |= cib.pairs(clone, "meta_attributes")
+    if cib.is_lockstep(name):
+        for clone in cib.outer(name):
+            meta |= cib.pairs(clone, "meta_attributes")
     return number(meta.get("priority", "0"))
 
 

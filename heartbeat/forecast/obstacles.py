@@ -100,9 +100,10 @@ class Rules:
         """For each resource those that it never shares a place with, and by what."""
         found: dict[str, set[tuple[str, str]]] = defaultdict(set)
         for one, other, score, attribute in colocations(self.cib):
-            for ends in ((one, other), (other, one)) if score <= -INFINITY else ():
-                for resource in self.cib.reached(ends[:1]):
-                    found[resource].add((ends[1], attribute))
+            if score <= -INFINITY:
+                for ends in ((one, other), (other, one)):
+                    for resource in self.cib.reached(ends[:1]):
+                        found[resource].add((ends[1], attribute))
         return found
 
     @cached_property
@@ -110,8 +111,9 @@ class Rules:
         """For each resource those that it follows wherever they run, and by what."""
         found: dict[str, set[tuple[str, str]]] = defaultdict(set)
         for one, other, score, attribute in colocations(self.cib):
-            for resource in self.cib.reached([one]) if score >= INFINITY else ():
-                found[resource].add((other, attribute))
+            if score >= INFINITY:
+                for resource in self.cib.reached([one]):
+                    found[resource].add((other, attribute))
         return found
 
     def score(self, resource: str, node: str) -> int:

@@ -23,7 +23,9 @@ from vmha.heartbeat.storage import half
 def of_definition(context: Context, xml: Document) -> str | None:
     """Return the mirror whose devices a definition names; it must be in sync."""
     devices = set(xml.attributes(".//source", "dev"))
-    for name in resource.names() if devices and not context.is_saved else ():
+    if not devices or context.is_saved:
+        return None
+    for name in resource.names():
         if devices & {volume.device for volume in resource.read(name).volumes}:
             _require_owner(name, xml)
             pair = Pair(context.nodes, name)
@@ -54,7 +56,8 @@ def objections(guest: Guest, deadline: Deadline) -> list[Refusal]:
 
 def _require_owner(name: str, xml: Document) -> None:
     """An old definition may name devices that a newer guest has got."""
-    for device in resource.read(name).foreign(xml.attributes(".//source", "dev")):
+    if foreign := resource.read(name).foreign(xml.attributes(".//source", "dev")):
+        device = foreign[0]
         raise Refused(f"{device} is not of the mirror {name}: correct the definition")
     if (path := Path(half.files(name)[0])).exists():
         owner = parse(path.read_text("utf-8"), str(path))
@@ -83,7 +86,8 @@ def paths(context: Context, name: str, others: Iterable[Definition]) -> list[str
     own.update(path for stock in stocks for path in stock.files)
     for other in others:
         named = (other.xml.attributes(".//source", key) for key in ("dev", "file"))
-        for path in own & set().union(*named):
+        if shared := own & set().union(*named):
+            path = next(iter(shared))
             user = other.resource or other.name
             raise Refused(f"the mirror {name} must stay, because {user} uses {path}")
     return sorted(own)

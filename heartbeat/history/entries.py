@@ -112,8 +112,9 @@ def _gaps(lines: Iterable[Line]) -> tuple[Gap, ...]:
     """Return each gap as its node has last written it."""
     last = {}
     for line in lines:
-        for gap in line.probes.gaps if line.probes else ():
-            last[line.by, gap.guest, gap.span[0], gap.is_silent] = gap
+        if line.probes:
+            for gap in line.probes.gaps:
+                last[line.by, gap.guest, gap.span[0], gap.is_silent] = gap
     return tuple(last.values())
 
 

@@ -76,7 +76,10 @@ def _of_blackout(
     """Return the loss of all nodes. Only a controller can say that it was the power."""
     outages = tuple(sorted((down.outage for down in downs), key=lambda one: one.guest))
     early = [one for one in whole.parts if one.began_s < whole.dark_s]
-    stages = [stage for one in early for stage in _stages(one, (), ())[:1]]
+    stages = []
+    for part in early:
+        if own := _stages(part, (), ()):
+            stages.append(own[0])
     stages += [
         Stage(whole.dark_s, "the last sign of life of any node"),
         Stage(whole.booted_s, "the first node is back", "corosync"),
@@ -207,10 +210,12 @@ def _stages(loss: Loss, downs: Sequence[Down], events: Sequence[Event]) -> list[
         source = ", ".join([loss.source, *links])
         text = f"{seers} lost contact with {loss.node}"
         found.append(Stage(loss.began_s, text, source, loss.error_s, kinds.LOST))
-    found += [_of_order(one) for one in loss.orders[:1]]
+    if loss.orders:
+        found.append(_of_order(loss.orders[0]))
     found += [_of_end(one) for one in loss.ends if not one.is_ok][:3]
     resets = [end for end in loss.ends if end.text == kinds.WATCHDOG]
-    found += [_of_end(resets[0] if resets else loss.off)] if loss.off else []
+    if loss.off:
+        found.append(_of_end(resets[0] if resets else loss.off))
     found += _of_guests(loss, downs, events)
     if loss.back_s is not None:
         text = f"{loss.node} is back"

@@ -264,7 +264,7 @@ def _with_drills(
         if not its:
             sentence = f"{title} on {drill.subject}; no guest was down"
             made = Incident(drill.at_s, DRILL, drill.subject, sentence, is_over=is_over)
-            stages = tuple(_of_drill(end) for end in ends[:1])
+            stages = (_of_drill(ends[0]),) if ends else ()
             found = [*found, made._replace(nodes=(drill.subject,), stages=stages)]
         found = [_drilled(one, title, ends[:1]) if one in its else one for one in found]
     return found

@@ -212,8 +212,9 @@ def _incidents(facts: Facts) -> Iterator[Sample]:
     yield "drill_timestamp_seconds", {}, drill.at_s if drill else 0.0
     is_passed = drill is not None and any(s.kind == DRILLED for s in drill.stages)
     yield "drill_passed", {}, is_passed
-    for stage, took_s in milestones(failover).items() if failover else ():
-        yield "failover_stage_seconds", {"stage": stage}, round(took_s, 3)
+    if failover:
+        for stage, took_s in milestones(failover).items():
+            yield "failover_stage_seconds", {"stage": stage}, round(took_s, 3)
     proofs = proven(facts.found.incidents)
     for node in facts.nodes:
         proof = proofs.get(node)

@@ -79,8 +79,9 @@ def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
             if agent[1] not in ("vmha", "heartbeat"):
                 name = ":".join(agent)
                 yield f"guest {ident}: its agent {name}, which vmha would replace"
-            for outer in () if known.is_lockstep(ident) else known.outer(ident):
-                yield f"guest {ident}: it is in the {outer.tag} {outer.get('id')}"
+            if not known.is_lockstep(ident):
+                for outer in known.outer(ident):
+                    yield f"guest {ident}: it is in the {outer.tag} {outer.get('id')}"
         elif ident in remote:
             if port := (known.parameters(ident) or {}).get("port"):
                 yield f"remote host {ident}: its port {port}"
@@ -109,7 +110,9 @@ def _settings(
     if is_marked(known.primitives[ident]):
         return
     for owner in known.sources(ident):
-        for operation in owner.iterfind("operations/op") if owner is not None else ():
+        if owner is None:
+            continue
+        for operation in owner.iterfind("operations/op"):
             if is_device:
                 yield from _of_device(operation)
             else:

@@ -146,7 +146,9 @@ def _trusting(copies: Copies, node: str, peer: str, is_peer_off: bool) -> Repair
 
 def remedies(copies: Copies) -> Iterator[tuple[str, str]]:
     """Yield each command that repairs the mirror, with what to know before."""
-    for node, side in copies.sides.items() if len(copies.sides) == 2 else ():
+    if len(copies.sides) != 2:
+        return
+    for node, side in copies.sides.items():
         if is_diskless(side) or side.is_missing:
             first = "If the disk is new, first run vmha setup with --mirror again."
             yield shlex.join(["vmha", "mirror", "rebuild", node]), first

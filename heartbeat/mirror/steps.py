@@ -86,7 +86,7 @@ def take(context: Context, node: str, request: Request) -> Reply:
 def _ask(context: Context, node: str, request: Request) -> Reply:
     if node == context.nodes.own:
         return answered(request)
-    limit = context.deadline(LOOK_S + STEP_S * (request.step != LOOK))
+    limit = context.deadline(LOOK_S if request.step == LOOK else LOOK_S + STEP_S)
     said = context.nodes.call(node, ["node-mirror"], limit, REQUEST.text(request))
     return REPLY.read(said.stdout, "its answer")
 

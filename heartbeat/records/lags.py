@@ -162,20 +162,25 @@ class Lag(NamedTuple):
     @property
     def unmapped(self) -> str:
         """The missing networks in words, or ""."""
+        if not self.lacks:
+            return ""
         site = "this site" if self.is_here else self.site
-        text = f"a node of {site} has no bridge or network {', '.join(self.lacks)}"
-        return text * bool(self.lacks)
+        return f"a node of {site} has no bridge or network {', '.join(self.lacks)}"
 
     @property
     def kept(self) -> str:
         """The unsent data in words, or ""."""
-        text = f"changes that never reached {self.site} are in {', '.join(self.unsent)}"
-        return text * bool(self.unsent)
+        if not self.unsent:
+            return ""
+        return f"changes that never reached {self.site} are in {', '.join(self.unsent)}"
 
     @property
     def text(self) -> str:
         """The place, the lag and the cause in words."""
-        return f"replica {self.place}: {self.behind}{'; ' * bool(self.why)}{self.why}"
+        text = f"replica {self.place}: {self.behind}"
+        if self.why:
+            text += f"; {self.why}"
+        return text
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs; docs/second-site.md describes it."""
@@ -219,7 +224,8 @@ def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> La
     passed_s = keeper.age.now_s(now) if keeper.age else math.inf
     unlisted = Summary(problem="; ".join(keeper.inventory.unreadable[:1]))
     summary = keeper.inventory.replicas.get(lag.guest, unlisted)
-    uuid, stranger = sender.inventory.uuids.get(lag.guest), ""
+    uuid = sender.inventory.uuids.get(lag.guest)
+    stranger = ""
     if uuid and summary.uuid and uuid != summary.uuid:
         stranger = (
             f"the replica with that name is of another guest, {summary.uuid}: if that "
@@ -239,7 +245,12 @@ def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> La
         )
     if lag.state:
         return lag
-    unseen = keeper.problem or UNWATCHED * (passed_s > SILENT_S) or summary.problem
+    if keeper.problem:
+        unseen = keeper.problem
+    elif passed_s > SILENT_S:
+        unseen = UNWATCHED
+    else:
+        unseen = summary.problem
     failure = sender.inventory.failures.get(lag.guest, "")
     cause = sender.problem or (failure and f"the last transfer failed: {failure}")
     state, why = _state(lag, unseen, stranger or cause)
@@ -248,7 +259,7 @@ def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> La
 
 def _state(lag: Lag, unseen: str, cause: str) -> tuple[str, str]:
     """``unseen`` says why the replica cannot be read, ``cause`` why nothing arrives."""
-    where = f" at {lag.site}" * lag.is_here
+    where = f" at {lag.site}" if lag.is_here else ""
     remedy = f"vmha site send GUEST{where} sends it now, or says why it cannot"
     if lag.lag_s is not None and lag.lag_s > lag.allowed_s:
         return LATE, unseen or cause or remedy
@@ -257,6 +268,6 @@ def _state(lag: Lag, unseen: str, cause: str) -> tuple[str, str]:
     if lag.lag_s is None:
         return MISSING, cause or remedy
     if lag.drill == trials.FAILED:
-        where = f" at {lag.site}" * (not lag.is_here)
+        where = "" if lag.is_here else f" at {lag.site}"
         return UNBOOTABLE, f"its last drill failed: vmha site drill GUEST{where}"
     return CURRENT, cause

@@ -68,7 +68,8 @@ def _node(node: NodeSettings) -> str:
         _part("attributes", node.attributes),
         _part("utilization", node.utilization),
     ]
-    return _entry(f"node {node.name}{':remote' * node.is_remote}", parts)
+    kind = ":remote" if node.is_remote else ""
+    return _entry(f"node {node.name}{kind}", parts)
 
 
 def _resource(resource: Primitive) -> str:

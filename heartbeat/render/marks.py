@@ -46,7 +46,9 @@ def is_moving(meta: Mapping[str, str]) -> bool:
 def why_moving(meta: Mapping[str, str]) -> str:
     """Say how a guest's move to another site ends, "" if none is open."""
     command = meta.get(EXCHANGE, "")
-    return command.startswith(MOVE) * (
+    if not command.startswith(MOVE):
+        return ""
+    return (
         "it is stopped for its move to another site; if that command was killed, run "
         f"vmha {command}, or vmha {command} --abort"
     )

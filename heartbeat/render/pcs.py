@@ -67,8 +67,10 @@ def commands(configuration: Configuration) -> Iterator[Words]:
         yield _constraint(constraint)
     for level in configuration.fencing_levels:
         words = ["pcs", "stonith", "level", "add", str(level.index), level.node]
-        is_built_in = watchdog.DEVICE in level.devices  # pcs expects a resource
-        yield [*words, *level.devices, *["--force"] * is_built_in]
+        words += level.devices
+        if watchdog.DEVICE in level.devices:  # built in, but pcs expects a resource
+            words.append("--force")
+        yield words
     for alert in configuration.alerts:
         words = ["pcs", "alert", "create", f"path={alert.path}", f"id={alert.id}"]
         yield [*words, "options", *_pairs(alert.options)]
@@ -125,7 +127,8 @@ def _constraint(one: Constraint) -> Words:
         return [*words, "colocation", "add", *said, f"id={one.id}"]
     if isinstance(one, (Requirement, HostsOnly)):
         rule = ["rule", f"id={one.id}-rule", f"constraint-id={one.id}"]
-        rule += ["resource-discovery=never"] * isinstance(one, HostsOnly)
+        if isinstance(one, HostsOnly):
+            rule.append("resource-discovery=never")
         return [*words, "location", one.resource, *rule, "score=-INFINITY", *one.ban]
     if isinstance(one, InGroup):
         rule = ["rule", f"id={one.id}-rule", f"constraint-id={one.id}"]

@@ -152,9 +152,11 @@ class Admission:
 
     def _fencing_file(self) -> ClusterFile:
         """Return each node's first fence device as the CIB has it now."""
-        cib, nodes = self._site.configuration, []
+        cib = self._site.configuration
+        nodes = []
         for name in self._site.names:
-            for first, *_ in ways(cib, name)[:1]:
+            if levels := ways(cib, name):
+                first, *_ = levels[0]
                 pairs = (cib.parameters(first) or {}).items()
                 options = {k: v for k, v in pairs if not k.startswith("pcmk_")}
                 device = Device(cib.agent(first)[2], options)

@@ -71,13 +71,14 @@ def result(text: str, node: str) -> Any:
 
 def controllers(file: ClusterFile) -> dict[str, Device]:
     """Return the first device of each node that logs in with a password file."""
-    return {
-        node.name: device
-        for node in file.nodes
-        for level in node.fencing[:1]
-        for device in level[:1]
-        if device.agent.startswith(OWN_AGENTS) and "password_file" in device.options
-    }
+    devices = {}
+    for node in file.nodes:
+        if not node.fencing or not node.fencing[0]:
+            continue
+        device = node.fencing[0][0]
+        if device.agent.startswith(OWN_AGENTS) and "password_file" in device.options:
+            devices[node.name] = device
+    return devices
 
 
 def check_addresses(file: ClusterFile, machines: Sequence[Machine]) -> None:

@@ -224,7 +224,8 @@ def at_risk(site: Site, node: str) -> dict[str, tuple[str, ...]]:
     node that is not proven.
     """
     cib = cibs.parse(site.machines[0].cib)
-    devices = [name for way in fencing.ways(cib, node)[:1] for name in way]
+    ways = fencing.ways(cib, node)
+    devices = ways[0] if ways else ()
     addresses = {(cib.parameters(name) or {}).get("ip") for name in devices}
     own = {one.controller for one in site.machines if one.name == node}
     suspects = {node, *unproven(site)}

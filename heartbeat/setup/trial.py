@@ -191,7 +191,8 @@ def begin(nodes: Nodes, change: Change, stops_cluster: bool = False) -> None:
     files = [text.encode(BYTES) for text in (change.before, change.after)]
     files.append((head + SERVICE).encode())
     stdin = "".join(f"{base64.b64encode(file).decode()}\n" for file in files)
-    stop, path = "pcs cluster stop" * stops_cluster, shlex.quote(change.path)
+    stop = "pcs cluster stop" if stops_cluster else ""
+    path = shlex.quote(change.path)
     script = BEGIN.format(folder=FOLDER, lock=LOCK, path=path, stop=stop)
     try:
         nodes.run(change.node, script, Deadline(CLUSTER_S), stdin)

@@ -98,7 +98,9 @@ def fill(source: str, device: str, watch: Watch, is_zeroed: bool = False) -> Non
         work.begin("copying", files=2)
         with _flushed(device, os.open(device, os.O_WRONLY)) as cache:
             words = [*CONVERT, "-n", "-t", cache, "-f", COPIED, "-O", "raw"]
-            work.run([*words, *["--target-is-zero"] * is_zeroed, source, device])
+            if is_zeroed:
+                words.append("--target-is-zero")
+            work.run([*words, source, device])
         part = {"size": size_bytes(source), "file": {"filename": device}}
         with comparing(work, device, files=2):
             work.run([*COMPARE, "-f", COPIED, "-F", "raw", source, named(part)])
@@ -250,8 +252,10 @@ def chain(path: str, kind: str = COPIED, is_shared: bool = False) -> list[str]:
 
     Raises Refused if one cannot be opened.
     """
-    words = ["info", *["-U"] * is_shared, "--backing-chain", "--output=json"]
-    words += ["-f", kind, path]
+    words = ["info"]
+    if is_shared:
+        words.append("-U")
+    words += ["--backing-chain", "--output=json", "-f", kind, path]
     return [image["filename"] for image in json.loads(_ask(words))]
 
 

@@ -83,7 +83,8 @@ def free_bytes(deadline: Deadline) -> int:
 def create(new: LogicalVolume, deadline: Deadline) -> None:
     """Make one; it still has the data of former ones."""
     words = ["--name", os.path.basename(new.path), "--size", f"{new.size_bytes}b"]
-    words += ["--addtag", UNFINISHED] * new.is_unfinished
+    if new.is_unfinished:
+        words += ["--addtag", UNFINISHED]
     _lvm(deadline, "lvcreate", "--yes", "--wipesignatures", "n", *words, GROUP)
 
 

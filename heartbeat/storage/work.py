@@ -128,8 +128,8 @@ class Work:
                 writes = self.device and device_writes(self.device)
                 moved = (child.pid, counted // MOVED_BYTES, used, writes)
                 self.done_bytes = max(self.done_bytes, counted // self._files)
-                for share in _SHARE.findall(_tail(output))[-1:]:
-                    self._share = float(share) / 100
+                if shares := _SHARE.findall(_tail(output)):
+                    self._share = float(shares[-1]) / 100
             if self._total_bytes:
                 self._share = min(1.0, self.done_bytes / self._total_bytes)
             return self._step, self._own_progress, moved

@@ -84,8 +84,8 @@ def misfit(resource: Resource, agent: str) -> str:
         if parameter.name in DISKS and given.get(parameter.name):
             return f"{parameter.name} is not supported: {parameter.longdesc}"
     values = read(declared, given)
-    for problem in values.problems():
-        return str(problem)
+    if problems := values.problems():
+        return str(problems[0])
     return unusable(values) if agent == FENCE_AGENT else ""
 
 

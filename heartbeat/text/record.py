@@ -182,7 +182,9 @@ class Record(Format, Generic[Content]):
         kind: Any = type(item)
         names = [name for name in _fields(kind) if name not in kind._field_defaults]
         names = names or list(_fields(kind))
-        for former in formers if names else ():
+        if not names:
+            return None
+        for former in formers:
             before = self._named(kind, former)
             if all(getattr(before, name) == getattr(item, name) for name in names):
                 return former

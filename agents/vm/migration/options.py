@@ -183,7 +183,9 @@ class MigrationOptions:
     def _parallel(self) -> int:
         number = self._number("migration_parallel", "parallel-connections")
         given = self._values.given("migration_parallel")
-        return number or int(self.virsh.flag("parallel") and not given) * 2
+        if number:
+            return number
+        return 2 if self.virsh.flag("parallel") and not given else 0
 
     def _copy(self) -> str:
         if self._values.given("migration_copy_storage"):

@@ -83,7 +83,8 @@ def _name_omitted(context: Context) -> None:
 
 def back_up(context: Context, store: Store, is_full: bool = False) -> Copy:
     """Back up a guest on the node where it runs; raises AgentError."""
-    guest, say = store.guest, context.progress
+    guest = store.guest
+    say = context.progress
     if node.runs_here(guest):
         with locked(node.LOCK, "waiting for another backup on this node", say):
             return node.back_up(
@@ -96,7 +97,10 @@ def back_up(context: Context, store: Store, is_full: bool = False) -> Copy:
     if not where:
         raise Refused("it does not run, so there is nothing new to copy")
     say(f"{guest}: copying on {where}")
-    words = ["backup", "create", "--json", *["--full"] * is_full, guest]
+    words = ["backup", "create", "--json"]
+    if is_full:
+        words.append("--full")
+    words.append(guest)
     answer = Route(where, words).relay(context).answer
     if not answer.strip():
         raise Refused(f"the backup on {where} gave no answer")

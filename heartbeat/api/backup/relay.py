@@ -80,7 +80,8 @@ class DiskOperation(Operation[Route, Union[Result, Relayed]]):
     def execute(self, context: Context, plan: Plan[Route]) -> Result | Relayed:
         """Do the work here, or on the guest's node."""
         if plan.details.node:
-            return plan.details.relay(context, *["--json"] * self.wants_json)
+            flags = ["--json"] if self.wants_json else []
+            return plan.details.relay(context, *flags)
         return self._work(context)
 
     @abstractmethod

@@ -255,7 +255,8 @@ class Restore(_RestoreOperation):
     def plan(self, context: Context) -> Plan[Route]:
         """Choose the backup. The other node gets its name, never the time."""
         selection.latest_s(self.wanted.at)
-        route, guest = self._open(context), self.guest
+        route = self._open(context)
+        guest = self.guest
         has_force = "--force" in self.consent.overrides
         self._is_forced = has_force and self._machine.is_stuck()
         before = None if self._is_forced else self._machine.state()
@@ -275,7 +276,8 @@ class Restore(_RestoreOperation):
                     context.nodes, node, self._store, self._copy
                 )
                 self._files = self._replaced(self._copy)
-            self._name, question = self._copy.name, self._question(context, self._copy)
+            self._name = self._copy.name
+            question = self._question(context, self._copy)
             if self._is_reviewed and not (route.node or self._is_forced):
                 for note in self._machine.plan(self._copy).notes:
                     context.notice(f"warning: {note}")
@@ -288,8 +290,12 @@ class Restore(_RestoreOperation):
                 "--as",
             )
         self._warn_of_stop(context, route.node)
-        flags = ["--foreign"] * self.wanted.is_foreign + ["--force"] * has_force
-        route = route._replace(words=[*route.words, "--at", self._name, *flags])
+        argv = [*route.words, "--at", self._name]
+        if self.wanted.is_foreign:
+            argv.append("--foreign")
+        if has_force:
+            argv.append("--force")
+        route = route._replace(words=argv)
         lost = self._lost.as_json()
         plan = self._planned(route, question, self._loses(), copy=self._name, **lost)
         return replace(plan, refusals=refusals)

@@ -161,10 +161,14 @@ class SetWitness(ServerOperation[None]):
                 self._take(step, plan.details.site)
 
     def _take(self, step: Step, site: Site) -> None:
-        path, nodes, names = self.path, self._nodes, self._names
-        work, host = self._witness, self._host
+        path = self.path
+        nodes = self._nodes
+        names = self._names
+        work = self._witness
+        host = self._host
         if step.kind != witness.FILE:  # a node may have failed meanwhile
-            for refusal in witness.obstacles(site, work.votes(), host):
+            refusal = next(witness.obstacles(site, work.votes(), host), None)
+            if refusal is not None:
                 raise CannotDo(refusal.text)
         if host is None:
             text = witness.without_witness(_current(path, nodes, names[0]))
@@ -226,7 +230,8 @@ class UndoSetUp(ServerOperation[None]):
     def look_again(self, context: Context, plan: Plan[Checklist]) -> tuple[()]:
         """Raise Refused if somebody has added a guest during the question."""
         if any(step.kind != RENAME for step in plan.details.todo):
-            for refusal in undoing.obstacles(self._steps.look()):
+            refusal = next(undoing.obstacles(self._steps.look()), None)
+            if refusal is not None:
                 raise Refused(refusal.text)
         return ()
 

@@ -211,7 +211,8 @@ class SetUp(ServerOperation[Built]):
         is_built = needs.is_whole(site.machines) and not is_new
         if is_built or not names or names - {*site.newcomers}:
             return False
-        for refusal in bridge.obstacles(site):
+        refusal = next(bridge.obstacles(site), None)
+        if refusal is not None:
             context.notice(f"{refusal.text}.")
             return False
         context.notice(
@@ -300,8 +301,8 @@ class SetUp(ServerOperation[Built]):
             if self._unreset or not missing:
                 return site
             # Somebody else may have configured something meanwhile.
-            for refusal in needs.obstacles(site, has_packages=True):
-                raise CannotDo(refusal.text)
+            if refusals := needs.obstacles(site, has_packages=True):
+                raise CannotDo(refusals[0].text)
             if site.replacements:  # the steps for a new cluster would delete this one
                 raise CannotDo("the nodes have changed meanwhile: run this again")
             step = missing[0]

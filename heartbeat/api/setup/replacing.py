@@ -134,7 +134,8 @@ class Replacing:
         has_joined = step.kind in (FILES, RESET) and {*step.nodes} - new
         if has_joined or not site.replacements:
             raise CannotDo("the nodes have changed meanwhile: run this again")
-        for refusal in replacement.obstacles(site):
+        refusal = next(replacement.obstacles(site), None)
+        if refusal is not None:
             raise CannotDo(refusal.text)
         return site
 

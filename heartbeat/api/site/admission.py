@@ -67,7 +67,8 @@ class Incoming:
 
 def ask_hosts(context: Context, hosts: Hosts, incoming: Incoming, xml: str) -> None:
     """Add what the guest would miss; one host that has everything is enough."""
-    deadline, lacks = context.deadline(), {}
+    deadline = context.deadline()
+    lacks = {}
     asked = {n: partial(hosts.nodes.run, n, FACTS, deadline, xml) for n in hosts.online}
     for node, answer in together(asked, deadline).items():
         if isinstance(answer, AgentError):
@@ -75,7 +76,8 @@ def ask_hosts(context: Context, hosts: Hosts, incoming: Incoming, xml: str) -> N
             continue
         # These matter only when the guest changes its host.
         losses = needs.FORMAT.read(answer, node).missing.get("firmware", [])
-        incoming.warnings += losses * (len(hosts.names) > 1)
+        if len(hosts.names) > 1:
+            incoming.warnings += losses
         lacks[node] = [lack for lack in needs.lacks(answer) if lack not in losses]
     texts = [f"{node}: {lack}" for node in lacks for lack in lacks[node]]
     if not lacks:

@@ -155,13 +155,15 @@ class SiteFailover(Operation[FailoverPlan, Report]):
     def plan(self, context: Context) -> Plan[FailoverPlan]:
         """Check each replica against this site, and ask the other site."""
         paired = other_site(context, self.site, self.guests)
-        guests, refusals = self._examined(context, paired), []
+        guests = self._examined(context, paired)
+        refusals = []
         if not paired.is_single:
             fit = [i for i in guests if i.arrival and not i.problems]
             refusals += admission.forecast(context, paired, fit)
-        for incoming in guests if self.is_forced else ():
-            incoming.warnings += [p.text for p in incoming.problems if p.can_force]
-            incoming.problems = [p for p in incoming.problems if not p.can_force]
+        if self.is_forced:
+            for incoming in guests:
+                incoming.warnings += [p.text for p in incoming.problems if p.can_force]
+                incoming.problems = [p for p in incoming.problems if not p.can_force]
         refusals += dict.fromkeys(self._prove(context, paired, guests))
         arriving = _arriving(guests)
         admission.warn_of_guest_clusters(
@@ -182,12 +184,14 @@ class SiteFailover(Operation[FailoverPlan, Report]):
         )
 
     def _examined(self, context: Context, paired: Pairing) -> list[Incoming]:
-        owners, (stored, unreadable) = Owners(context, paired), departure.stored(paired)
-        cib, hosts = owners.cib(), arrival.hosts_of(context, paired)
+        owners = Owners(context, paired)
+        stored, unreadable = departure.stored(paired)
+        cib = owners.cib()
+        hosts = arrival.hosts_of(context, paired)
         records = owners.all(cib)
         known = {name: Incoming(name) for name in {*records, *stored}}
-        for guest in sorted({*self.guests} - {*known}):
-            raise unknown("replicated guest", guest, known)
+        if missing := set(self.guests) - set(known):
+            raise unknown("replicated guest", min(missing), known)
         for sentence in unreadable:
             context.notice(f"warning: {sentence}")
         for guest, replica in stored.items():
@@ -202,7 +206,8 @@ class SiteFailover(Operation[FailoverPlan, Report]):
             )
         residents = identities.asked(cib, hosts)
         for incoming in guests:
-            guest, incoming.delay_s = incoming.guest, order[incoming.guest]
+            guest = incoming.guest
+            incoming.delay_s = order[incoming.guest]
             incoming.is_ours = guest in records and records[guest].is_ours
             try:
                 if not incoming.is_ours:
@@ -223,9 +228,9 @@ class SiteFailover(Operation[FailoverPlan, Report]):
         if paired.is_single and owned:
             owned &= {*Owners(context, paired).domains()}
         asked = {i.guest: i for i in guests if i.guest not in owned}
-        for guest, proof in (
-            takeover.proofs(context, paired, asked).items() if asked else ()
-        ):
+        if not asked:
+            return
+        for guest, proof in takeover.proofs(context, paired, asked).items():
             asked[guest].proof = proof
             if not (proof.is_proven or proof.needs_confirmation):
                 asked[guest].problems.append(Refusal(ALIVE, proof.text))

@@ -151,12 +151,13 @@ class SiteMove(Operation[MovePlan, MoveResult]):
         paired = failover.other_site(context, self.site, self.guests)
         owners = Owners(context, paired)
         cib = owners.cib()
-        records, ran_here = owners.all(cib), {*cib.primitives}
+        records = owners.all(cib)
+        ran_here = {*cib.primitives}
         sent = {
             g for g, how in replica.replicated(cib).items() if how.site == paired.site
         }
-        for guest in sorted({*self.guests} - {*records} - sent):
-            raise unknown("replicated guest", guest, records)
+        if missing := set(self.guests) - set(records) - sent:
+            raise unknown("replicated guest", min(missing), records)
         visitors = {
             g for g in ran_here if arrival.is_visitor(paired, cib.parameters(g) or {})
         }
@@ -216,7 +217,8 @@ class SiteMove(Operation[MovePlan, MoveResult]):
                 why = f"site {site} cannot ask this one: see vmha site status there"
                 yield Refusal(code, why)
             elif code != failover.ALIVE:
-                yield Refusal(code, f"at site {site}: {text}", FORCE * can_force)
+                override = FORCE if can_force else ""
+                yield Refusal(code, f"at site {site}: {text}", override)
 
     def look_again(self, context: Context, plan: Plan[MovePlan]) -> list[Refusal]:
         """Raise Refused if a guest has changed its site."""
@@ -232,24 +234,25 @@ class SiteMove(Operation[MovePlan, MoveResult]):
             for guest in leaving:
                 locks.enter_context(departure.alone(paired, guest))
             sent_bytes = sum(_send(context, guest, False) for guest in leaving)
-            for refusal in (
-                self._against_start(context, plan.details) if leaving else ()
-            ):
-                if not (refusal.can_force and self.is_forced):
-                    raise Refused(f"nothing was stopped: {refusal.text}")
+            if leaving:
+                for refusal in self._against_start(context, plan.details):
+                    if not (refusal.can_force and self.is_forced):
+                        raise Refused(f"nothing was stopped: {refusal.text}")
             sent_bytes += _hand_over(context, paired, leaving)
         guests = self._start(context, paired, [*gone, *leaving])
-        for guest in (
-            sorted({*gone} & {*departure.due(context, paired)}) if gone else ()
-        ):
-            context.notice(f"{guest}: {departure.by_timer(context, paired, guest)[1]}")
+        if gone:
+            for guest in sorted({*gone} & {*departure.due(context, paired)}):
+                _, outcome = departure.by_timer(context, paired, guest)
+                context.notice(f"{guest}: {outcome}")
         return MoveResult(paired.site, guests, (*leaving,), sent_bytes)
 
     def _start(
         self, context: Context, paired: Pairing, guests: list[str]
     ) -> tuple[GuestReport, ...]:
         context.progress(f"starting {', '.join(guests)} at site {paired.site}")
-        words = [*guests, "--yes", *[FORCE] * self.is_forced]
+        words = [*guests, "--yes"]
+        if self.is_forced:
+            words.append(FORCE)
         try:
             report = _there(context, paired, words)
             if not report.refusals:

@@ -62,8 +62,9 @@ def agree(context: Context) -> list[str]:
                 rounds.agree(context, paired)
         except AgentError as error:
             problems.append(str(error))
-    for problem in () if context.is_saved else pairing.catch_up(context):
-        context.notice(f"warning: {problem}")
+    if not context.is_saved:
+        for problem in pairing.catch_up(context):
+            context.notice(f"warning: {problem}")
     return problems
 
 
@@ -101,8 +102,8 @@ class ResumeSite(Operation[Steps, Result]):
         if self.off and self.off not in pairings:
             raise unknown("other site", self.off, pairings)
         known = [g for p in pairings.values() for g in Owners(context, p).all()]
-        for guest in sorted({*self.guests} - {*known}):
-            raise unknown("replicated guest", guest, known)
+        if missing := set(self.guests) - set(known):
+            raise unknown("replicated guest", min(missing), known)
         refusals: list[Refusal] = []
         steps = [
             s for p in pairings.values() for s in self._steps(context, p, refusals)

@@ -83,7 +83,10 @@ def send_now(context: Context, guest: str, verify: bool = False) -> Sent:
     outgoing, node = assignments(context, [guest])[guest]
     if not node:
         return sender.send_here(context, outgoing, False, verify)
-    words = ["site", "send", "--json", *["--verify"] * verify, guest]
+    words = ["site", "send", "--json"]
+    if verify:
+        words.append("--verify")
+    words.append(guest)
     answer = Route(node, words).relay(context).answer
     if not answer.strip():
         raise Refused(f"the cycle on {node} gave no answer")

@@ -36,7 +36,8 @@ def status(context: Context, guests: Sequence[str] = ()) -> SiteStatus:
     """Ask both sites. The replicas here are shown also while Pacemaker is down."""
     if not context.is_root:
         raise CannotDo("vmha site status needs root; vmha status shows the lag too")
-    pairings, problems = replicas.pairings(), []
+    pairings = replicas.pairings()
+    problems = []
     try:
         cib = Configuration(_cib(context, pairings.values()))
     except AgentError as error:
@@ -54,13 +55,15 @@ def status(context: Context, guests: Sequence[str] = ()) -> SiteStatus:
     for lag in shown:
         if lag.state != lags.CONTESTED and not ownership.is_away(cib, lag.guest):
             why = ownership.why_held(cib, lag.guest)
-            problems += [f"{lag.guest} cannot start: {why}"] * bool(why)
-    for here, there in () if guests else notes.values():
-        faults = (here.problem, there.problem, *here.inventory.unreadable)
-        said = {"", *(lag.why for lag in shown)}
-        problems += [
-            why for why in dict.fromkeys(faults) if why.rstrip(".") not in said
-        ]
+            if why:
+                problems.append(f"{lag.guest} cannot start: {why}")
+    if not guests:
+        for here, there in notes.values():
+            faults = (here.problem, there.problem, *here.inventory.unreadable)
+            said = {"", *(lag.why for lag in shown)}
+            problems += [
+                why for why in dict.fromkeys(faults) if why.rstrip(".") not in said
+            ]
     return SiteStatus(sorted(notes), shown, problems)
 
 

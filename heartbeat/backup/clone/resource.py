@@ -122,7 +122,9 @@ def _constrain(
     """
     constraints = made.find("configuration/constraints")
     others = {*cib.of_agents(AGENTS)} - {original}
-    for one in list(constraints) if constraints is not None else ():
+    if constraints is None:
+        return
+    for one in list(constraints):
         if one.get("id") in mirror.ids(original) or ownership.is_own(one):
             continue
         ends = {end: one.get(end) for end in ENDS if one.get(end)}

@@ -56,8 +56,9 @@ def _control_group(
     for quota in at(root, "cputune/quota[. > 0]"):
         had = int(root.findtext("vcpu") or 1)
         quota.text = str(int(str(quota.text)) * (cpu or had) // had)
-    for limit in at(root, "memtune/hard_limit") if memory_mib else ():
-        remove(limit)
+    if memory_mib:
+        for limit in at(root, "memtune/hard_limit"):
+            remove(limit)
 
 
 def _processors(root: etree._Element, cpu: int) -> Iterator[str]:

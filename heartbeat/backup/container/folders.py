@@ -114,8 +114,8 @@ def check_replaceable(source: str, taken: Mapping[str, str]) -> None:
     """Raise Refused unless a folder can be renamed without harm to anything else."""
     if other := _sharer(source, taken):
         raise Refused(f"{source} cannot be replaced: it is shared with {other}")
-    for inner in sorted(mounts_in(source)):
-        point = os.path.normpath(os.path.join(source, inner))
+    if mounted := mounts_in(source):
+        point = os.path.normpath(os.path.join(source, min(mounted)))
         raise Refused(f"{source} cannot be replaced: {point} is a mount point")
 
 

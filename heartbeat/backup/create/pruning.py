@@ -25,8 +25,8 @@ def objection(store: Store) -> str:
     """Return why no copy of a guest may be deleted, here or off site, else ""."""
     if store.invalid:
         return f"{', '.join(store.invalid)} is not a valid setting"
-    for reason in store.unreadable().values():  # that copy may need any other one
-        return reason
+    if reasons := list(store.unreadable().values()):  # that copy may need any other one
+        return reasons[0]
     return store.unknown or clock.doubt(str(store.folder))
 
 

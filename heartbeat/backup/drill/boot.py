@@ -117,15 +117,16 @@ class Trials:
     def clear(self) -> None:
         """Remove every trace of a drill, also of one that was killed."""
         self._devices.close()  # they go when QEMU has closed them, too
-        for place in self._root.iterdir() if self._root.is_dir() else ():
-            limit = Deadline(ANSWERS_S)
-            seen = domains.look(self._connection, limit, "", place.name)
-            if seen.domain is not None:
-                domains.destroy(self._connection, limit, seen.domain)
-            shutil.rmtree(Path(firmware.TPM_FOLDER, place.name), ignore_errors=True)
-            for log in LOGS.glob(f"{PREFIX}{place.name}-*"):
-                log.unlink()
-            shutil.rmtree(place)
+        if self._root.is_dir():
+            for place in self._root.iterdir():
+                limit = Deadline(ANSWERS_S)
+                seen = domains.look(self._connection, limit, "", place.name)
+                if seen.domain is not None:
+                    domains.destroy(self._connection, limit, seen.domain)
+                shutil.rmtree(Path(firmware.TPM_FOLDER, place.name), ignore_errors=True)
+                for log in LOGS.glob(f"{PREFIX}{place.name}-*"):
+                    log.unlink()
+                shutil.rmtree(place)
         self._enclosure.remove()
 
     def _prepared(self, original: Original, own: identity.Identity) -> str:

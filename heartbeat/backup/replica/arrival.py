@@ -125,8 +125,10 @@ def _against_own(
     for target, (path, _) in now.items():
         if had.get(target) != path:
             disk = f"devices/disk/target[@dev='{target}']/.."
-            plain = ", and no longer encrypted" * bool(own.parts(f"{disk}//encryption"))
-            yield f"its disk {target} is now {path}{plain}"
+            text = f"its disk {target} is now {path}"
+            if own.parts(f"{disk}//encryption"):
+                text += ", and no longer encrypted"
+            yield text
     for target in sorted({*had} - {*now}):
         yield f"its disk {target} was removed at the other site"
     with suppress(sizes.NoSize):

@@ -53,9 +53,10 @@ class Writer:
             self.verify()
         if data:
             self.disk.write(at, data)
-        for piece in () if data else nbd.pieces(at, length, nbd.MOST_ZEROED):
-            self.disk.zero(*piece)
-            self._tick()
+        else:
+            for piece in nbd.pieces(at, length, nbd.MOST_ZEROED):
+                self.disk.zero(*piece)
+                self._tick()
         self._written.append((at, length, zlib.crc32(data) if data else None))
         self._end = at + length
         self._unverified_bytes += len(data)

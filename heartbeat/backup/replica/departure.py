@@ -205,7 +205,9 @@ def by_timer(context: Context, paired: Pairing, guest: str) -> tuple[bool, str]:
             return True, why
     lags.note_failure(paired, guest, "")
     text = f"its images here now take the changes of site {paired.site}"
-    return False, text + f"; what it never sent is in {kept}" * bool(kept)
+    if kept:
+        text += f"; what it never sent is in {kept}"
+    return False, text
 
 
 def _require_stopped(context: Context, paired: Pairing, guest: str) -> None:

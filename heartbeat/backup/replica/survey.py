@@ -84,7 +84,8 @@ def ask(cib: Configuration) -> Notes:
         if isinstance(answer, Sighting):
             return answer
         is_named = asked.rpartition(" ")[2] in str(answer)
-        return last._replace(problem=f"{asked}: " * (not is_named) + str(answer))
+        problem = str(answer) if is_named else f"{asked}: {answer}"
+        return last._replace(problem=problem)
 
     notes = {
         site: Folders(

@@ -97,12 +97,13 @@ class Planner:
             sources = self._folders(now, other_disks())
         else:  # the copy's paths may be others' by now
             sources = self._disks(then, now, other_disks() if lost else {})
-        for part, *_ in () if is_forced else sources:
-            if part.kind.is_renamed and os.path.lexists(part.former):
-                raise Refused(
-                    f"{part.former} is from a restore whose record is lost, and may "
-                    "have the guest's newest data: move it away"
-                )
+        if not is_forced:
+            for part, *_ in sources:
+                if part.kind.is_renamed and os.path.lexists(part.former):
+                    raise Refused(
+                        f"{part.former} is from a restore whose record is lost, and "
+                        "may have the guest's newest data: move it away"
+                    )
         sources += [*self._nvram(now), *self._tpm(then, now)]
         return RestorePlan(
             tuple(sources), tuple(self._notes), declared_uuid(now), text, lost
@@ -192,13 +193,14 @@ class Planner:
         own = {disk.target: disk for disk in disks.chosen(now)[0]}
         paths = {disk.target: disk.source for disk in disks.chosen(then)[0]}
         changed = {*own} ^ {copied.target for copied in self._copy.disks}
-        for copied in () if changed else self._copy.disks:
-            disk = own[copied.target]
-            was = (copied.source or paths.get(disk.target, ""), copied.kind)
-            if self._has_moved(was, disk):
-                changed = {disk.target}
-                break
-            yield copied, disk
+        if not changed:
+            for copied in self._copy.disks:
+                disk = own[copied.target]
+                was = (copied.source or paths.get(disk.target, ""), copied.kind)
+                if self._has_moved(was, disk):
+                    changed = {disk.target}
+                    break
+                yield copied, disk
         if changed:
             raise Refused(
                 f"disk {min(changed)} was added, removed, moved or converted since "

@@ -312,7 +312,8 @@ class Restoring:
         taken = self._other_disks()
         for folder in (part for part in disks if part.kind is Kind.FOLDER):
             folders.check_replaceable(folder.path, taken)
-        for path in {os.path.realpath(one.path) for one in disks} & {*taken}:
+        if shared := {os.path.realpath(one.path) for one in disks} & set(taken):
+            path = next(iter(shared))
             raise Refused(f"{path} is a disk of {taken[path]} now")
 
     def _check_same_guest(self, restore: Restore) -> None:

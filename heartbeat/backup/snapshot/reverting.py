@@ -60,7 +60,9 @@ class Reverting:
                     f"{path} was replaced after a killed revert: delete it, or "
                     f"{path}{stored.HELD}, whichever is not needed"
                 )
-        for path in self._paths if self._is_whole() else ():  # else repaired first
+        if not self._is_whole():  # it is repaired first
+            return
+        for path in self._paths:
             obstacle = stored.obstacle(path)
             if obstacle:
                 raise Refused(f"nothing was changed: {obstacle}")

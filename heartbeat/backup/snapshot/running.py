@@ -152,17 +152,19 @@ class RunningGuest:
 
     def _images(self, parameters: Mapping[str, str]) -> dict[str, Image]:
         """Return the images that get a snapshot; raises Refused if that cannot be."""
-        definition, images = self._definition(), self._snapshots.images()
+        definition = self._definition()
+        images = self._snapshots.images()
         chosen, _ = disks.chosen(definition)
         reasons = snapshot.obstacles(definition, chosen, parameters)
         unseen = [disk.target for disk in chosen if disk.target not in images]
         if unseen and not reasons:
             reasons = [f"QEMU does not show disk {', '.join(unseen)}"]
-        for disk in () if reasons else chosen:
-            free = shutil.disk_usage(os.path.dirname(disk.source)).free
-            size_bytes = images[disk.target].size_bytes
-            reasons += snapshot.too_full(disk.target, size_bytes, free)
-            reasons += filter(None, [stored.obstacle(disk.source)])
+        if not reasons:
+            for disk in chosen:
+                free = shutil.disk_usage(os.path.dirname(disk.source)).free
+                size_bytes = images[disk.target].size_bytes
+                reasons += snapshot.too_full(disk.target, size_bytes, free)
+                reasons += filter(None, [stored.obstacle(disk.source)])
         if reasons:
             raise Refused(
                 f"{self.guest} cannot have snapshots: {'; '.join(reasons)}. Make a "

@@ -47,8 +47,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.site.drill import drill
 
     def show(plan: Plan[list[Candidate]]) -> None:
-        for candidate in plan.details if arguments.dry_run else ():
-            when, memory = duration(candidate.delay_s), of_mib(candidate.memory_mib)
+        if not arguments.dry_run:
+            return
+        for candidate in plan.details:
+            when = duration(candidate.delay_s)
+            memory = of_mib(candidate.memory_mib)
             starts = f"starts after {when}, and needs {memory}"
             streams.line(f"{candidate.replica.guest}: {candidate.fault or starts}")
 

@@ -41,7 +41,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         shown.extend(plan.details.warnings)
         for warning in shown:
             streams.say(f"warning: {warning}")
-        for guest in () if plan.refusals else plan.details.leaving:
+        if plan.refusals:
+            return
+        for guest in plan.details.leaving:
             streams.line(
                 f"{guest} is down while its disks are compared, and then starts at "
                 f"site {plan.details.paired.site}. Nothing is lost."

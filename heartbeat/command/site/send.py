@@ -91,4 +91,6 @@ def _summary(sent: Sent) -> str:
     text += f", {size(sent.sent_bytes)} sent"
     if sent.is_verified:
         return f"{text}; the replica is equal to its disks"
-    return text + f"; compared all of {', '.join(sent.compared)}" * bool(sent.compared)
+    if sent.compared:
+        return f"{text}; compared all of {', '.join(sent.compared)}"
+    return text

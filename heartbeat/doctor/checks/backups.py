@@ -288,7 +288,8 @@ def _storage(path: str, mounts: Reading) -> str:
 )
 def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
     """Look at the age at the far side, at each node's settings, and at the speed."""
-    seen, now_s = _seen(evidence), time.time()
+    seen = _seen(evidence)
+    now_s = time.time()
     guests = [o for o in _protected(evidence, seen) if o.backup.offsite_file]
     for one in guests:
         if (
@@ -303,9 +304,10 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
             yield Finding(f"guest {one.guest}", text)
     for node, part in seen.answers.items():
         settings = part.part("settings")
-        for file in sorted(settings.raw) if settings else ():
-            problem = settings.text(file) if settings else ""
-            if problem:
+        if settings is None:
+            continue
+        for file in sorted(settings.raw):
+            if problem := settings.text(file):
                 yield Finding(f"node {node}", problem)
     intervals = ((one.newest.sending_s, 3600 * one.backup.every_h) for one in guests)
     share = sum(sending_s / every_s for sending_s, every_s in intervals)

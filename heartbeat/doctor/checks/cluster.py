@@ -87,9 +87,9 @@ def single_ring(evidence: Evidence) -> Iterator[CheckResult]:
 
     A node to which no link is up is down, which is another finding.
     """
-    if evidence.file is not None:
+    if evidence.file is not None and len(evidence.file.members) > 1:
         single = [n.name for n in evidence.file.members if len(n.addresses) == 1]
-        for node in single if len(evidence.file.members) > 1 else ():
+        for node in single:
             yield Finding(
                 f"node {node}", "it has one address, so Corosync has one link"
             )
@@ -167,7 +167,9 @@ def option_unknown(evidence: Evidence) -> Iterator[Finding]:
     names -= {n for n in names if n.startswith(WRITTEN)}
     for node, pacemaker in evidence.parts("pacemaker"):
         known = set(pacemaker.texts("options"))
-        for name in sorted(names - known) if known else ():
+        if not known:
+            continue
+        for name in sorted(names - known):
             version = pacemaker.text("version")
             text = f"{name} is set, which Pacemaker {version} on {node} does not know"
             yield Finding("the cluster", text)

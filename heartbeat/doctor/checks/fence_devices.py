@@ -57,7 +57,9 @@ def fencing_disabled(evidence: Evidence) -> Iterator[Finding]:
 def fence_device_owner(evidence: Evidence) -> Iterator[Finding]:
     """Look at the devices that have one switch: each must name its one node."""
     cib = evidence.cib
-    for device in cib.devices if len(cib.nodes) > 1 else ():
+    if len(cib.nodes) < 2:
+        return
+    for device in cib.devices:
         if devices.is_stopped(device) or not _is_one_switch(device):
             continue
         named = devices.targets(device)

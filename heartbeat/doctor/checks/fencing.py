@@ -202,9 +202,10 @@ def bmc_on_shared_power(evidence: Evidence) -> Iterator[Finding]:
 def _feeds(evidence: Evidence) -> Mapping[str, str]:
     """Return what each node shares with others: its rack or power feed."""
     found: dict[str, str] = {}
-    for entry in evidence.file.nodes if evidence.file else ():
-        if entry.rack:
-            found[entry.name] = f"rack {entry.rack}"
+    if evidence.file:
+        for entry in evidence.file.nodes:
+            if entry.rack:
+                found[entry.name] = f"rack {entry.rack}"
     for node in evidence.cib.nodes:
         attributes = evidence.cib.node_attributes(node)
         for name in FEEDS:

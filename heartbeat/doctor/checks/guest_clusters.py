@@ -32,8 +32,11 @@ UNCACHED = ("none", "directsync")
 def guest_cluster_spread(evidence: Evidence) -> Iterator[Finding]:
     """Look for an anti-affinity between each two guests of a group."""
     cib = evidence.cib.configuration
-    groups, scores = guest_clusters.groups(cib), dict[frozenset[str], int]()
-    for rule in colocations(cib) if groups else ():
+    groups = guest_clusters.groups(cib)
+    if not groups:
+        return
+    scores: dict[frozenset[str], int] = {}
+    for rule in colocations(cib):
         for first in cib.reached([rule.resource]):
             for second in cib.reached([rule.with_resource]):
                 pair = frozenset((first, second))

@@ -34,11 +34,14 @@ RECIPE = f"pcs property set {health.STRATEGY}=progressive {health.BASE}={BASE}"
 def health_stops_all(evidence: Evidence) -> Iterator[Finding]:
     """Look for a strategy, or scores, that make the sum for a sick node negative."""
     cib = evidence.cib
-    strategy, base = _strategy(cib), _base(cib)
+    strategy = _strategy(cib)
+    base = _base(cib)
     if strategy in BANS:
         text = f"{health.STRATEGY} is {strategy}: if all nodes are sick, no guest runs"
         yield Finding("the cluster", text)
-    for judge in _judges(cib) if strategy == "progressive" else ():
+    if strategy != "progressive":
+        return
+    for judge in _judges(cib):
         leave = _score(judge, health.LEAVE_SCORE, LEAVE)
         if leave > base:
             text = (
@@ -135,7 +138,9 @@ def health_exempt(evidence: Evidence) -> Iterator[Finding]:
     cib = evidence.cib
     others = cib.configuration.of_agents(health.OTHERS)
     can_close = _strategy(cib) in BANS or (_strategy(cib) != "none" and others)
-    for one in cib.resources if can_close else ():
+    if not can_close:
+        return
+    for one in cib.resources:
         outer = cib.configuration.outer(one.id)
         top = outer[-1] if outer else cib.configuration.primitives[one.id]
         given = cib.configuration.pairs(top, "meta_attributes")
@@ -158,7 +163,9 @@ def health_exempt(evidence: Evidence) -> Iterator[Finding]:
 def health_restarts_clone(evidence: Evidence) -> Iterator[Finding]:
     """Compare the stickiness of needed clones with the scores of the verdicts."""
     cib = evidence.cib
-    for judge in _judges(cib) if _strategy(cib) == "progressive" else ():
+    if _strategy(cib) != "progressive":
+        return
+    for judge in _judges(cib):
         leave = _score(judge, health.LEAVE_SCORE, LEAVE)
         for name in health.loose_clones(cib.configuration, leave):
             text = f"its stickiness is below leave_score ({leave})"
@@ -189,7 +196,9 @@ def health_unwatched(evidence: Evidence) -> Iterator[Finding | Unknown]:
             yield Finding(f"node {node}", f"{what} are not watched: {why}; {remedy}")
         missing = {one.text("source") for one in part.objects("unwatched")}
         published = verdict.of(evidence.cib.node_attributes(node))
-        for unknown in () if part.flag("is_virtual") else published.unknown:
+        if part.flag("is_virtual"):
+            continue
+        for unknown in published.unknown:
             if unknown.partition(":")[0] not in missing:
                 yield Finding(f"node {node}", f"NodeHealth cannot check {unknown}")
 

@@ -143,10 +143,11 @@ def guest_firmware(evidence: Evidence) -> Iterator[CheckResult]:
     older = set[str]()
     for guest, node, one in evidence.hosted():
         absent = one.part("missing")
-        for text in absent.texts("firmware") if absent else ():
-            nodes[guest, text].append(node)
-        if absent and absent.raw and "firmware" not in absent.raw:
-            older.add(node)
+        if absent:
+            for text in absent.texts("firmware"):
+                nodes[guest, text].append(node)
+            if absent.raw and "firmware" not in absent.raw:
+                older.add(node)
         for reason in one.texts("unanswered"):
             if reason.startswith("firmware:"):
                 yield Unknown(f"guest {guest}", f"on {node}: {reason}")
@@ -326,9 +327,9 @@ def _missing(evidence: Evidence, kinds: tuple[str, ...]) -> Iterator[CheckResult
     mirrored = mirrors.configured(evidence.cib.configuration)
     for guest, node, one in evidence.hosted():
         absent = one.part("missing")
-        found = [
-            text for kind in kinds for text in (absent.texts(kind) if absent else ())
-        ]
+        found = []
+        if absent:
+            found = [text for kind in kinds for text in absent.texts(kind)]
         if guest in mirrored:
             found = [text for text in found if not text.startswith("/dev/drbd")]
         if found and evidence.cib.configuration.has_prerequisites(guest):

@@ -84,8 +84,9 @@ def node_capacity(evidence: Evidence) -> Iterator[Finding]:
 )
 def guest_utilization(evidence: Evidence) -> Iterator[Finding]:
     """Look for memory in each guest's utilization, where any is counted."""
-    counts = evidence.cib.configuration.utilization_counts
-    for guest in evidence.cib.guests if counts else ():
+    if not evidence.cib.configuration.utilization_counts:
+        return
+    for guest in evidence.cib.guests:
         if not size(evidence.cib.configuration, guest.id)[1]:
             text = "its utilization has no memory, so Pacemaker assumes 0"
             yield Finding(f"guest {guest.id}", text)
@@ -211,13 +212,12 @@ def rules_entangled(evidence: Evidence) -> Iterator[Finding]:
     found = chains.counted(pairs, len(evidence.cib.nodes))
     if not found.are_many:
         return
-    is_worse = found.are_too_many
-    yield Finding(
-        f"resource {found.guest}",
-        f"its placement depends on {found.of_one} chains of colocations"
-        + (", and no failover happens while Pacemaker evaluates them" * is_worse),
-        Severity.ERROR if is_worse else Severity.WARNING,
-    )
+    text = f"its placement depends on {found.of_one} chains of colocations"
+    severity = Severity.WARNING
+    if found.are_too_many:
+        text += ", and no failover happens while Pacemaker evaluates them"
+        severity = Severity.ERROR
+    yield Finding(f"resource {found.guest}", text, severity)
 
 
 KINDS = {

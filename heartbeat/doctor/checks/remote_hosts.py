@@ -26,7 +26,9 @@ SLOW_S = 60.0
 
 
 def _silent(evidence: Evidence, part: str, nodes: list[str]) -> Iterator[Unknown]:
-    for node, why in evidence.silent(part) if evidence.cib.remote_hosts else ():
+    if not evidence.cib.remote_hosts:
+        return
+    for node, why in evidence.silent(part):
         if node in nodes:
             yield Unknown(f"node {node}", why)
 

@@ -33,13 +33,15 @@ from vmha.heartbeat.render.watchdog import wait_s
 def watchdog(evidence: Evidence) -> Iterator[CheckResult]:
     """Compare each node's sbd and Corosync with Pacemaker's wait."""
     cib = evidence.cib.configuration
-    for node, why in evidence.silent("watchdog") if evidence.was_asked else ():
-        if fencing.resets_itself(cib, node):
-            yield Unknown(f"node {node}", why)
+    if evidence.was_asked:
+        for node, why in evidence.silent("watchdog"):
+            if fencing.resets_itself(cib, node):
+                yield Unknown(f"node {node}", why)
     for node, part in evidence.parts("watchdog"):
         if not fencing.resets_itself(cib, node):
             continue
-        state, subject = sbd.parse(part.text("sbd")), f"node {node}"
+        state = sbd.parse(part.text("sbd"))
+        subject = f"node {node}"
         waits_s = fencing.watchdog_wait_s(cib) or wait_s(state.timeout_s)
         if hazard := sbd.hazard(state, waits_s):
             yield Finding(subject, hazard)

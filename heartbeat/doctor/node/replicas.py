@@ -41,6 +41,8 @@ def _unpaired(site: str) -> Iterator[str]:
 
 
 def _stopped(deadline: Deadline) -> Iterator[str]:
-    for timer in TIMERS if os.path.exists("/run/systemd/system") else ():
+    if not os.path.exists("/run/systemd/system"):
+        return
+    for timer in TIMERS:
         if process.run([system.SYSTEMCTL, "is-active", timer], deadline).exit_code:
             yield f"{timer} does not run"

@@ -49,11 +49,14 @@ def answered(
     """
     context.progress(f"{name} runs on {node}; waiting until it answers")
     cib = Configuration(context.cluster.read(context.deadline()))
-    deadline, began_s, address = context.deadline(limit_s), context.now_s(), ""
+    deadline = context.deadline(limit_s)
+    began_s = context.now_s()
+    address = ""
     while not deadline.expired():
         if expected:
             _answers(context, node, expected)
-        for address in inventory.of_running(context, cib, name, node).addresses[:1]:
+        if addresses := inventory.of_running(context, cib, name, node).addresses:
+            address = addresses[0]
             if _answers(context, node, address):
                 return Arrival(node, "", address, round(context.now_s() - began_s, 1))
         deadline.sleep(POLL_S)

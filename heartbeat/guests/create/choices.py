@@ -144,8 +144,9 @@ def network(
         remedy = "make a bridge with vmha setup --bridge, or give --network none"
     if wanted:
         names = [wanted, *(f"{kind}={wanted}" for kind in KINDS)]
-        for name in filter(common.__contains__, names):
-            return name
+        for name in names:
+            if name in common:
+                return name
         lacking = [node for node, own in by_node.items() if own.isdisjoint(names)]
         text = f"there is no network {wanted} on {listed(lacking or by_node)}: {remedy}"
         raise CannotDo(text, "--network")

@@ -93,9 +93,12 @@ class Files(NamedTuple):
 
     def of(self, machine: Machine) -> list[str]:
         """Return all that this machine has, the definition last."""
-        disks = [self.disk(number) for number in range(len(machine.disks))]
-        nvram = [self.nvram] * (machine.firmware != BIOS)
-        return [*disks, *[self.seed] * machine.has_seed, *nvram, self.definition]
+        paths = [self.disk(number) for number in range(len(machine.disks))]
+        if machine.has_seed:
+            paths.append(self.seed)
+        if machine.firmware != BIOS:
+            paths.append(self.nvram)
+        return [*paths, self.definition]
 
     def _path(self, ending: str) -> str:
         return os.path.join(self.folder, self.name + ending)

@@ -46,10 +46,13 @@ class Folder:
         self, machine: Machine, platform: Platform, needed_bytes: int
     ) -> list[str]:
         """Refuse if its paths are taken or the room is short; return remarks."""
-        tpm = [str(staging.tpm_file(machine.uuid))] * machine.has_tpm
+        paths = self.files.of(machine)
+        if machine.has_tpm:
+            paths.append(str(staging.tpm_file(machine.uuid)))
         earlier = staging.earlier(self.files)
-        staging.require_free([*self.files.of(machine), *tpm], earlier)
-        free_bytes, remarks = staging.room(self.files, needed_bytes), []
+        staging.require_free(paths, earlier)
+        free_bytes = staging.room(self.files, needed_bytes)
+        remarks = []
         if sum(disk.size_bytes for disk in machine.disks) > free_bytes:
             text = f"its disks can grow beyond the {size(free_bytes)} that are free"
             remarks.append(text)
@@ -71,7 +74,8 @@ class Folder:
     def publish(self, attempt: Staging, machine: Machine, platform: Platform) -> None:
         """Give all nodes the staged files, and the definition."""
         self._define(attempt, machine, platform)
-        attempt.publish(self.files.of(machine), machine.uuid * machine.has_tpm)
+        tpm_uuid = machine.uuid if machine.has_tpm else ""
+        attempt.publish(self.files.of(machine), tpm_uuid)
 
     def keep(self) -> None:
         """The cluster is about to get the guest; a file shows whether it has run."""
@@ -123,7 +127,9 @@ class Mirrored(Folder):
         mirrored = (
             f"its disks are mirrored, and take their whole size on each of {both}"
         )
-        return [mirrored, *[copied] * self._lacks_iso]
+        if self._lacks_iso:
+            return [mirrored, copied]
+        return [mirrored]
 
     @contextmanager
     def attempt(self) -> Iterator[Staging]:

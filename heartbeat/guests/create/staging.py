@@ -51,11 +51,15 @@ class Staging(NamedTuple):
         """Give the files their final paths; one that was not written stays missing."""
         has_tpm = bool(tpm_uuid) and (self.folder / TPM_STATE).exists()
         tpm = tpm_file(tpm_uuid)
-        require_free([*paths, *[str(tpm)] * has_tpm])
+        targets = list(paths)
+        if has_tpm:
+            targets.append(str(tpm))
+        require_free(targets)
         durable.sync_tree(self.folder)
         names = [Path(path).name for path in paths]
         stamps = {name: s for name in names if (s := _stamp(self.folder / name))}
-        FORMAT.save(self.folder / RECORD, Published(stamps, tpm_uuid * has_tpm))
+        published = Published(stamps, tpm_uuid if has_tpm else "")
+        FORMAT.save(self.folder / RECORD, published)
         if has_tpm:  # on another mount; libvirt gives the inner folder to swtpm
             durable.make_folders(tpm.parent, 0o700)
             tpm.parent.parent.chmod(0o711)

@@ -113,11 +113,12 @@ def require_unused(path: Path) -> None:
         return
     # Workstation's lock, ESXi's lock on NFS, and the swap file of a running guest.
     signs = re.compile(rf"{re.escape(path.name)}\.lck|\.lck-\w+|.*\.vswp")
-    for name in filter(signs.fullmatch, sorted(os.listdir(path.parent))):
-        raise CannotDo(
-            f"{path.parent / name} shows that the guest runs, or was copied while it "
-            "ran: shut it down in VMware first"
-        )
+    for name in sorted(os.listdir(path.parent)):
+        if signs.fullmatch(name):
+            raise CannotDo(
+                f"{path.parent / name} shows that the guest runs, or was copied while "
+                "it ran: shut it down in VMware first"
+            )
 
 
 def stamps(paths: Iterable[Path]) -> dict[Path, tuple[int, int]]:

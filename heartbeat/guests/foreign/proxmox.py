@@ -62,7 +62,8 @@ def read(path: Path, finder: files.Finder) -> ForeignGuest:
     }
     storages = [drive.get("file", "").rpartition(":")[0] for drive in drives.values()]
     finder.expect({*drives, *filter(None, storages)})
-    guest, volumes = _guest(config), _Volumes(path, finder)
+    guest = _guest(config)
+    volumes = _Volumes(path, finder)
     for key, drive in list(drives.items()):
         volume = drive.get("file", "")
         if re.search(r"vm-\d+-cloudinit", volume):
@@ -71,7 +72,8 @@ def read(path: Path, finder: files.Finder) -> ForeignGuest:
             )
         elif drive.get("media") != "cdrom" and finder.mapped.get(key) != LEAVE_OUT:
             continue
-        guest.left_behind += [f"{key} ({volume})"] * (volume != "none")
+        if volume != "none":
+            guest.left_behind.append(f"{key} ({volume})")
         del drives[key]
     _add_disks(guest, config, drives, volumes)
     if config.pop("bios", "seabios") == "ovmf":
@@ -292,4 +294,5 @@ def _add_card(guest: ForeignGuest, key: str, card: Settings) -> None:
 
 def _leave(guest: ForeignGuest, key: str, rest: Settings, *without_effect: str) -> None:
     lost = [f"{name}={rest[name]}" for name in rest if name not in without_effect]
-    guest.left_behind += [f"{','.join(lost)} of {key}"] * bool(lost)
+    if lost:
+        guest.left_behind.append(f"{','.join(lost)} of {key}")

@@ -99,7 +99,7 @@ class Live:
         is_medium = element.get("device") in MEDIA
         is_kept = any(element.find(n) is not None for n in ("readonly", "shareable"))
         is_device = is_raw and element.get("type") == "block"
-        return Disk(size_bytes, device_bytes * is_device, is_medium or is_kept)
+        return Disk(size_bytes, device_bytes if is_device else 0, is_medium or is_kept)
 
     def change(self, before: Hardware, after: Hardware) -> None:
         """Change it, and wait until it has taken the change; raises Refused."""

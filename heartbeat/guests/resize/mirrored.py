@@ -77,11 +77,14 @@ def room(
 ) -> Room | None:
     """Return the room if the request needs any; both nodes must define the guest."""
     name = (cib.parameters(guest) or {}).get("mirror")
-    for node in {*cib.members} - {*defining} if name else ():
+    if not name:
+        return None
+    if lacking := set(cib.members) - set(defining):
+        node = next(iter(lacking))
         raise Refused(f"{node} lacks the definition of {guest}: copy it there first")
-    if name and any(n != volumes.rounded(n) for n in asked.disks.values()):
+    if any(n != volumes.rounded(n) for n in asked.disks.values()):
         raise Refused(f"give the mirrored disks of {guest} sizes in whole MiB")
-    return Room(context, name) if name and (asked.disks or asked.new_disks) else None
+    return Room(context, name) if asked.disks or asked.new_disks else None
 
 
 def volume_of(edit: Edit) -> Volume:
@@ -103,5 +106,8 @@ def carry_out(context: Context, step: str, edit: Edit) -> bool:
     if step == kinds.DO:
         (pair.add if edit.kind == kinds.VOLUME else pair.grow)(volume, int(edit.after))
     elif step == kinds.UNDO:
-        pair.prune(*[volume] * (edit.kind == kinds.VOLUME))
+        if edit.kind == kinds.VOLUME:
+            pair.prune(volume)
+        else:
+            pair.prune()
     return half.size_bytes(volume) >= int(edit.after)

@@ -32,8 +32,11 @@ class LockstepWatch:
             return []
         self._looks_s = now_s + LOOKS_S
         state = self._look() if os.path.exists(AGENT) else State()
-        before, self._seen, events = self._seen, {}, []
-        for guest, word, text in () if state.shutdown else _states(state):
+        before, self._seen = self._seen, {}
+        if state.shutdown:
+            return []
+        events = []
+        for guest, word, text in _states(state):
             self._seen[guest] = word
             if before.get(guest) == word != self._reported.get(guest, PROTECTED):
                 self._reported[guest] = word

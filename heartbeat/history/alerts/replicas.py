@@ -30,8 +30,11 @@ class ReplicaWatch:
         self._looks_s = now_s + LOOKS_S
         has_sites = any(map(os.path.exists, (lags.path(), replicas.sites_folder())))
         state = self._look() if has_sites else State()
-        before, self._seen, events = self._seen, {}, []
-        for lag in () if state.shutdown else state.replicas:
+        before, self._seen = self._seen, {}
+        if state.shutdown:
+            return []
+        events = []
+        for lag in state.replicas:
             key = lag.guest, lag.site
             self._seen[key] = lag.state
             if before.get(key) == lag.state != self._reported.get(key, lags.CURRENT):

@@ -39,14 +39,15 @@ def objection(
     ``domain`` is libvirt's name of the guest. A problem that only libvirt could confirm
     counts too: no relief is worth a restart.
     """
-    nodes, places = context.nodes, {move.guest: (move.source, move.target)}
+    nodes = context.nodes
+    places = {move.guest: (move.source, move.target)}
     found = preflight.ask(places, context, deadline)[move.guest]
     if found.problem:
         return Objection(move, UNFIT, found.problem)
     question = virsh.activity(domain)
     try:
-        for problem in risks(found, move, nodes, deadline):
-            return Objection(move, UNFIT, problem)
+        if problems := risks(found, move, nodes, deadline):
+            return Objection(move, UNFIT, problems[0])
         code = read(nodes.run(move.source, question, deadline))
     except AgentError as error:
         return Objection(move, UNFIT, str(error))

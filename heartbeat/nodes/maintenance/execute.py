@@ -227,7 +227,8 @@ class Maintenance:
     def _put_on_standby(self, record: Record, mover: Mover) -> None:
         """Take the node out; guests that would not leave before leave now."""
         cib = Configuration(self._cluster.read(self._limit()))
-        for needed in of_mirrors(self._context.mirrors(cib), record.node):
+        needed = next(of_mirrors(self._context.mirrors(cib), record.node), None)
+        if needed is not None:
             raise Halted(f"{record.node} is not put on standby: {needed.text}")
         state = self._context.state(self._limit())
         places = {guest: state.where(guest) or "" for guest in record.guests}

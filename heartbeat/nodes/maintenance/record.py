@@ -124,9 +124,9 @@ def kept(cib: etree._Element, record: Record) -> etree._Element:
 
 def stopped(cib: etree._Element, problem: str, sleeper: str = "") -> etree._Element:
     """Return a CIB that says why maintenance has stopped; with "" it goes on."""
-    for one in records(cib, sleeper)[:1]:
-        if one.problem != problem:
-            return kept(cib, one._replace(problem=problem))
+    stored = records(cib, sleeper)
+    if stored and stored[0].problem != problem:
+        return kept(cib, stored[0]._replace(problem=problem))
     return cib
 
 

@@ -109,7 +109,8 @@ def power_off(
         (REQUIRE_IDLE, nodes),
         (STOP_PACEMAKER, {*nodes} - {*remote}),
     ):
-        for node, why in run_on(context, asked, script, LEAVES_S).items():
+        if failures := run_on(context, asked, script, LEAVES_S):
+            node, why = next(iter(failures.items()))
             raise Refused(
                 f"the nodes stay on because of {node} ({why}): correct that, and run "
                 "vmha shutdown --power-off again"

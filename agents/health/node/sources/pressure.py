@@ -66,7 +66,9 @@ def _average(text: str, kind: str) -> float:
     """Return the percentage in a line: ``full avg10=0.00 ... avg300=1.50 ...``."""
     for line in text.splitlines():
         first, *words = line.split()
-        for word in words if first == kind else ():
+        if first != kind:
+            continue
+        for word in words:
             if word.startswith(AVERAGE):
                 return float(word[len(AVERAGE) :])
     return 0.0

@@ -85,7 +85,8 @@ class Planner:
         own = self._own.defined
         name = next((n for n, d in own.items() if d.device == drives.CDROM), "")
         places = [(n, reply.defined, False) for n, reply in self._nodes.items()]
-        places += [(self._home, self._own.running, True)] * self._is_live
+        if self._is_live:
+            places.append((self._home, self._own.running, True))
         if len({r.sizes[iso] for r in self._nodes.values() if iso in r.sizes}) > 1:
             self._refuse("iso", f"the nodes have different files as {iso}")
         for node, has, is_live in places:
@@ -156,7 +157,8 @@ class Planner:
         xml = drives.made(name, path, slot, limited, bool(self._room))
         disk = Edit(self._home, kinds.DISK, name, "", xml, name)
         self._everywhere(disk)
-        self.edits += [disk._replace(is_live=True)] * self._is_live
+        if self._is_live:
+            self.edits.append(disk._replace(is_live=True))
 
     def extend(self, wanted: Mapping[str, int]) -> None:
         """Grow those of these disks' devices that are on the mirror."""
