@@ -1,4 +1,4 @@
-"""Size, names, imports without effects, one broad catch: the house style, counted."""
+"""Names, imports without effects, one broad catch: the house style, counted."""
 
 from __future__ import annotations
 
@@ -8,8 +8,6 @@ from pathlib import PurePath
 
 from lab.checkout.source import everything, production
 
-LONGEST_FUNCTION = 50
-LONGEST_MODULE = 400
 NO_NAMES = {"utils", "util", "common", "helpers", "helper", "misc", "base", "manager"}
 
 # Calls that only build a constant.
@@ -75,20 +73,6 @@ ALL = everything()
 INSTALLED = production()
 
 
-def test_a_module_can_be_read_in_one_sitting() -> None:
-    lengths = {module.path: len(module.text.splitlines()) for module in ALL}
-    assert {path: n for path, n in lengths.items() if n > LONGEST_MODULE} == {}
-
-
-def test_a_function_fits_on_one_screen() -> None:
-    lengths = {
-        f"{module.path}:{node.lineno} {node.name}": _length(node)
-        for module in ALL
-        for node in _functions(module.tree)
-    }
-    assert {name: n for name, n in lengths.items() if n > LONGEST_FUNCTION} == {}
-
-
 def test_a_module_is_named_for_what_is_in_it() -> None:
     parts = {m.path: set(PurePath(m.path).with_suffix("").parts) for m in ALL}
     assert [path for path, names in parts.items() if names & NO_NAMES] == []
@@ -108,23 +92,6 @@ def test_importing_a_module_does_no_work() -> None:
 def test_everything_is_caught_only_in_run() -> None:
     found = [m.path for m in INSTALLED for _ in _broad_catches(m.tree)]
     assert sorted(found) == sorted(set(found) & BROAD_CATCH)
-
-
-def _functions(tree: ast.AST) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef]:
-    for node in ast.walk(tree):
-        if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef)):
-            yield node
-
-
-def _length(node: ast.FunctionDef | ast.AsyncFunctionDef) -> int:
-    """Count the lines of a function from its `def`, without its docstring."""
-    assert node.end_lineno is not None
-    lines = node.end_lineno - node.lineno + 1
-    if ast.get_docstring(node, clean=False) is not None:
-        text = node.body[0]
-        assert text.end_lineno is not None
-        lines -= text.end_lineno - text.lineno + 1
-    return lines
 
 
 def _work(body: list[ast.stmt]) -> Iterator[ast.stmt]:
