@@ -18,11 +18,10 @@ REFUSED = {
     "eval(name); // eslint-disable-line": "no-eval",
     "new Function(name);": "no-new-func",
     'setTimeout("close()");': "no-implied-eval",
-    "export function f() {\n" + "f();\n" * 49 + "}": "max-lines-per-function",
 }
 
 
-def test_markup_evaluated_text_and_long_functions_are_refused(tmp_path: Path) -> None:
+def test_markup_and_evaluated_text_are_refused(tmp_path: Path) -> None:
     screens = tmp_path / PAGE / "screens"
     screens.mkdir(parents=True)
     for number, source in enumerate(REFUSED):

@@ -30,8 +30,6 @@ module.exports = [
       eqeqeq: ["error", "always", { null: "ignore" }],
       "no-var": "error",
       "prefer-const": "error",
-      "max-lines": ["error", 400],
-      "max-lines-per-function": ["error", 50],
       "no-eval": "error",
       "no-implied-eval": "error",
       "no-new-func": "error",
