@@ -230,14 +230,14 @@ def _health(node: NodeRow) -> str:
     return word.upper() if node.is_sick else word
 
 
-def _memory(used_mib: int, has_mib: int | None) -> str:
+def _memory(used_mib: int, total_mib: int | None) -> str:
     """Return what is used, of how much if that is known; a shared unit stands once."""
     used = size(used_mib * MIB)
-    if has_mib is None:
+    if total_mib is None:
         return used
-    has = size(has_mib * MIB)
+    total = size(total_mib * MIB)
     number, unit = used.split()
-    return f"{number if has.endswith(unit) else used}/{has}"
+    return f"{number if total.endswith(unit) else used}/{total}"
 
 
 def _fencing(node: str, status: Status) -> str:
