@@ -87,7 +87,7 @@ def paths(context: Context, name: str, others: Iterable[Definition]) -> list[str
     for other in others:
         named = (other.xml.attributes(".//source", key) for key in ("dev", "file"))
         if shared := own & set().union(*named):
-            path = next(iter(shared))
+            path = min(shared)
             user = other.resource or other.name
             raise Refused(f"the mirror {name} must stay, because {user} uses {path}")
     return sorted(own)

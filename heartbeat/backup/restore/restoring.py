@@ -313,7 +313,7 @@ class Restoring:
         for folder in (part for part in disks if part.kind is Kind.FOLDER):
             folders.check_replaceable(folder.path, taken)
         if shared := {os.path.realpath(one.path) for one in disks} & set(taken):
-            path = next(iter(shared))
+            path = min(shared)
             raise Refused(f"{path} is a disk of {taken[path]} now")
 
     def _check_same_guest(self, restore: Restore) -> None:

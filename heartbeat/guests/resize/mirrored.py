@@ -80,7 +80,7 @@ def room(
     if not name:
         return None
     if lacking := set(cib.members) - set(defining):
-        node = next(iter(lacking))
+        node = min(lacking)
         raise Refused(f"{node} lacks the definition of {guest}: copy it there first")
     if any(n != volumes.rounded(n) for n in asked.disks.values()):
         raise Refused(f"give the mirrored disks of {guest} sizes in whole MiB")
