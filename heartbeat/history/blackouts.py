@@ -12,7 +12,7 @@ import math
 from collections.abc import Collection, Sequence
 
 from vmha.heartbeat.history.losses import ONE_CUT_S, Blackout, Loss
-from vmha.heartbeat.history.outages import RESUMES_S
+from vmha.heartbeat.history.outages import INFERRED_S
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import BOOTED, FENCED, HALTED, JOINED, LOST, Event
 
@@ -61,19 +61,27 @@ def _restarts_guests(
     boot: Event, events: Sequence[Event], guests: Collection[str]
 ) -> bool:
     """Return whether a node has lost its guests, not only its Corosync."""
-    runs = [e for e in events if e.subject in guests and e.kind in _RUNS]
+    runs = [e for e in events if e.subject in guests and _has_run(e)]
     later = [e for e in runs if e.at_s > boot.at_s]
     if first := next((e for e in later if e.node == boot.node), None):
         return first.kind in (kinds.START, kinds.EXECUTES)
     # Pacemaker may start all of them on remote hosts.
     places = {e.subject: e.node for e in runs if e.at_s <= boot.at_s}
     places.update({e.subject: e.node for e in later if e.kind == kinds.FOUND})
+    starts = [e for e in events if e.kind == kinds.START and e.at_s > boot.at_s]
     return any(
-        e.kind == kinds.START
-        and e.at_s < boot.at_s + RESUMES_S
-        and places.get(e.subject, boot.node) == boot.node
-        for e in later
+        start.subject in guests
+        and start.began_s < starts[0].at_s + INFERRED_S  # a later one is a person's
+        and places.get(start.subject, boot.node) == boot.node
+        for start in starts
     )
+
+
+def _has_run(event: Event) -> bool:
+    """Return whether it shows an emulator on its node."""
+    if event.kind == kinds.ENDED:
+        return event.result in ("destroyed", "shutdown")
+    return event.kind in _RUNS
 
 
 def _is_sign(event: Event) -> bool:
@@ -137,4 +145,4 @@ def _loss(
     resumed_s = next((e.at_s for e in starts), math.inf)
     whole = Blackout(dark_s, boot.at_s, resumed_s, returns, parts, outlived)
     began_s = min([dark_s, *(one.began_s for one in parts)])
-    return Loss("", began_s, ERROR_S, has_booted=True, blackout=whole)
+    return Loss("", began_s, ERROR_S, booted_s=boot.at_s, blackout=whole)

@@ -29,6 +29,7 @@ ONE_CUT_S = 60.0
 ONE_LOSS_S = 10.0
 """How much earlier a node that is cut off may log the loss than the others."""
 FENCED_S = 600.0
+PLANNED_S = 1.0
 HELD = 0.1
 """An idle ring holds the token for this part of its timeouts: corosync.conf(5)."""
 LINKS_S = 30.0
@@ -56,7 +57,7 @@ class Loss(NamedTuple):
 
     ``began_s`` is its last sign of life, by the others. ``orders`` and ``ends`` are the
     events of its fencing, ``own`` what the node itself reports of that time.
-    ``is_silent``: it did not leave in order. ``has_booted``: it has started anew since.
+    ``is_silent``: it did not leave in order. ``booted_s`` is its next start.
 
     The loss of the whole cluster has no ``node``, but a ``blackout``.
     """
@@ -71,9 +72,14 @@ class Loss(NamedTuple):
     own: tuple[Event, ...] = ()
     back_s: float | None = None
     is_silent: bool = False
-    has_booted: bool = False
     blackout: Blackout | None = None
     source: str = "corosync"  # what has noticed it
+    booted_s: float = math.inf
+
+    @property
+    def has_booted(self) -> bool:
+        """Return whether it has started anew since."""
+        return math.isfinite(self.booted_s)
 
     @property
     def off(self) -> Event | None:
@@ -120,9 +126,17 @@ class Loss(NamedTuple):
         """
         back_s = self.released_s if self.blackout else self.back_s or math.inf
         is_over = event.at_s - event.error_s > max(back_s, self.released_s) + ONE_LOSS_S
-        has_begun = self.began_s <= event.at_s + event.error_s
+        # A member is fenced first and lost then; the plan comes just before the order.
+        first_s = min([self.began_s, *(one.at_s - PLANNED_S for one in self.orders)])
+        has_begun = first_s <= event.at_s + event.error_s
         is_current = has_begun and not is_over
         return self.concerns(event.node) and self.ends_guests and is_current
+
+    def is_before_fencing(self, event: Event) -> bool:
+        """Return whether the event's node was lost by then, and not yet fenced."""
+        if self.off is None or event.node != self.node:
+            return False
+        return self.began_s <= event.at_s <= self.off.at_s
 
     def has_spared(self, of_guest: Sequence[Event]) -> bool:
         """Return whether the guest with these events ran on: only daemons were lost."""
@@ -296,4 +310,5 @@ def _complete(loss: Loss, events: Sequence[Event]) -> Loss:
         and first_s.get(e.kind, math.inf) < e.at_s + e.error_s
         and e.at_s <= end_s
     )
-    return loss._replace(links=frozenset(links), own=own, has_booted=bool(boots))
+    booted_s = min(boots, default=math.inf)
+    return loss._replace(links=frozenset(links), own=own, booted_s=booted_s)

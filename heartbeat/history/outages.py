@@ -21,7 +21,7 @@ from vmha.heartbeat.history.incident import (
     UNKNOWN,
     Outage,
 )
-from vmha.heartbeat.history.losses import Loss
+from vmha.heartbeat.history.losses import ONE_LOSS_S, Loss
 from vmha.heartbeat.records import event as kinds
 from vmha.heartbeat.records.event import Event
 
@@ -81,6 +81,8 @@ class Life:
         self._silence: Event | None = None  # vmha restarts it for its service
         self._blind_stop: Event | None = None  # nothing shows that it ran until then
         self._is_booting = False  # only then does its agent's answer end an outage
+        self._handover: Event | None = None  # it has left, and not arrived yet
+        self._executed_on = ""
         self.downs: list[Down] = []
         self.starts: list[Event] = []  # without an outage before
         self.moves: list[Move] = []
@@ -96,12 +98,20 @@ class Life:
     def lose(self, loss: Loss) -> None:
         """Its node may have been lost."""
         if not self._is_down:
-            if loss.concerns(self._node):
+            if loss.concerns(self._node) or self._is_of_target(loss):
                 self._lose(loss)
         elif loss.blackout and self.downs[-1].outage.began_s >= loss.began_s:
             down = self.downs[-1]  # the last nodes have stopped it, without quorum
             outage = down.outage._replace(cause=HOST)
             self.downs[-1] = down._replace(outage=outage, loss=loss)
+
+    def _is_of_target(self, loss: Loss) -> bool:
+        """Return whether the node is lost to which it was just handed over."""
+        if self._handover is None or loss.node == self._handover.node:
+            return False
+        if self._executed_on not in ("", self._handover.node):
+            return loss.concerns(self._executed_on)
+        return loss.struck_s - self._handover.at_s < ONE_LOSS_S
 
     def take(self, event: Event) -> None:
         """Follow it by one event."""
@@ -126,6 +136,8 @@ class Life:
     def _is_from_the_dead(self, event: Event) -> bool:
         """Return whether a node reports this that was cut off, and fenced later."""
         loss = self.downs[-1].loss if self._is_down else None
+        if loss and event.at_s >= loss.booted_s:
+            return False  # a node that boots alone joins nobody
         is_back = loss and loss.back_s is not None and event.at_s >= loss.back_s
         return loss is not None and event.node == loss.node and not is_back
 
@@ -135,6 +147,7 @@ class Life:
             return
         self._left, self._command, self._unmoved = ("", 0.0), None, None
         self._silence = None
+        self._handover = None
         self._is_booting = True
         self._lose_before(event)
         if not self._is_down:
@@ -197,6 +210,7 @@ class Life:
             loss.blackout
             and loss.concerns(stop.node)
             and loss.blackout.booted_s < stop.at_s
+            and stop.began_s < loss.blackout.resumed_s + INFERRED_S
             and start.at_s < loss.blackout.resumed_s + RESUMES_S
             for loss in self._losses
         ):
@@ -212,6 +226,8 @@ class Life:
                 )
                 found = loss if is_soon and not (self._node or self._is_down) else found
                 continue
+            if self._is_down and self.downs[-1].outage.is_planned and loss.has_booted:
+                continue  # its records are read, and have no start
             off_s = loss.off.at_s if loss.off else loss.began_s
             is_soon = loss.began_s <= start.began_s < off_s + INFERRED_S
             is_its = self._node == loss.node or self._is_unseen(loss, start)
@@ -302,6 +318,7 @@ class Life:
         self._unmoved = None if event.is_ok else event
         if event.is_ok:
             self._left = event.node, event.at_s
+            self._handover = event
             self._is_booting = False
             self._node = ""  # only the target has its arrival on record
         elif not self._is_down:
@@ -318,6 +335,7 @@ class Life:
             if self._balance is not None and self._balance.node == event.node:
                 order = order or self._balance
             self._balance = None
+            self._handover = None
             self.moves.append(Move(self._left[0], event, order))
         elif not self._is_down:
             self._down(event, MIGRATION)
@@ -335,7 +353,9 @@ class Life:
 
     def _execute(self, event: Event) -> None:
         self._suspicion = None
-        if self._is_down:
+        self._executed_on = event.node
+        is_doomed = any(loss.is_before_fencing(event) for loss in self._losses)
+        if self._is_down and not is_doomed:
             self._lose_before(event)
             self._up(event)
             self._node = event.node
@@ -346,7 +366,10 @@ class Life:
             if lost and self._is_up_on(event.node):
                 self._node = event.node
                 self._lose(lost[-1])
-        elif event.result != "migrated" and self._is_up_on(event.node):
+        elif event.result == "migrated":
+            if self._is_up_on(event.node):
+                self._handover = event
+        elif self._is_up_on(event.node):
             cause, failure = causes.ENDS.get(event.result, UNKNOWN), self._suspicion
             # libvirt reports the stop of a failed guest like an administrator's.
             is_recent = failure and event.at_s - failure.at_s < FOLLOWS_S

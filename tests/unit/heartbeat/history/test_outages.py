@@ -44,7 +44,7 @@ def test_a_fencing_after_a_blackout_does_not_shorten_it():
 def test_a_guest_that_is_down_has_not_run_on_a_node_whose_records_say_nothing():
     stop = Event(100.0, kinds.STOP, "web", "node1", "agent")
     events = [started(1.0, "node1"), stop, started(915.0, "node1")]
-    assert spans(events, [fenced("node2", 910.0, has_booted=True)]) == [(100.0, 915.0)]
+    assert spans(events, [fenced("node2", 910.0, booted_s=914.0)]) == [(100.0, 915.0)]
 
 
 def test_the_view_of_a_node_that_is_cut_off_does_not_reopen_an_old_loss():

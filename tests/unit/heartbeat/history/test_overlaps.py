@@ -64,6 +64,15 @@ def boots(at_s):
     return events
 
 
+def comeback(at_s, node):
+    return [event for event in boots(at_s) if event.subject == node]
+
+
+def stop(at_s):
+    ended = at(at_s - 0.2, "ended", "db1", "n1", "destroyed")
+    return [ended, at(at_s, "stop", "db1", "n1", took_s=0.4)]
+
+
 def connection(at_s):
     return [at(at_s, "start", "r4", "n1"), at(at_s, "joined", "r4", "n1", "connection")]
 
@@ -166,6 +175,21 @@ def test_the_only_member_has_a_blackout_wherever_its_guest_returns(ledger, resta
     assert ledger.play(events, (0, 72), "n1") == [(LAST_PASS_S, 80, "host")]
 
 
+def test_a_new_guest_makes_no_blackout_of_a_restart_of_corosync(ledger):
+    events = [at(20, "booted", "n1", "n1"), *connection(45), *start(400, "r4")]
+    assert ledger.play(events, dc="n1") == []
+
+
+def test_a_guest_that_had_to_be_ended_has_outlived_a_restart_of_corosync(ledger):
+    events = [*RUNNING, at(20, "booted", "n1", "n1"), *stop(46), *start(50, "n1")]
+    assert ledger.play(events, dc="n1") == [(46, 50, "admin")]
+
+
+def test_a_stop_long_after_a_blackout_is_no_part_of_it(ledger):
+    events = [*boots(50), at(75, "start", "watch", "n1"), at(400, "stop", "db1", "n1")]
+    assert ledger.play([*events, *start(420, "n1")], (0, 70)) == [(400, 420, "admin")]
+
+
 def test_a_remote_host_that_is_lost_later_does_not_shorten_a_blackout(ledger):
     events = [*connection(-400), *RUNNING, *start(-300, "r4", "db2")]
     events += [*pause(5, 40, "r4", "db2"), *boots(50), *fencing(86, 90, "r4")]
@@ -191,6 +215,37 @@ class TestTheAgeOfAGuestDoesNotMatter:
     def test_the_loss_of_another_node_does_not_end_its_pause(self, ledger, before):
         events = [*before, *pause(0, 60), *loss(40, "n3"), *fencing(45, 49, "n3")]
         assert ledger.play(events) == [(0, 60, "storage")]
+
+    @pytest.mark.parametrize("of_target", [[at(-1.2, "executes", "db1", "n3")], []])
+    def test_it_is_lost_with_the_target_of_its_move(self, ledger, before, of_target):
+        events = [*before, *of_target, at(-1, "migrate_to", "db1", "n1", took_s=3.0)]
+        events += [*loss(0, "n3"), *fencing(5, 9, "n3"), at(10, "stop", "db1", "n1")]
+        events += [*comeback(25, "n3"), *start(45, "n1")]
+        assert ledger.play(events) == [(0, 45, "host")]
+
+    def test_its_move_outlasts_the_loss_of_a_third_node(self, ledger, before):
+        events = [*before, *move(-0.2, "n1", "n2"), *loss(0, "n3")]
+        assert ledger.play([*events, *fencing(5, 9, "n3")]) == []
+
+    def test_it_is_lost_with_a_node_that_is_fenced_as_a_member(self, ledger, before):
+        events = [*before, at(0.9, "ended", "db1", "n1", "with-its-node")]
+        events += [*fencing(1, 20, "n1"), *loss(19, "n1"), *comeback(45, "n1")]
+        assert ledger.play([*events, *start(70, "n1")]) == [(19, 70, "host")]
+
+    def test_it_resumes_in_vain_on_a_node_that_is_cut_off(self, ledger, before):
+        events = [*before, *pause(0, 27), *loss(20, "n1"), *fencing(25, 29, "n1")]
+        events += [*comeback(60, "n1"), *start(100, "n1")]
+        assert ledger.play(events) == [(0, 100, "storage")]
+
+    def test_it_returns_on_a_node_that_boots_alone(self, ledger, before):
+        events = [*before, *loss(0, "n1"), at(5, "ended", "db1", "n1", "with-its-node")]
+        events += [*fencing(5, 9, "n1"), at(40, "booted", "n1", "n1"), *start(90, "n1")]
+        assert ledger.play(events, (10, 80), "n1") == [(0, 90, "host")]
+
+    def test_its_stop_stays_planned_when_a_node_is_fenced(self, ledger, before):
+        events = [*before, *stop(0), *loss(100, "n1"), *fencing(105, 109, "n1")]
+        events += [*comeback(130, "n1"), *start(150, "n2")]
+        assert ledger.play(events) == [(0, 150, "admin")]
 
 
 @pytest.mark.parametrize("is_found_again", [True, False])
