@@ -236,7 +236,11 @@ def disks(root: etree._Element) -> Mapping[str, etree._Element]:
     found = {}
     for one in root.iterfind("devices/disk"):
         target = one.find("target")
-        if target is not None and one.find("source") is not None:
+        source = one.find("source")
+        if target is None or source is None:
+            continue
+        # libvirt shows an empty drive with <source index="3"/>, as after an eject.
+        if set(source.keys()) - {"index", "startupPolicy"}:
             found[str(target.get("dev"))] = one
     return found
 

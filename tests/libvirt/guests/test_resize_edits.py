@@ -131,6 +131,8 @@ def test_a_running_guest_gets_a_disk_and_an_iso_and_keeps_them_elsewhere(two):
     two.resize("--eject")
     medium = "//disk[@device='cdrom']/source/@file"
     assert [two.live(medium), *two.defined(medium)] == [[], [], []]
+    two.resize("--disk=vda=+1M")
+    assert two.capacity("vda") == 4 * MIB
 
 
 @pytest.mark.parametrize(
