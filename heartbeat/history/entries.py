@@ -270,7 +270,7 @@ def news(
     of an incident that is over may be more than what was found now. An incident that
     was going on and is not found any more was a mistake: it is taken back.
     """
-    new = []
+    new: list[Incident] = []
     if is_complete:  # first, or it would also take back a new one of the same seconds
         new += map(taken_back, unconfirmed(known, found))
     for one in found:

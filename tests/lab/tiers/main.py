@@ -124,8 +124,8 @@ def _parser() -> argparse.ArgumentParser:
         "--suite",
         choices=("bookworm", "trixie"),
         default="bookworm",
-        help="the Debian of the tier cluster's nodes, and of what the tier packages "
-        "installs into: 12 (default) or 13",
+        help="the Debian of the tier cluster's nodes, of user-mode machines, and of "
+        "what the tier packages installs into: 12 (default) or 13",
     )
     parser.add_argument(
         "--verbose", action="store_true", help="show the tests' output as it comes"
