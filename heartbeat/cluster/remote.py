@@ -103,7 +103,7 @@ class Nodes:
         ssh = words(node, shlex.join(["vmha", *command]))
         try:
             result = process.run(ssh, deadline, self.environ, stdin, progress)
-            _check_login(result)
+            _check_login(result, "it")
             _check_version(result)
         except (Refused, Unreachable) as error:
             if progress is None:
@@ -129,7 +129,7 @@ class Nodes:
         words = self.words(node, script)
         result = process.run(words, deadline, self.environ, stdin)
         if node != self.own:
-            _check_login(result)
+            _check_login(result, node)
         if result.exit_code != 0:
             raise Refused(_reason(result))
         return result.stdout
@@ -143,15 +143,16 @@ def _refuse_if_saved(node: str, environ: Mapping[str, str]) -> None:
         )
 
 
-def _check_login(result: Result) -> None:
+def _check_login(result: Result, subject: str) -> None:
+    """Raise if ssh itself has failed; the sentence calls the node ``subject``."""
     if 0 <= result.exit_code < _OF_SSH:
         return
     last = result.stderr.rpartition("\n")[2]
     if last.startswith("ssh: "):  # no name, or no connection
-        raise Refused(f"ssh cannot reach it: {last.rpartition(': ')[2]}")
+        raise Refused(f"ssh cannot reach {subject}: {last.rpartition(': ')[2]}")
     if _NO_LOGIN.search(result.stderr):
-        raise Refused(f"ssh cannot log in as root: {_reason(result)}")
-    text = "the ssh connection was lost or the command was killed"
+        raise Refused(f"ssh cannot log in to {subject} as root: {_reason(result)}")
+    text = f"the ssh connection to {subject} was lost or the command was killed"
     raise Lost(f"{text}, so the outcome is unknown" + (f" ({last})" if last else ""))
 
 

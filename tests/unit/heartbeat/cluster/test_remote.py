@@ -14,12 +14,12 @@ from vmha.heartbeat.cluster import remote
 @pytest.mark.parametrize(
     ("said", "reason"),
     [
-        ("ssh: connect to host n2 port 22: No route to host", "cannot reach it: No"),
-        ("root@n2: Permission denied (publickey).", "cannot log in as root: root@n2"),
+        ("ssh: connect to host n2 port 22: No route to host", "cannot reach n2: No"),
+        ("root@n2: Permission denied (publickey).", "log in to n2 as root: root@n2"),
         ("No key is known.\r\nHost key verification failed.", "cannot log in"),
         ("kex_exchange_identification: read: Connection reset", "cannot log in"),
         ("Connection timed out during banner exchange", "cannot log in"),
-        ("exchange: copying vda", "outcome is unknown"),
+        ("exchange: copying vda", "to n2 was lost .* outcome is unknown"),
         ("Connection to exchange1 closed by remote host.", "outcome is unknown"),
         ("web: /srv/a: Permission denied (13)", "outcome is unknown"),
     ],

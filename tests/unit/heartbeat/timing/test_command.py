@@ -105,7 +105,7 @@ def test_a_node_that_cannot_be_asked_is_named(cluster: Cluster) -> None:
     cluster.answers("", exit_code=255)
     code, said = cluster.timing("--load")
     assert code == 0
-    assert "n2 was not measured: the ssh connection was lost" in said
+    assert "n2 was not measured: the ssh connection to it was lost" in said
     assert "detection_ms: 2200" in said
 
 
