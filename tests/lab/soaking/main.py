@@ -33,7 +33,10 @@ LONGEST_MINUTES = 300  # then the guests' disks have no free block
 
 
 class Plan(NamedTuple):
-    """``rounds`` replace those of the seed; ``defect`` is one of ``planted``."""
+    """``rounds`` replace those of the seed; ``defect`` is one of ``planted``.
+
+    With ``ends_calm`` each command must succeed after the last round.
+    """
 
     shape: str
     suite: str
@@ -41,6 +44,7 @@ class Plan(NamedTuple):
     minutes: float = math.inf
     rounds: tuple = ()
     defect: str = ""
+    ends_calm: bool = False
 
 
 class Report(NamedTuple):
@@ -88,8 +92,18 @@ def _play(plan, cluster, timeline, replay):
             violations = player.play(steps)
             if violations or timeline.now_s() > 60 * plan.minutes:
                 break
+        if plan.ends_calm and not violations:
+            violations = _calm_round(player, shape, timeline)
         player.note_history(replay.parent)
     return violations
+
+
+def _calm_round(player, shape, timeline):
+    timeline.note("ROUND without faults")
+    for kind in dict.fromkeys(shape.commands):
+        if violations := player.prove(kind):
+            return violations
+    return []
 
 
 def _figures(plan, timeline):
@@ -166,7 +180,9 @@ def _plan():
     options = parser.parse_args()
     if not 0 < options.minutes <= LONGEST_MINUTES:
         parser.error(f"--minutes must be above 0, and at most {LONGEST_MINUTES}")
-    plan = Plan(options.shape, options.suite, options.seed, options.minutes)
+    plan = Plan(
+        options.shape, options.suite, options.seed, options.minutes, ends_calm=True
+    )
     if defect := DEFECTS.get(options.plant):
         plan = plan._replace(
             shape=defect.shape, rounds=[defect.steps], defect=options.plant

@@ -15,6 +15,7 @@ from .consoles import LOOK_S, Consoles, repeated
 from .faults import FAULTS
 from .judge import BROKEN, DOWN, UNTRUE, Violation
 from .node import UNREACHED
+from .schedule import Step
 from .timeline import Status
 
 NOTICE_S = 30.0  # so far may status and the ledger be behind
@@ -81,6 +82,23 @@ class Soak:
         violations += judge.broken_commands(self._events(began_s))
         violations += self._awaited(lambda: self._ledger(began_s), LEDGER_S)
         return [*self._unsafe(), *violations, *self._untrue()]
+
+    def prove(self, kind):
+        """Return the violations of a command without faults, which must succeed.
+
+        Among faults any command may fail, so one that never works would go unnoticed.
+        """
+        guest = self._guests[0]
+        ends_s = time.monotonic() + HEALS_S * self._slowness
+        while True:
+            if violations := self.play([Step(0, kind, guest, guest)]):
+                return violations
+            typed = [event for event in self._timeline.events if event.kind == kind]
+            if typed[-1].outcome == "done":
+                return []
+            if time.monotonic() > ends_s:
+                return [Violation(BROKEN, f"{kind} keeps failing without a fault")]
+            time.sleep(ASKS_S * self._slowness)
 
     def note_history(self, folder):
         """Keep vmha's own account, and the events from which it is made."""
