@@ -43,6 +43,7 @@ class Servers:
         self.steps = Steps(self.shells, ("node1", "node2"), "", ())
 
     def reboot(self):
+        typed(self.node, "ip link set eth0 mtu 1500")  # only a real card forgets it
         self.node.power_off()
         until(60, lambda: self.node.init() is None, "it stays on")
         self.node.power_on()
