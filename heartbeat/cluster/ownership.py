@@ -112,6 +112,16 @@ def is_away(cib: Configuration, guest: str) -> bool:
     return bool(record and not record.is_ours and not record.is_claimed)
 
 
+def left_to(cib: Configuration, peer: str) -> dict[str, Ownership]:
+    """Return the records of the guests that this site takes for those of ``peer``."""
+    records = {}
+    for guest in guests(cib):
+        record = readable(cib, guest)
+        if record and record.peer == peer and is_away(cib, guest):
+            records[guest] = record
+    return records
+
+
 def why_held(cib: Configuration, guest: str) -> str:
     """Say why this site may not run a guest, and what to do; else ""."""
     try:

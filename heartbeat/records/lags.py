@@ -18,6 +18,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.cluster.ownership import Ownership
 from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.replicas import Age, Pairing, aged
 from vmha.heartbeat.render import replica
@@ -27,7 +28,8 @@ from vmha.heartbeat.text.record import Record
 
 CURRENT, LATE, MISSING, UNKNOWN = "current", "late", "missing", "unknown"
 CONTESTED, UNBOOTABLE = "contested", "drill-failed"
-STATES = (CONTESTED, MISSING, LATE, UNKNOWN, UNBOOTABLE, CURRENT)
+UNOWNED = "unowned"
+STATES = (CONTESTED, UNOWNED, MISSING, LATE, UNKNOWN, UNBOOTABLE, CURRENT)
 FAILURES = "failures"
 SILENT_S = 600.0
 """Notes that are older come from a node that does not look any more."""
@@ -54,6 +56,7 @@ class Inventory(NamedTuple):
     """A site's folder by guest: replicas, failed transfers, paths of unsent data.
 
     ``uuids`` are those of the guests that the site sends, as far as they are known.
+    ``away`` has its records of the guests that it leaves to the other site.
     """
 
     replicas: Mapping[str, Summary] = {}
@@ -61,6 +64,7 @@ class Inventory(NamedTuple):
     failures: Mapping[str, str] = {}
     unsent: Mapping[str, tuple[str, ...]] = {}
     uuids: Mapping[str, str] = {}
+    away: Mapping[str, Ownership] = {}
 
 
 class Sighting(NamedTuple):
@@ -212,10 +216,31 @@ def of(cib: Configuration, notes: Notes, now: Age | None = None) -> tuple[Lag, .
             if record.is_contested:
                 why = ownership.contest(guest, record)
                 lag = lag._replace(state=CONTESTED, why=why)
+            elif why := _why_unowned(guest, record, notes.get(record.peer, Folders())):
+                lag = lag._replace(state=UNOWNED, why=why)
             lags[guest, record.peer] = lag
     return tuple(
         _judged(lag, notes.get(site, Folders()), wanted.get(guest), now or aged(0.0))
         for (guest, site), lag in sorted(lags.items())
+    )
+
+
+def _why_unowned(guest: str, ours: Ownership, folders: Folders) -> str:
+    """Say that one site has given a guest up, and the other has not taken it; else "".
+
+    Before any move the peer leaves the guest to this site. So its answer counts only if
+    it was noted together with this site's present record.
+    """
+    here, there = folders
+    theirs = there.inventory.away.get(guest)
+    if theirs is None or there.problem or here.inventory.away.get(guest) != ours:
+        return ""
+    newer = max(ours, theirs, key=lambda record: (record.epoch, record.is_unilateral))
+    if not newer.is_unilateral:  # it was taken: a node with an old CIB has answered
+        return ""
+    return (
+        "neither site owns the guest, so it is down: unless a move is under way, run "
+        f"vmha site failover {guest} at site {newer.site}"
     )
 
 

@@ -30,6 +30,7 @@ const TONES = Object.entries({
     "lost",
     "defect",
     "contested",
+    "unowned",
     "problems",
   ],
   busy: ["moving", "joining", "starting"],

@@ -159,6 +159,14 @@ groups:
           summary: Both sites own {{ $labels.guest }}, so it may run twice
           description: vmha site status has the remedy.
 
+      - alert: VmhaGuestUnowned
+        expr: max by (job, guest) (vmha_replica{state="unowned"}) == 1
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Neither site owns {{ $labels.guest }}, so it is down
+          description: vmha site status has the remedy.
+
       - alert: VmhaStorageHigh
         expr: >-
           (max by (job, storage, kind) (vmha_storage_used_ratio{shared="true"})

@@ -108,6 +108,10 @@ CASES = {
         series("replica", 1, 'guest="db1",state="contested"'),
         series("replica", 0, 'guest="db1",state="contested"'),
     ),
+    "VmhaGuestUnowned": Case(
+        series("replica", 1, 'guest="db1",state="unowned"'),
+        series("replica", 0, 'guest="db1",state="unowned"'),
+    ),
     "VmhaNoSpareCapacity": Case(
         series("failures_tolerated", 0), series("failures_tolerated", 1)
     ),

@@ -60,8 +60,12 @@ def _standing(context: Context, paired: Pairing, _: object) -> object:
 
 
 def _inventory(context: Context, paired: Pairing, _: object) -> object:
-    cib = None if paired.is_single else Owners(context, paired).cib()
-    return lags.INVENTORY.as_json(survey.inventory(paired, cib))
+    owners = Owners(context, paired)
+    cib = None if paired.is_single else owners.cib()
+    stored = survey.inventory(paired, cib)
+    # A single server's records are in the folder, which is now known to answer.
+    away = ownership.left_to(cib or owners.cib(), paired.site)
+    return lags.INVENTORY.as_json(stored._replace(away=away))
 
 
 def _hello(_: Context, paired: Pairing, meant: object) -> None:

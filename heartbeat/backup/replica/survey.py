@@ -106,7 +106,9 @@ def ask(cib: Configuration) -> Notes:
 def _here(site: str, cib: Configuration) -> Sighting:
     asked = replicas.aged(0.0)
     stored = inventory(replicas.pairing(site), cib)
-    return Sighting(stored._replace(uuids={**stored.uuids, **_uuids(site, cib)}), asked)
+    uuids = {**stored.uuids, **_uuids(site, cib)}
+    away = ownership.left_to(cib, site)
+    return Sighting(stored._replace(uuids=uuids, away=away), asked)
 
 
 def _uuids(site: str, cib: Configuration) -> dict[str, str]:

@@ -46,10 +46,10 @@ def _newest(evidence: Evidence) -> list[Lag]:
     (CIB,),
 )
 def replica_lag(evidence: Evidence) -> Iterator[Finding | Unknown]:
-    """Report replicas that are late, missing or unknown, and invalid settings."""
+    """Report replicas that are late, missing, unknown or unowned, and bad settings."""
     yield from (gap for gap in _verdicts(evidence) if isinstance(gap, Unknown))
     for lag in _newest(evidence):
-        if lag.state in (lags.LATE, lags.MISSING, lags.UNKNOWN):
+        if lag.state in (lags.LATE, lags.MISSING, lags.UNKNOWN, lags.UNOWNED):
             yield Finding(f"guest {lag.guest}", lag.text)
     for guest in evidence.cib.guests:
         for pair in replica.invalid(guest.meta):

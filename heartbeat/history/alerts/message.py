@@ -204,6 +204,8 @@ def _troubles(state: State) -> Iterator[str]:
         yield _exposure(broken)
     if contested := [r.guest for r in state.replicas if r.state == lags.CONTESTED]:
         yield f"both sites own {_names(contested)}"
+    if unowned := [r.guest for r in state.replicas if r.state == lags.UNOWNED]:
+        yield f"neither site runs {_names(unowned)}"
     if state.blocked:
         yield f"Pacemaker does not manage {_names(state.blocked)} after a failure"
 

@@ -255,7 +255,7 @@ def test_all_views_agree(state, sites):
     assert (first, len(second), third) == ([], not is_well, [])
     for event in second:
         message = compose([Report(1, 1, event)], now)
-        assert message.is_urgent == (state == lags.CONTESTED)
+        assert message.is_urgent == (state in (lags.CONTESTED, lags.UNOWNED))
         assert "7 min" in message.text
         assert "Nothing to do" not in message.text
         now = now._replace(replicas=(lag._replace(state=lags.CURRENT),))

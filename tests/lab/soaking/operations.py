@@ -33,14 +33,19 @@ OPPOSITES = {"create": "remove", "remove": "create"}
 DECISIONS = {
     "restore": r"vmha backup restore {guest}\b[^,;.]*",
     "site-move": r"vmha site move {guest}\b[^,;.]*",
+    "site-failover": r"vmha site failover {guest}\b",
     "keep": r"vmha mirror keep {guest} \w+",
 }
 
 
 def decision(guest, answer):
-    """Return the kind and the command that status prints for a guest, else None."""
+    """Return the kind and the command that status prints for a guest, else None.
+
+    The third value is the site where to type it, None for that of the answer.
+    """
     texts = [p["text"] for p in answer["problems"] if guest in p["subjects"]]
     for kind, pattern in DECISIONS.items():
-        if found := re.search(pattern.format(guest=guest), "\n".join(texts)):
-            return kind, f"{found[0]} --yes"
+        whole = rf"({pattern.format(guest=guest)})(?: at site (\w+))?"
+        if found := re.search(whole, "\n".join(texts)):
+            return kind, f"{found[1]} --yes", found[2]
     return None

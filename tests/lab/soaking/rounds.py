@@ -223,12 +223,17 @@ class Soak:
         for host in self._cluster.hosts:
             host.power_on()  # a fencing may have lost its controller before "on"
         for guest in self._silent():
-            host = self._member(self._host(guest).site)
-            answer = self._status(host)
-            if decision := answer and operations.decision(guest, answer):
-                self._timeline.note(f"status asks for a decision on {guest}")
-                self._type(decision[0], host, guest, decision[1])
-            said = [p["text"] for p in answer["problems"]] if answer else "nothing"
+            said = []
+            for site in dict.fromkeys(host.site for host in self._members):
+                answer = self._status(self._member(site))
+                if answer is None:
+                    continue
+                said += [problem["text"] for problem in answer["problems"]]
+                if decision := operations.decision(guest, answer):
+                    kind, line, named_site = decision
+                    self._timeline.note(f"status asks for a decision on {guest}")
+                    self._type(kind, self._member(named_site or site), guest, line)
+                    break
             yield Violation(DOWN, f"{guest} does not write; status says {said}")
 
     def _tidy(self, since_s):
