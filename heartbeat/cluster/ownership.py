@@ -117,7 +117,7 @@ def left_to(cib: Configuration, peer: str) -> dict[str, Ownership]:
     records = {}
     for guest in guests(cib):
         record = readable(cib, guest)
-        if record and record.peer == peer and is_away(cib, guest):
+        if record and record.peer == peer and not record.is_ours:
             records[guest] = record
     return records
 
@@ -137,9 +137,10 @@ def why_held(cib: Configuration, guest: str) -> str:
             f"{guest} --give-up"
         )
     if not record.is_ours:
-        return (
-            f"site {record.peer} owns it: vmha site move {guest} there brings it here"
-        )
+        why = f"site {record.peer} owns it: vmha site move {guest} there brings it here"
+        if record.is_unilateral:
+            why += "; vmha site status shows whether that site has taken it"
+        return why
     if TICKET + guest in granted(cib) and not lacks_lease(cib, record):
         return ""
     if record.is_contested:

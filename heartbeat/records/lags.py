@@ -216,8 +216,8 @@ def of(cib: Configuration, notes: Notes, now: Age | None = None) -> tuple[Lag, .
             if record.is_contested:
                 why = ownership.contest(guest, record)
                 lag = lag._replace(state=CONTESTED, why=why)
-            elif why := _why_unowned(guest, record, notes.get(record.peer, Folders())):
-                lag = lag._replace(state=UNOWNED, why=why)
+            elif ownership.is_away(cib, guest):
+                lag = _of_hand_over(lag, record, notes.get(record.peer, Folders()))
             lags[guest, record.peer] = lag
     return tuple(
         _judged(lag, notes.get(site, Folders()), wanted.get(guest), now or aged(0.0))
@@ -225,23 +225,36 @@ def of(cib: Configuration, notes: Notes, now: Age | None = None) -> tuple[Lag, .
     )
 
 
-def _why_unowned(guest: str, ours: Ownership, folders: Folders) -> str:
-    """Say that one site has given a guest up, and the other has not taken it; else "".
+def _of_hand_over(lag: Lag, ours: Ownership, folders: Folders) -> Lag:
+    """Give a state to a guest that one site has given up, and the other has not taken.
 
     Before any move the peer leaves the guest to this site. So its answer counts only if
     it was noted together with this site's present record.
     """
     here, there = folders
-    theirs = there.inventory.away.get(guest)
-    if theirs is None or there.problem or here.inventory.away.get(guest) != ours:
-        return ""
-    newer = max(ours, theirs, key=lambda record: (record.epoch, record.is_unilateral))
-    if not newer.is_unilateral:  # it was taken: a node with an old CIB has answered
-        return ""
-    return (
-        "neither site owns the guest, so it is down: unless a move is under way, run "
-        f"vmha site failover {guest} at site {newer.site}"
+    theirs = there.inventory.away.get(lag.guest)
+    newer = max(ours, theirs or ours, key=lambda one: (one.epoch, one.is_unilateral))
+    if not newer.is_unilateral:  # it was taken, whatever a node with an old CIB answers
+        return lag
+    if there.problem:
+        why = f"it was handed over, and no site is known to run it: {there.problem}"
+        return lag._replace(state=UNKNOWN, why=why.rstrip("."))
+    if theirs is None or here.inventory.away.get(lag.guest) != ours:
+        return lag
+    giver = here if newer is ours else there
+    if theirs.is_claimed:
+        where = f"site {ours.peer}"
+    elif ours.is_unilateral and theirs.is_unilateral:
+        where = "the site whose disks you want to keep"
+    else:
+        where = f"site {newer.site}"
+        if newer.has_unsent or lag.guest in giver.inventory.unsent:
+            where += ", or at the other one to keep the changes that it never sent"
+    why = (
+        "neither site owns the guest, so it cannot run: unless a move is under way, "
+        f"run vmha site failover {lag.guest} at {where}"
     )
+    return lag._replace(state=UNOWNED, why=why)
 
 
 def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> Lag:

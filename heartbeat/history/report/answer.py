@@ -14,6 +14,7 @@ from vmha.heartbeat.history import sla
 from vmha.heartbeat.history.proofs import proven
 from vmha.heartbeat.history.report.contents import ERROR, Contents
 from vmha.heartbeat.history.sla import Account
+from vmha.heartbeat.records import lags
 
 YES, BUT, NO = "yes", "but", "no"
 MACHINE = "virtual machine"
@@ -64,6 +65,9 @@ def _dangers(now: Contents) -> Iterator[str]:
         yield "Too few servers reach each other to decide anything."
     for name, why in now.down:
         yield f"{name} is down: {why.rstrip('.')}."
+    for lag in now.replicas:
+        if lag.state == lags.UNOWNED:
+            yield f"{lag.guest} runs at neither site: see vmha site status."
     if now.tolerates is None:
         yield "It is not known what a failure would do."
     elif now.tolerates < now.wanted:

@@ -31,7 +31,7 @@ from vmha.heartbeat.history.alerts.news import Report
 from vmha.heartbeat.history.alerts.replicas import LOOKS_S, ReplicaWatch
 from vmha.heartbeat.history.entries import Book
 from vmha.heartbeat.history.incident import FAILOVER, HOST, Incident, Outage
-from vmha.heartbeat.history.report.answer import YES, answer
+from vmha.heartbeat.history.report.answer import NO, YES, answer
 from vmha.heartbeat.history.report.contents import Contents, Server
 from vmha.heartbeat.history.report.page import page
 from vmha.heartbeat.records import lags, protection, replicas, trials
@@ -244,6 +244,7 @@ def test_all_views_agree(state, sites):
     servers = (Server("n1", "online", (GUEST, "other")),)
     contents = Contents(1000.0, "north", True, servers, tolerates=1, replicas=(lag,))
     assert (answer(contents, []).word == YES) == is_well
+    assert (answer(contents, []).word == NO) == (state == lags.UNOWNED)
     assert all(map(page(contents).count, (">7 min<", "No replica")))
     text = metrics.text(metrics.Facts(1000.0, "running", Book(), replicas=(lag,)))
     assert f'state="current"}} {is_well:d}' in text

@@ -10,7 +10,7 @@ from lab.clusters.context import Killed
 from lab.operations.moves import Sites, read, running, vmha
 
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.backup.replica import identities, receiver, survey
+from vmha.heartbeat.backup.replica import departure, identities, receiver, survey
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.records import lags, protection
 
@@ -92,6 +92,41 @@ def test_so_they_do_after_a_kill_at_each_step_of_the_hand_over(tmp_path, monkeyp
             assert (asked(site).state == lags.UNOWNED) == is_away
         handed_over += is_away
     assert handed_over
+
+
+def test_a_cut_line_is_no_all_clear(sites):
+    move_without_a_start(sites)
+    assert asked(sites.south).state == lags.UNOWNED
+    sites.north.is_silent = sites.south.is_silent = True
+    assert asked(sites.north).state == asked(sites.south).state == lags.UNKNOWN
+
+
+def test_nor_is_a_failover_that_died_after_its_claim(sites):
+    move_without_a_start(sites)
+    sites.south.owners.amend(
+        ["db1"], lambda record: ownership.Holding(record._replace(is_claimed=True))
+    )
+    assert asked(sites.north).why.endswith("failover db1 at site south")
+
+
+def test_unsent_changes_are_named_and_the_failover_at_their_site_has_them(sites):
+    assert vmha(sites.north, "resume", "db1", "--give-up", "--yes")[0] == 0
+    for site in (sites.north, sites.south):
+        assert "at site south, or at the other one to keep" in asked(site).why
+    departure.by_timer(sites.north.context, sites.north.paired, "db1")
+    assert "or at the other one to keep" in asked(sites.south).why
+    assert vmha(sites.north, "failover", "db1", "--yes")[0] == 0
+    assert (running(sites.north), read(sites.north)) == (["db1"], "new")
+
+
+def test_a_person_chooses_if_both_have_given_it_up(sites):
+    sites.south.is_silent = True
+    vmha(sites.south, "failover", "db1", "--yes", "--confirm-off", "north")
+    for site in (sites.north, sites.south):
+        site.owners.give_up("db1", has_unsent=True)
+    sites.south.is_silent = False
+    for site in (sites.north, sites.south):
+        assert asked(site).why.endswith("the site whose disks you want to keep")
 
 
 def test_an_answer_from_before_a_move_raises_no_alarm(sites):
