@@ -123,6 +123,9 @@ class _Server(http.server.ThreadingHTTPServer):
         """Shake hands and serve, in a thread of the connection's own."""
         request.settimeout(GIVE_UP_S)
         if time.monotonic() < self.bmc.down_until:
+            # The client speaks first: Debian 12's wrap_socket leaves a socket that is
+            # already reset to the garbage collector, which warns (CPython #113280).
+            request.recv(1)
             _reset(request)
             return
         tls = self.bmc.tls

@@ -100,9 +100,11 @@ def test_a_start_by_hand_is_no_decision():
     assert asked("Guest db is down: run vmha start db.") is None
     assert asked(
         "If it was killed, run vmha site move db, or vmha site move db --abort."
-    ) == (
-        "site-move",
-        "vmha site move db --yes",
+    ) == ("site-move", "vmha site move db --yes", None)
+    assert asked("Run vmha site failover db at site south.") == (
+        "site-failover",
+        "vmha site failover db --yes",
+        "south",
     )
 
 
