@@ -136,7 +136,7 @@ def _lags(cib: Configuration, is_kept: bool) -> tuple[lags.Lag, ...]:
     """Return how far the replicas are behind; as the timer, ask both sites."""
     notes = lags.read()
     if is_kept and (notes or replicas.sites_folder().exists() or lags.of(cib, {})):
-        from vmha.heartbeat.backup.replica import survey
+        from vmha.heartbeat.site import survey
 
         notes = survey.look(cib)
     return lags.of(cib, notes)

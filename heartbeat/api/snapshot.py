@@ -20,21 +20,21 @@ from vmha.heartbeat.api.backup.relay import (
     other_node,
 )
 from vmha.heartbeat.api.backup.selection import configuration, named_guests
-from vmha.heartbeat.backup import disks
-from vmha.heartbeat.backup.container import folders
 from vmha.heartbeat.backup.create.node import runs_here
-from vmha.heartbeat.backup.definition import OtherDisks, definition_of, disks_of_others
-from vmha.heartbeat.backup.downtime import Downtime
 from vmha.heartbeat.backup.restore.losses import CHANGED, AffectedFile
-from vmha.heartbeat.backup.snapshot import container, running, stored
-from vmha.heartbeat.backup.snapshot.reverting import Reverting
-from vmha.heartbeat.backup.snapshot.snapshot import NAME, Snapshot, problems
 from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.domain import disks
+from vmha.heartbeat.domain.container import folders
+from vmha.heartbeat.domain.definition import OtherDisks, definition_of, disks_of_others
+from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.snapshot import NAME, Snapshot, problems
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.render.mirror import PARAMETER
+from vmha.heartbeat.snapshot import container, running, stored
+from vmha.heartbeat.snapshot.reverting import Reverting
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import moment, stamp
 

@@ -23,25 +23,15 @@ Rooms:
 - ``create``    copies a running guest, and deletes the copies that are not kept
 - ``restore``   gives a guest the disks of a copy
 - ``offsite``   copies in restic's repository, there and back
-- ``drill``     boots a copy where it reaches nobody
+- ``drills``    boots a copy where it reaches nobody
 - ``clone``     makes a new guest from a copy
-- ``replica``   guests at a second site, minutes behind
-- ``snapshot``  snapshots inside a guest's images
 
 What they share:
 
 - ``store``         the folder of one guest: its own copies, and foreign ones
 - ``verification``  reads copies back
 - ``hold``          keeps a copy while it is written or read, and deletes the others
-- ``downtime``      keeps a guest stopped, under the claim, while its disks change
-- ``clock``         whether this node's clock agrees with the others
 - ``schedule``      which guests are to be copied or tried out now; pure
-- ``definition``    the definition with which a guest starts next
-- ``disks``         which disks are copied, and libvirt's XML for the job; pure
-- ``container``     the folders of a container, in the place of images
-- ``identity``      makes the definition of a copy that of another guest; pure
-- ``access``        places where a guest's QEMU may create and open files
-- ``freeze``        freezes a guest under a ``guard``, which thaws it if we die
 
 The copies' records are read by ``records.copies``, their age by ``records.protection``;
 how guests are backed up is in the CIB (``render.backup``). The guest never waits for

@@ -112,30 +112,6 @@ def held(folder: Path, name: str) -> Iterator[None]:
         yield
 
 
-@contextmanager
-def exclusive(lock: Path, work: str = "changes the guest's disks") -> Iterator[None]:
-    """Keep out other commands that do the same work; raises Refused."""
-    with ExitStack() as files:
-        try:
-            file = files.enter_context(lock.open("ab"))
-        except OSError as error:
-            raise Refused(f"{lock} cannot be written: {error.strerror}") from error
-        is_ours = False
-        with suppress(OSError):  # the last holder deletes the file
-            if lock_on_storage(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
-                is_ours = os.path.samestat(os.fstat(file.fileno()), lock.stat())
-        if not is_ours:
-            raise Refused(
-                f"another command {work}, perhaps on another node: "
-                "wait until it has ended"
-            )
-        try:
-            yield
-        finally:
-            with suppress(OSError):
-                lock.unlink()
-
-
 def delete(place: Path) -> bool:
     """Delete a copy; return False if somebody reads it, and it stays."""
     with ExitStack() as files:

@@ -7,30 +7,18 @@ after a mirror is deleted: those in a backup are never trusted.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 from lxml import etree
 
-from vmha.agents.domainxml.document import Document
-from vmha.agents.mirror import marks
 from vmha.agents.mirror.resource import CACHE, Mirror
-from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import identity
+from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.disks import DRBD_DEVICES
 from vmha.heartbeat.records.copies import NVRAM, Copy
-from vmha.heartbeat.storage import half, images
+from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import flush
-
-DEVICES = "/dev/drbd"
-
-
-def nvram_device(definition: Document) -> str:
-    """Return the DRBD device with a guest's UEFI variables, "" for none."""
-    paths = definition.attributes("os/nvram/source", "dev")
-    return next((path for path in paths if path.startswith(DEVICES)), "")
 
 
 def contents(copy: Copy, place: Path) -> dict[str, int]:
@@ -39,21 +27,6 @@ def contents(copy: Copy, place: Path) -> dict[str, int]:
     if (place / NVRAM).exists():
         sizes[str(place / NVRAM)] = (place / NVRAM).stat().st_size
     return sizes
-
-
-@contextmanager
-def opened(mirror: Mirror) -> Iterator[None]:
-    """Be the primary of a stopped guest's mirror; raises AgentError.
-
-    The lock keeps the agents from demoting it. If this process is killed, the mark has
-    ``ocf:vmha:Mirror`` demote it, and so the other node can continue.
-    """
-    with (
-        half.primary(mirror),
-        marks.held(mirror.name, marks.ROLE, Deadline(half.STEP_S)),
-    ):
-        marks.put(mirror.name, marks.SURPLUS)
-        yield
 
 
 def write(file: str, device: str, say: Say, is_zeroed: bool = False) -> None:
@@ -83,7 +56,7 @@ def check_whole(definition: str, copy: Copy, place: Path) -> None:
         raise Refused(f"{copy.name} has a container or a TPM: neither can be mirrored")
     if identity.at(root, "os/nvram") and not (place / NVRAM).exists():
         raise Refused(f"the backup {copy.name} lacks the UEFI variables")
-    mirrored = f"devices/disk[starts-with(source/@dev, '{DEVICES}')]/target"
+    mirrored = f"devices/disk[starts-with(source/@dev, '{DRBD_DEVICES}')]/target"
     for target in identity.at(root, mirrored):
         if target.get("dev") not in copied:
             raise Refused(f"the backup {copy.name} lacks disk {target.get('dev')}")

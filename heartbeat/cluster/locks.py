@@ -5,7 +5,8 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 from typing import IO
 
 from vmha.agents.protocol.deadline import Deadline
@@ -54,3 +55,27 @@ def locked(
         yield file
     finally:
         os.close(file)
+
+
+@contextmanager
+def exclusive(lock: Path, work: str = "changes the guest's disks") -> Iterator[None]:
+    """Keep out other commands that do the same work; raises Refused."""
+    with ExitStack() as files:
+        try:
+            file = files.enter_context(lock.open("ab"))
+        except OSError as error:
+            raise Refused(f"{lock} cannot be written: {error.strerror}") from error
+        is_ours = False
+        with suppress(OSError):  # the last holder deletes the file
+            if lock_on_storage(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
+                is_ours = os.path.samestat(os.fstat(file.fileno()), lock.stat())
+        if not is_ours:
+            raise Refused(
+                f"another command {work}, perhaps on another node: "
+                "wait until it has ended"
+            )
+        try:
+            yield
+        finally:
+            with suppress(OSError):
+                lock.unlink()

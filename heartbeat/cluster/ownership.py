@@ -1,6 +1,6 @@
 """Which site owns a replicated guest: the record, its ticket and their constraints.
 
-Pure. Changed by ``backup.replica.owners``. The constraints follow the records, not the
+Pure. Changed by ``site.owners``. The constraints follow the records, not the
 cluster file, so that no apply and no undo frees a guest of the other site.
 """
 

@@ -12,10 +12,10 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from vmha.heartbeat.backup.snapshot.running import NewSnapshot
-    from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.domain.snapshot import Snapshot
     from vmha.heartbeat.operation.runner import Plan
+    from vmha.heartbeat.snapshot.running import NewSnapshot
 
 DESCRIPTION = """\
 Keep the state of a guest's disks before an update, and revert to it if the update

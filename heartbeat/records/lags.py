@@ -1,6 +1,6 @@
 """How far each guest's replica is behind: the one verdict that all views show.
 
-The receiver's records are the only source. ``backup.replica.survey`` reads them at both
+The receiver's records are the only source. ``site.survey`` reads them at both
 sites, and notes them on this node. Readers of the notes wait for no storage and no
 line. A note keeps ageing, so whatever fails makes a replica look older.
 """

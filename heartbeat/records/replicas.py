@@ -1,6 +1,6 @@
 """The sites that this node is paired with, and the replicas that they have sent.
 
-Written by ``backup.replica``; read by it, by status and by check.
+Written by ``site``; read by it, by status and by check.
 
     /etc/vmha/sites/north/site.json key known_hosts     on each node
     FOLDER/north/paired                                 proves that FOLDER is mounted

@@ -282,3 +282,18 @@ def _used() -> tuple[tuple[int, ...], tuple[int, ...]]:
         rows = (line.split() for line in table.read_text("ascii").splitlines()[1:])
         ports.update(int(row[1][-4:], 16) for row in rows if row[3] == LISTENS)
     return tuple(sorted(minors)), tuple(sorted(ports))
+
+
+@contextmanager
+def opened(mirror: Mirror) -> Iterator[None]:
+    """Be the primary of a stopped guest's mirror; raises AgentError.
+
+    The lock keeps the agents from demoting it. If this process is killed, the mark has
+    ``ocf:vmha:Mirror`` demote it, and so the other node can continue.
+    """
+    with (
+        primary(mirror),
+        marks.held(mirror.name, marks.ROLE, Deadline(STEP_S)),
+    ):
+        marks.put(mirror.name, marks.SURPLUS)
+        yield

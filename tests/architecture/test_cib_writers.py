@@ -18,7 +18,7 @@ HARMLESS = {
     "heartbeat/recovery/clearing.py": "a round ends when a migration is in the way",
     "heartbeat/api/services.py": "it writes only while Pacemaker is idle",
     "heartbeat/operation/claim.py": "a private attribute is not in the CIB",
-    "heartbeat/backup/guard.py": "a guest that may be frozen is reported at once",
+    "heartbeat/domain/guard.py": "a guest that may be frozen is reported at once",
     "heartbeat/switch/agents.py": "api/switch.py waits; then maintenance mode is on",
     "heartbeat/switch/plan.py": "--show-metadata only reads",
     "heartbeat/cluster/options.py": "--list-options only reads",

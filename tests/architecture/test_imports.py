@@ -35,6 +35,8 @@ CAPABILITIES = (
     "history",
     "drill",
     "backup",
+    "snapshot",
+    "site",
     "guests",
     "nodes",
     "switch",
@@ -46,6 +48,7 @@ CAPABILITIES = (
 
 # What they stand on: each imports only those that are named after it.
 FOUNDATIONS = (
+    "domain",
     "operation",
     "forecast",
     "records",

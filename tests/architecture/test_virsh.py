@@ -19,7 +19,7 @@ EXECUTED = re.compile(
 )
 RUN_IT = {
     "agents/hypervisor/virsh.py": "the door",
-    "heartbeat/backup/guard.py": "a program that imports nothing of vmha",
+    "heartbeat/domain/guard.py": "a program that imports nothing of vmha",
 }
 # These advise a person, in a sentence that begins with the command.
 REMEDIES = "heartbeat/doctor/checks/"

@@ -5,15 +5,15 @@ import random
 import subprocess
 
 from lab.sites_line import TwoSites
-from vmha.heartbeat.backup.replica import store
-from vmha.heartbeat.backup.replica.line import Cycle, Line
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.site import store
+from vmha.heartbeat.site.line import Cycle, Line
 
 UUID = "11111111-2222-3333-4444-555555555555"
 KIB, MIB = 1024, 1024**2
 ALIVE = """
 import fcntl
-from vmha.heartbeat.backup.replica import nbd, receiver, staging, wire
+from vmha.heartbeat.site import nbd, receiver, staging, wire
 alive = open({!r}, "a")
 fcntl.flock(alive, fcntl.LOCK_SH)
 """

@@ -7,9 +7,9 @@ background, as it really does.
 import sys
 from pathlib import Path
 
-from vmha.heartbeat.backup.replica import identities, line
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing
+from vmha.heartbeat.site import identities, line
 
 RECEIVER = """\
 import os, sys
@@ -18,7 +18,7 @@ if os.fork():  # as under sshd, it outlives the sender's ssh
     os._exit(0)
 os.environ["VMHA_SITES"] = {sites!r}
 from vmha.heartbeat.api.site.receive import Context, receive
-from vmha.heartbeat.backup.replica import identities
+from vmha.heartbeat.site import identities
 identities.listing = lambda: "true"
 {prelude}
 receive(Context(os.environ), {site!r})

@@ -10,10 +10,11 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.backup.relay import Route, other_node
 from vmha.heartbeat.api.backup.selection import configuration, named_stores
 from vmha.heartbeat.backup.create import node
-from vmha.heartbeat.backup.definition import disks_of_others
-from vmha.heartbeat.backup.freeze import GaveWay, thaw_marked
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.locks import locked
+from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.domain.errors import GaveWay, NotHere
+from vmha.heartbeat.domain.freeze import thaw_marked
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import require_root
 from vmha.heartbeat.records.copies import CREATED, Copy
@@ -47,7 +48,7 @@ def create(
             copy = back_up(context, stores[guest], is_full)
         except AgentError as error:
             # The timer tries again what gave way: its service has not failed.
-            is_postponed = only_due and isinstance(error, (GaveWay, node.NotHere))
+            is_postponed = only_due and isinstance(error, (GaveWay, NotHere))
             yield BackupAttempt(guest, None, not is_postponed, str(error))
         else:
             yield BackupAttempt(guest, copy, bool(copy.damage))

@@ -18,14 +18,14 @@ def drill(
     """Boot the newest backups of the named guests, else of those on this node."""
     if not (stores := named_stores(context, guests, only_due)):
         return []
-    from vmha.heartbeat.backup.drill import series
-    from vmha.heartbeat.backup.drill.life import Sign
+    from vmha.heartbeat.backup import drills
+    from vmha.heartbeat.domain.sandbox.life import Sign
 
     require_root(context, "backup drill")
     if script and not os.access(script, os.X_OK):
         raise CannotDo(f"{script} cannot be run", "--script")
     sign = Sign(script and os.path.abspath(script), timeout_s=timeout_s)
-    return series.run(context, stores, sign, bool(guests), only_due)
+    return drills.run(context, stores, sign, bool(guests), only_due)
 
 
 def earlier_drills(context: Context, guests: Sequence[str]) -> list[Trial]:

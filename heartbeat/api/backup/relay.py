@@ -60,7 +60,7 @@ class DiskOperation(Operation[Route, Union[Result, Relayed]]):
     """Changes the disks of a guest. ``wants_json`` is the form of a relayed answer.
 
     Its plan has no claim: a long preparation must not keep maintenance out.
-    ``backup.downtime`` holds the claim for as long as the guest is stopped.
+    ``domain.downtime`` holds the claim for as long as the guest is stopped.
     """
 
     guest: str

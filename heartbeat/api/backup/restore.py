@@ -22,16 +22,17 @@ from vmha.heartbeat.api.backup.relay import (
     Route,
     other_node,
 )
-from vmha.heartbeat.backup.definition import disks_of_others
-from vmha.heartbeat.backup.downtime import Downtime
-from vmha.heartbeat.backup.mirror import DEVICES
-from vmha.heartbeat.backup.restore import hosts, losses
+from vmha.heartbeat.backup.restore import losses
 from vmha.heartbeat.backup.restore.losses import Losses
 from vmha.heartbeat.backup.restore.mirrored import MirroredRestoring
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.restoring import Restoring
 from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.cluster import connections
+from vmha.heartbeat.domain import hosts
+from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.domain.disks import DRBD_DEVICES
+from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.users import GuestFiles
 from vmha.heartbeat.operation.context import Context
@@ -110,7 +111,7 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         if self._store.parameters.get(PARAMETER):
             # Only volumes of its own mirror are written. If that is lost, it gets new
             # ones, and the old numbers may be another guest's.
-            disks = [path for path in files.disks if not path.startswith(DEVICES)]
+            disks = [path for path in files.disks if not path.startswith(DRBD_DEVICES)]
             files = files._replace(disks=disks)
         by_path, unknown = users.of_files(context, cib, sorted(asked), files)
         refusals = []

@@ -16,15 +16,11 @@ from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.lifecycle import FORCE, FORECAST_S, why_down
 from vmha.heartbeat.apply import host_groups, single
-from vmha.heartbeat.backup.replica import arrival, identities
-from vmha.heartbeat.backup.replica.arrival import Arrival
-from vmha.heartbeat.backup.replica.entry import Entry
-from vmha.heartbeat.backup.replica.takeover import Proof
-from vmha.heartbeat.backup.restore.hosts import Hosts
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile import sizes
+from vmha.heartbeat.domain.hosts import Hosts
 from vmha.heartbeat.forecast import effects
 from vmha.heartbeat.forecast.guests import CPU, MEMORY
 from vmha.heartbeat.guests import lifecycle
@@ -35,6 +31,10 @@ from vmha.heartbeat.render import marks, rendering, replica, scores, start_order
 from vmha.heartbeat.render.model import Replication
 from vmha.heartbeat.render.placement import STICKINESS
 from vmha.heartbeat.setup import guest as needs
+from vmha.heartbeat.site import arrival, identities
+from vmha.heartbeat.site.arrival import Arrival
+from vmha.heartbeat.site.entry import Entry
+from vmha.heartbeat.site.takeover import Proof
 
 FACTS = """\
 set -e

@@ -9,12 +9,10 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.drill import boot, series, site
-from vmha.heartbeat.backup.drill.life import Sign
-from vmha.heartbeat.backup.drill.site import Candidate, Recovery
-from vmha.heartbeat.backup.replica import arrival, entry, store
-from vmha.heartbeat.backup.replica.owners import Owners
+from vmha.heartbeat.backup.drills import OVERHEAD_MIB, lendable_mib
 from vmha.heartbeat.clusterfile import sizes
+from vmha.heartbeat.domain.sandbox import boot
+from vmha.heartbeat.domain.sandbox.life import Sign
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
@@ -24,6 +22,9 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Replica
 from vmha.heartbeat.records.trials import PASSED
+from vmha.heartbeat.site import arrival, drills, entry, store
+from vmha.heartbeat.site.drills import Candidate, Recovery
+from vmha.heartbeat.site.owners import Owners
 from vmha.heartbeat.text.sizes import of_mib
 
 Candidates = list[Candidate]
@@ -81,7 +82,7 @@ class SiteDrill(Operation[Candidates, DrillReport]):
 
     def execute(self, context: Context, plan: Plan[Candidates]) -> DrillReport:
         """Boot them; the site has recovered when its last guest has."""
-        guests = site.run(context, plan.details, self.sign)
+        guests = drills.run(context, plan.details, self.sign)
         if not all(guest.has_booted for guest in guests):
             return DrillReport(guests, None, is_confirmed=False)
         is_confirmed = all(guest.outcome == PASSED for guest in guests)
@@ -131,7 +132,7 @@ def _examined(candidate: Candidate, cib: Configuration) -> Candidate:
         if (newer := store.load(candidate.place)) and newer != replica:
             return _examined(Candidate(paired, newer), cib)  # a commit came between
         return candidate._replace(fault=str(error))
-    return candidate._replace(memory_mib=memory_mib + series.OVERHEAD_MIB)
+    return candidate._replace(memory_mib=memory_mib + OVERHEAD_MIB)
 
 
 def _in_start_order(candidates: Candidates) -> Candidates:
@@ -149,7 +150,7 @@ def _against(context: Context, chosen: Candidates) -> list[Refusal]:
         return [Refusal("no-replica", text)]
     needs_mib = sum(candidate.memory_mib for candidate in chosen)
     is_single = chosen[0].paired.is_single
-    free_mib = boot.available_mib() if is_single else series.lendable_mib(context)
+    free_mib = boot.available_mib() if is_single else lendable_mib(context)
     if needs_mib <= free_mib:
         return []
     text = (

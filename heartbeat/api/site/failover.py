@@ -19,15 +19,6 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.site import admission
 from vmha.heartbeat.api.site.admission import Incoming
-from vmha.heartbeat.backup.replica import (
-    arrival,
-    departure,
-    entry,
-    identities,
-    store,
-    takeover,
-)
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.operation import runner
@@ -40,6 +31,8 @@ from vmha.heartbeat.records import event, replicas
 from vmha.heartbeat.records.replicas import CONFIG, Pairing, Replica
 from vmha.heartbeat.render.backup import backed_up
 from vmha.heartbeat.render.recovery import portable
+from vmha.heartbeat.site import arrival, departure, entry, identities, store, takeover
+from vmha.heartbeat.site.owners import Owners
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.record import Record
 

@@ -16,10 +16,7 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.definition import disks_of_others
-from vmha.heartbeat.backup.replica import identities, pairing, store, takeover
-from vmha.heartbeat.backup.replica.keys import Keys
-from vmha.heartbeat.backup.replica.owners import Owners
+from vmha.heartbeat.domain.definition import disks_of_others
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
@@ -27,6 +24,9 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing, Replica
 from vmha.heartbeat.render.replica import replicated
+from vmha.heartbeat.site import identities, pairing, store, takeover
+from vmha.heartbeat.site.keys import Keys
+from vmha.heartbeat.site.owners import Owners
 
 
 class Forgotten(NamedTuple):

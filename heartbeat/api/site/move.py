@@ -20,13 +20,10 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.lifecycle import FORCE, StopGuest
 from vmha.heartbeat.api.site import admission, failover, send
 from vmha.heartbeat.api.site.failover import GuestReport, Problem, Report
-from vmha.heartbeat.backup.downtime import STOPS_S, Downtime
-from vmha.heartbeat.backup.replica import arrival, departure, entry, paths
-from vmha.heartbeat.backup.replica.line import destination
-from vmha.heartbeat.backup.replica.owners import RUNNING, Owners
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.domain.downtime import STOPS_S, Downtime
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
@@ -36,6 +33,9 @@ from vmha.heartbeat.records import event
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import marks, replica
 from vmha.heartbeat.render.model import OtherSite
+from vmha.heartbeat.site import arrival, departure, entry, paths
+from vmha.heartbeat.site.line import destination
+from vmha.heartbeat.site.owners import RUNNING, Owners
 from vmha.heartbeat.text.record import Record
 
 

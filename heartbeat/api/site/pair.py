@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.replica import keys, pairing
-from vmha.heartbeat.backup.replica.keys import Keys
-from vmha.heartbeat.backup.replica.line import destination
-from vmha.heartbeat.backup.replica.pairing import FACTS, REQUEST, Facts
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records.replicas import Pairing
+from vmha.heartbeat.site import keys, pairing
+from vmha.heartbeat.site.keys import Keys
+from vmha.heartbeat.site.line import destination
+from vmha.heartbeat.site.pairing import FACTS, REQUEST, Facts
 
 STEP_S = 120.0
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from vmha.heartbeat.backup.replica.receiver import Receiver
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.site.receiver import Receiver
 
 
 def receive(context: Context, site: str) -> None:

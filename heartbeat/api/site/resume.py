@@ -12,8 +12,6 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration, membership
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.replica import pairing, rounds, takeover
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import CONFIRM
 from vmha.heartbeat.operation import runner
@@ -23,6 +21,8 @@ from vmha.heartbeat.operation.refusal import Refusal, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing
+from vmha.heartbeat.site import pairing, rounds, takeover
+from vmha.heartbeat.site.owners import Owners
 
 ASKING_NODES = 2
 AGREE, TAKE, GIVE_UP, NOTHING = "agree", "take", "give-up", "nothing"

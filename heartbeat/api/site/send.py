@@ -10,14 +10,14 @@ from typing import Callable, NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.backup.relay import Route
-from vmha.heartbeat.backup.freeze import GaveWay
-from vmha.heartbeat.backup.replica import departure, sender, turns
-from vmha.heartbeat.backup.replica.cycle import Sent
-from vmha.heartbeat.backup.replica.sender import Outgoing
 from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import require_root
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.site import departure, sender, turns
+from vmha.heartbeat.site.cycle import Sent
+from vmha.heartbeat.site.sender import Outgoing
 from vmha.heartbeat.text.record import Record
 
 

@@ -9,14 +9,14 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.backup.replica import survey
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.records.lags import Lag
+from vmha.heartbeat.site import survey
+from vmha.heartbeat.site.owners import Owners
 
 
 class SiteStatus(NamedTuple):

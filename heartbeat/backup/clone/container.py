@@ -18,10 +18,10 @@ from lxml import etree
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup import identity
-from vmha.heartbeat.backup.container import trees
-from vmha.heartbeat.backup.container.folders import ROOT, Folder, outer
-from vmha.heartbeat.backup.identity import Identity, Renewed, at, remove
+from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.container import trees
+from vmha.heartbeat.domain.container.folders import ROOT, Folder, outer
+from vmha.heartbeat.domain.identity import Identity, Renewed, at, remove
 from vmha.heartbeat.storage.seed import DHCP, Network, host_name
 
 KEYS_S = 120.0

@@ -35,7 +35,7 @@ def planned(copy: Copy, place: Path, options: CloneOptions, pair: Pair) -> NewGu
 def make(guest: NewGuest, copy: Copy, pair: Pair, say: Say) -> Mirror:
     """Return the filled mirror, still unfinished; its devices may not be as planned."""
     new = pair.make([*mirror.contents(copy, guest.place).values()])
-    with mirror.opened(new), verification.checked(guest.place.parent, copy.name, say):
+    with half.opened(new), verification.checked(guest.place.parent, copy.name, say):
         mirror.fill(new, copy, guest.place, say)
     for seed in (file for file in guest.files if file.texts):
         with tempfile.TemporaryDirectory() as folder:

@@ -17,13 +17,14 @@ from vmha.agents.domainxml import document, firmware
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import disks, identity, verification
+from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import container, sysprep
 from vmha.heartbeat.backup.clone.sizing import sized
-from vmha.heartbeat.backup.container import trees
-from vmha.heartbeat.backup.container.folders import Folder
-from vmha.heartbeat.backup.definition import resolved
-from vmha.heartbeat.backup.hold import exclusive
+from vmha.heartbeat.cluster.locks import exclusive
+from vmha.heartbeat.domain import disks, identity
+from vmha.heartbeat.domain.container import trees
+from vmha.heartbeat.domain.container.folders import Folder
+from vmha.heartbeat.domain.definition import resolved
 from vmha.heartbeat.records.copies import NVRAM
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.images import NEW

@@ -14,7 +14,7 @@ from lxml import etree
 
 from vmha.agents.hypervisor.uri import LXC
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.identity import Renewed, at, parsed, remove, strip, written
+from vmha.heartbeat.domain.identity import Renewed, at, parsed, remove, strip, written
 
 KIB = 1024
 LEAST_BEYOND_MIB, BEYOND = 1024, 0.25

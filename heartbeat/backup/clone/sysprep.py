@@ -13,7 +13,7 @@ import os
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import identity
+from vmha.heartbeat.domain import identity
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.seed import (
     SERIAL,

@@ -16,7 +16,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from vmha.heartbeat.backup.disks import Disk
+    from vmha.heartbeat.domain.disks import Disk
     from vmha.heartbeat.records.copies import Copy
 
 LONGEST = 30

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from vmha.agents.domainxml import document
 from vmha.agents.hypervisor.backups import Backups
 from vmha.heartbeat.backup import hold
-from vmha.heartbeat.backup.container import folders, moment, trees
-from vmha.heartbeat.backup.create import state
 from vmha.heartbeat.backup.create.copying import Site
-from vmha.heartbeat.backup.freeze import Standstill
+from vmha.heartbeat.domain import state
+from vmha.heartbeat.domain.container import folders, moment, trees
+from vmha.heartbeat.domain.freeze import Standstill
 from vmha.heartbeat.records.copies import ARCHIVE, DEFINITION, CopiedDisk, Copy
 from vmha.heartbeat.storage.progress import Say, Watch
 

@@ -13,11 +13,12 @@ from pathlib import Path
 from typing import Callable, NamedTuple
 
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup import disks, hold
-from vmha.heartbeat.backup.create import chain, export, state
-from vmha.heartbeat.backup.create.export import Export
-from vmha.heartbeat.backup.create.job import CheckedWatch, Job, Scratch
+from vmha.heartbeat.backup import hold
+from vmha.heartbeat.backup.create import chain
 from vmha.heartbeat.cluster.checkpoints import PREFIX, keep_only
+from vmha.heartbeat.domain import disks, export, state
+from vmha.heartbeat.domain.export import Export
+from vmha.heartbeat.domain.job import CheckedWatch, Job, Scratch
 from vmha.heartbeat.records.copies import (
     CHECKPOINT,
     DEFINITION,
@@ -35,8 +36,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from vmha.agents.hypervisor.backups import Backups
-    from vmha.heartbeat.backup.disks import Disk
-    from vmha.heartbeat.backup.freeze import Safeguard
+    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.freeze import Safeguard
 
 Report = Callable[[str], None]
 

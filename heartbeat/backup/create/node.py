@@ -30,10 +30,11 @@ from vmha.heartbeat.backup import schedule
 from vmha.heartbeat.backup.create import container
 from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.create.pruning import prune
-from vmha.heartbeat.backup.definition import OtherDisks
-from vmha.heartbeat.backup.freeze import Safeguard, Standstill
 from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.cluster import precedence
+from vmha.heartbeat.domain.definition import OtherDisks
+from vmha.heartbeat.domain.errors import NotHere
+from vmha.heartbeat.domain.freeze import Safeguard, Standstill
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records
 
@@ -44,10 +45,6 @@ if TYPE_CHECKING:
 
 LOCK = "/run/vmha/backup.lock"
 ANSWERS_S = 20.0
-
-
-class NotHere(Refused):
-    """The guest does not run on this node."""
 
 
 def runs_here(guest: str) -> bool:

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import time
 
-from vmha.heartbeat.backup import clock
 from vmha.heartbeat.backup.create import retention
 from vmha.heartbeat.backup.hold import delete
+from vmha.heartbeat.cluster import clock
 from vmha.heartbeat.records.copies import ancestors, newest_verified
 
 TYPE_CHECKING = False

@@ -17,9 +17,9 @@ from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.create.node import guest_folder
-from vmha.heartbeat.backup.hold import exclusive
 from vmha.heartbeat.backup.offsite import owners
 from vmha.heartbeat.backup.offsite.repository import Busy, Repository, Snapshot
+from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.records.copies import RECORD
 from vmha.heartbeat.storage.progress import Say, Watch

@@ -20,7 +20,7 @@ from typing import Protocol
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import mirror
-from vmha.heartbeat.backup.container import folders
+from vmha.heartbeat.domain.container import folders
 from vmha.heartbeat.records.restores import Kind, Part, Step
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Say, Watch

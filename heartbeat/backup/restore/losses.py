@@ -16,12 +16,11 @@ from typing import NamedTuple
 from vmha.agents.domainxml import firmware
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup import disks
-from vmha.heartbeat.backup.container import folders
-from vmha.heartbeat.backup.definition import definition_of
-from vmha.heartbeat.backup.snapshot import snapshot
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.domain import disks, snapshot
+from vmha.heartbeat.domain.container import folders
+from vmha.heartbeat.domain.definition import definition_of
 from vmha.heartbeat.records.copies import NVRAM, TPM, Copy
 from vmha.heartbeat.records.restores import Kind, Part, Restore, Step
 from vmha.heartbeat.storage import images

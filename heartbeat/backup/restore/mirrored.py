@@ -17,13 +17,14 @@ from vmha.agents.mirror import marks, resource, state
 from vmha.agents.mirror.resource import Mirror, Volume
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused
-from vmha.heartbeat.backup import identity, mirror, verification
-from vmha.heartbeat.backup.disks import Disk
+from vmha.heartbeat.backup import mirror, verification
 from vmha.heartbeat.backup.restore.plan import BESIDE, Planner, RestorePlan, Source
 from vmha.heartbeat.backup.restore.restoring import SPREADS_S, Restoring, failing
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.cluster.pair import Pair
+from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.disks import DRBD_DEVICES, Disk, nvram_device
 from vmha.heartbeat.records.copies import NVRAM, CopiedDisk, Copy
 from vmha.heartbeat.records.restores import Phase, Restore
 from vmha.heartbeat.render.mirror import PARAMETER
@@ -52,7 +53,7 @@ class MirroredRestoring(Restoring):
         own = _current(self._store)
         for part in self._now.parts:  # the record may be older than the mirror
             _volume(self._store, part.path)
-        with super()._stopped(command), mirror.opened(own):
+        with super()._stopped(command), half.opened(own):
             yield
 
     def _lost(self) -> Pair | None:
@@ -108,7 +109,7 @@ class MirroredRestoring(Restoring):
             self._on_both(pair, PUT_ASIDE, path)
         pair.delete()
         new = pair.make([*mirror.contents(copy, place).values()])
-        with mirror.opened(new):
+        with half.opened(new):
             mirror.fill(new, copy, place, self._say)
         self._on_both(pair, PUT_BACK, seed)
         if os.path.exists(seed):
@@ -137,7 +138,7 @@ class _Planner(Planner):
         return half.size_bytes(volume) if volume else super()._size_bytes(device)
 
     def _nvram(self, now: Document) -> Iterator[Source]:
-        device, file = mirror.nvram_device(now), self._place / NVRAM
+        device, file = nvram_device(now), self._place / NVRAM
         if not device:
             yield from super()._nvram(now)
         elif (size := self._size_bytes(device)) == (
@@ -167,7 +168,7 @@ def _volume(store: Store, path: str) -> Volume | None:
     """Return the guest's volume at a path; raises Refused for another DRBD device."""
     own = resource.read(store.parameters[PARAMETER])
     volume = next((v for v in own.volumes if v.device == path), None)
-    if volume is None and path.startswith(mirror.DEVICES):
+    if volume is None and path.startswith(DRBD_DEVICES):
         raise Refused(f"{path} is no longer a disk of the mirror {own.name}: {BESIDE}")
     return volume
 

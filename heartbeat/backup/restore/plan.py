@@ -20,15 +20,12 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup import disks, verification
-from vmha.heartbeat.backup.container import folders
-from vmha.heartbeat.backup.definition import (
-    OtherDisks,
-    definition_of,
-    resolved,
-)
+from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
 from vmha.heartbeat.cluster.definitions import File, Persistent
+from vmha.heartbeat.domain import disks
+from vmha.heartbeat.domain.container import folders
+from vmha.heartbeat.domain.definition import OtherDisks, definition_of, resolved
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.restores import Kind, Part
@@ -38,9 +35,9 @@ from vmha.heartbeat.text.sizes import size
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.domainxml.document import Document
-    from vmha.heartbeat.backup.disks import Disk
-    from vmha.heartbeat.backup.restore.hosts import Hosts
     from vmha.heartbeat.backup.store import Store
+    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.hosts import Hosts
     from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 HAS_FILE = "[ ! -e {} ] || echo yes"

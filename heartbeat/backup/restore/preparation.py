@@ -10,8 +10,8 @@ import shutil
 from pathlib import Path
 
 from vmha.heartbeat.backup import verification
-from vmha.heartbeat.backup.container import trees
 from vmha.heartbeat.backup.restore.plan import RestorePlan
+from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.records.restores import Kind
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Say, Watch

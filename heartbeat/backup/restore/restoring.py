@@ -26,9 +26,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.formats import Newer
 from vmha.heartbeat.backup import verification
-from vmha.heartbeat.backup.container import folders, trees
-from vmha.heartbeat.backup.definition import OtherDisks, definition_of
-from vmha.heartbeat.backup.hold import exclusive, held
+from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.restore import abandon, losses, version1
 from vmha.heartbeat.backup.restore.exchange import (
     DeviceSteps,
@@ -36,11 +34,14 @@ from vmha.heartbeat.backup.restore.exchange import (
     ImageSteps,
     Steps,
 )
-from vmha.heartbeat.backup.restore.firmware import FirmwareSteps
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.plan import Planner, RestorePlan
 from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
+from vmha.heartbeat.cluster.locks import exclusive
+from vmha.heartbeat.domain.container import folders, trees
+from vmha.heartbeat.domain.definition import OtherDisks, definition_of
+from vmha.heartbeat.domain.firmware import FirmwareSteps
 from vmha.heartbeat.records.restores import (
     FILE,
     Kind,
@@ -54,9 +55,9 @@ from vmha.heartbeat.storage.progress import Say
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.backup.downtime import Downtime
-    from vmha.heartbeat.backup.restore.hosts import Hosts
     from vmha.heartbeat.backup.store import Store
+    from vmha.heartbeat.domain.downtime import Downtime
+    from vmha.heartbeat.domain.hosts import Hosts
     from vmha.heartbeat.records.copies import Copy
 
 LOCK = "restore.lock"

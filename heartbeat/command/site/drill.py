@@ -12,9 +12,9 @@ from vmha.heartbeat.text.sizes import of_mib
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.site.drill import DrillReport
-    from vmha.heartbeat.backup.drill.site import Candidate
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.runner import Plan
+    from vmha.heartbeat.site.drills import Candidate
 
 DESCRIPTION = """\
 Boot the replicas of this site on this node, in their start order, and report the

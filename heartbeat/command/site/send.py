@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from vmha.heartbeat.api.site.send import Assignment
-    from vmha.heartbeat.backup.replica.cycle import Sent
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.site.cycle import Sent
 
 DESCRIPTION = """\
 Bring the replicas of guests up to date now. A timer does the same at each guest's

@@ -22,7 +22,7 @@ from lab.images.guest import NAMESPACE
 from lab.waiting import until
 
 from vmha.agents.hypervisor.virsh import REPLICA_JOBS
-from vmha.heartbeat.backup.replica import store
+from vmha.heartbeat.site import store
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3000)]
 

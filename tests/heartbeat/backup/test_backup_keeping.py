@@ -11,8 +11,9 @@ from lab.clusters.copied import DAY_S, OTHER, UUID, Site
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.record import Record, RecordStore
-from vmha.heartbeat.backup import clock, hold, store
+from vmha.heartbeat.backup import hold, store
 from vmha.heartbeat.backup.create.node import completed
+from vmha.heartbeat.cluster import clock
 from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.records.copies import Owner
 

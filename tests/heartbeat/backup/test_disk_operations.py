@@ -12,9 +12,9 @@ from lab.operations.backup import NAME, NOW, Protected
 from vmha.agents.protocol.process import Result
 from vmha.heartbeat.api import clone
 from vmha.heartbeat.api.backup.restore import restore
-from vmha.heartbeat.backup.downtime import Downtime
-from vmha.heartbeat.backup.drill import series
+from vmha.heartbeat.backup import drills
 from vmha.heartbeat.cluster.locks import locked
+from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 
@@ -104,12 +104,12 @@ def test_a_fresh_backup_cannot_be_foreign(context):
 
 
 def test_a_drill_runs_alone_and_its_failure_is_recorded(context, monkeypatch):
-    engine = SimpleNamespace(clear=list, run=lambda *_: (series.FAILED, "no sign"))
-    monkeypatch.setattr(series, "LOCK", str(context.folder / "lock"))
-    monkeypatch.setattr(series, "connect", lambda *_: None)
-    monkeypatch.setattr(series, "Trials", lambda *_: engine)
-    monkeypatch.setattr(series, "available_mib", lambda: 65536)
-    with locked(series.LOCK, ""):
+    engine = SimpleNamespace(clear=list, run=lambda *_: (drills.FAILED, "no sign"))
+    monkeypatch.setattr(drills, "LOCK", str(context.folder / "lock"))
+    monkeypatch.setattr(drills, "connect", lambda *_: None)
+    monkeypatch.setattr(drills, "Trials", lambda *_: engine)
+    monkeypatch.setattr(drills, "available_mib", lambda: 65536)
+    with locked(drills.LOCK, ""):
         assert context.vmha("backup", "drill", "db1")[0] == 2
     assert context.vmha("backup", "drill")[:2] == (0, ""), "it does not run here"
     assert context.vmha("backup", "drill", "db1")[:2] == (1, "db1: failed: no sign\n")

@@ -11,10 +11,10 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.backup.restore import confirm, restore, revert
 from vmha.heartbeat.api.backup.selection import BackupChoice
 from vmha.heartbeat.backup.restore import plan
-from vmha.heartbeat.backup.snapshot import stored
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 from vmha.heartbeat.render.model import Backup
+from vmha.heartbeat.snapshot import stored
 
 NEWEST = BackupChoice()
 

@@ -8,7 +8,7 @@ import pytest
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.create import chain
-from vmha.heartbeat.backup.disks import Disk
+from vmha.heartbeat.domain.disks import Disk
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Watch

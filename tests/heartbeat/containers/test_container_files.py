@@ -18,11 +18,11 @@ from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import Newer
-from vmha.heartbeat.backup import identity
 from vmha.heartbeat.backup.clone import container
-from vmha.heartbeat.backup.container import folders, freezer, mirror, trees
-from vmha.heartbeat.backup.container.folders import Folder
-from vmha.heartbeat.backup.definition import disks_of_others
+from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.container import folders, freezer, mirror, trees
+from vmha.heartbeat.domain.container.folders import Folder
+from vmha.heartbeat.domain.definition import disks_of_others
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.storage.progress import Watch
 from vmha.heartbeat.storage.seed import Network

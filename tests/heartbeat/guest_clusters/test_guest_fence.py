@@ -17,13 +17,13 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.guest_fence import guest_fence, node_fence
 from vmha.heartbeat.apply.target import target
 from vmha.heartbeat.backup.clone import resource
-from vmha.heartbeat.backup.definition import disks_of_others
 from vmha.heartbeat.cluster import fence_keys, ownership, transition
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.corosync import reading as corosync
 from vmha.heartbeat.doctor.node import drives
+from vmha.heartbeat.domain.definition import disks_of_others
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.guests.fencing import decision, hold

@@ -20,7 +20,6 @@ from vmha.agents.vm import booting
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.apply import single
 from vmha.heartbeat.backup.clone import resource
-from vmha.heartbeat.backup.snapshot.running import RunningGuest
 from vmha.heartbeat.clusterfile import writing
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
@@ -32,6 +31,7 @@ from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.scheduler import decide
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.render.model import Guest, GuestNode
+from vmha.heartbeat.snapshot.running import RunningGuest
 
 
 def text(value="true"):

@@ -13,9 +13,9 @@ from vmha.agents.cib.constraints import locations
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api import diff
 from vmha.heartbeat.api.cluster_file import Draft
-from vmha.heartbeat.backup import downtime
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.clusterfile.reading import parse
+from vmha.heartbeat.domain import downtime
 from vmha.heartbeat.forecast import state
 from vmha.heartbeat.guests.fencing import host
 from vmha.heartbeat.operation.context import Context

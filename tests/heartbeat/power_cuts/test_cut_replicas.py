@@ -13,8 +13,8 @@ from lab.receiving import KILL, NEW, OLD, South
 from lab.storage import SURVIVING, mounted
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.backup.replica import line, owners, store
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.site import line, owners, store
 
 
 @pytest.fixture

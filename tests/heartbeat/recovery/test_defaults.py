@@ -11,11 +11,11 @@ from vmha.agents.cib import Configuration
 from vmha.heartbeat.apply import guards, single
 from vmha.heartbeat.apply.difference import changes
 from vmha.heartbeat.apply.proposal import applied
-from vmha.heartbeat.backup.replica.entry import Entry
 from vmha.heartbeat.cluster import conventions
 from vmha.heartbeat.clusterfile import reading, writing
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.render import health
+from vmha.heartbeat.site.entry import Entry
 
 FILE = """\
 cluster: {{name: lab}}

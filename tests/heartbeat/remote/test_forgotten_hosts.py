@@ -21,7 +21,7 @@ from vmha.agents.vm.presence.claims import Claims
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.agents.vm.presence.states import Presence
 from vmha.heartbeat.api.shutdown import ClusterShutdown
-from vmha.heartbeat.backup.downtime import Downtime
+from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.nodes import held_starts, unblock
 from vmha.heartbeat.operation.context import Context

@@ -8,11 +8,11 @@ from lab.receiving import KIB, MIB, NEW, OLD, UUID, South, noise
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.replica import blocks, departure, store, survey
-from vmha.heartbeat.backup.replica import line as lines
-from vmha.heartbeat.backup.replica.line import Line
-from vmha.heartbeat.backup.replica.stopped import StoppedGuest
 from vmha.heartbeat.records import protection, replicas
+from vmha.heartbeat.site import blocks, departure, store, survey
+from vmha.heartbeat.site import line as lines
+from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site.stopped import StoppedGuest
 
 
 @pytest.fixture

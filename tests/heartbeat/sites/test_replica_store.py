@@ -13,14 +13,14 @@ from lab.receiving import KIB, KILL, MIB, NEW, OLD, UUID, South, commit, noise
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.replica import line as lines
-from vmha.heartbeat.backup.replica import nbd, staging, store
-from vmha.heartbeat.backup.replica.line import Cycle, Line
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
+from vmha.heartbeat.site import line as lines
+from vmha.heartbeat.site import nbd, staging, store
+from vmha.heartbeat.site.line import Cycle, Line
+from vmha.heartbeat.site.owners import Owners
 
 
 @pytest.fixture

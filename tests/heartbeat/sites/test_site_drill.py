@@ -8,13 +8,13 @@ import pytest
 from lab.images import numbered
 from lab.operations.site_drill import Drilling, put_replica
 
-from vmha.heartbeat.backup.drill.life import Result
-from vmha.heartbeat.backup.replica import store
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
+from vmha.heartbeat.domain.sandbox.life import Result
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import trials
 from vmha.heartbeat.records.copies import NVRAM
+from vmha.heartbeat.site import store
+from vmha.heartbeat.site.owners import Owners
 
 
 @pytest.fixture

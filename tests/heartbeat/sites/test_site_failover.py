@@ -13,10 +13,10 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.site import send
-from vmha.heartbeat.backup.replica import arrival, departure, store, survey
-from vmha.heartbeat.backup.replica.receiver import Receiver
-from vmha.heartbeat.backup.replica.wire import Cycle
 from vmha.heartbeat.cluster.ownership import Holding
+from vmha.heartbeat.site import arrival, departure, store, survey
+from vmha.heartbeat.site.receiver import Receiver
+from vmha.heartbeat.site.wire import Cycle
 
 FAILOVER = ("failover", "--all", "--yes", "--json", "--confirm-off")
 

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.api.site import admission
-from vmha.heartbeat.backup.restore.hosts import Hosts
+from vmha.heartbeat.domain.hosts import Hosts
 
 
 def test_a_site_without_an_online_host_gives_that_as_its_reason():

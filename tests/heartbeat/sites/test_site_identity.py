@@ -12,9 +12,9 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import ownership as agent
-from vmha.heartbeat.backup.replica import identities, survey
 from vmha.heartbeat.cluster.observed import ResourceState
 from vmha.heartbeat.records import lags, protection, replicas
+from vmha.heartbeat.site import identities, survey
 
 FIRST = str(uuid.uuid5(uuid.NAMESPACE_DNS, "db1"))
 OTHER = "11111111-2222-3333-4444-555555555555"

@@ -17,8 +17,6 @@ from vmha.agents.cib import Configuration, parse
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.api import metrics as timer
-from vmha.heartbeat.backup.replica import identities, line, survey
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.doctor import problems
@@ -37,6 +35,8 @@ from vmha.heartbeat.history.report.page import page
 from vmha.heartbeat.records import lags, protection, replicas, trials
 from vmha.heartbeat.records.lags import Folders, Inventory, Lag, Sighting, Summary
 from vmha.heartbeat.records.replicas import Age, Image, Replica, aged
+from vmha.heartbeat.site import identities, line, survey
+from vmha.heartbeat.site.owners import Owners
 
 GUEST, UUID = min(RUNS_ON), "11111111-2222-3333-4444-555555555555"
 CARD = "<interface type='bridge'><source bridge='{}'/></interface>"

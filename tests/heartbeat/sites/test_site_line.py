@@ -6,10 +6,10 @@ import os
 import pytest
 
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.backup.replica import line as lines
-from vmha.heartbeat.backup.replica import wire
-from vmha.heartbeat.backup.replica.line import Line
 from vmha.heartbeat.records.replicas import Age, Pairing
+from vmha.heartbeat.site import line as lines
+from vmha.heartbeat.site import wire
+from vmha.heartbeat.site.line import Line
 
 MIB = 1024**2
 NORTH = Pairing("south", "north", "/replicas", ("south1",))

@@ -6,11 +6,11 @@ import pytest
 from lab.clusters.mountstats import nfs
 from lab.operations.pairing import UUID, Machines, guest_forgotten
 
-from vmha.heartbeat.backup.replica import keys, line, pairing, store
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import shares
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.site import keys, line, pairing, store
+from vmha.heartbeat.site.owners import Owners
 
 
 @pytest.fixture

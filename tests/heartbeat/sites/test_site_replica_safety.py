@@ -12,12 +12,12 @@ from lab.operations.moves import XML, Sites, image, set_meta, vmha, write
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.replica import arrival, departure, store, survey
-from vmha.heartbeat.backup.replica.owners import Owners
-from vmha.heartbeat.backup.replica.receiver import Receiver
-from vmha.heartbeat.backup.replica.wire import Cycle
 from vmha.heartbeat.cluster.ownership import LEASE, Holding
 from vmha.heartbeat.records import lags, protection, replicas
+from vmha.heartbeat.site import arrival, departure, store, survey
+from vmha.heartbeat.site.owners import Owners
+from vmha.heartbeat.site.receiver import Receiver
+from vmha.heartbeat.site.wire import Cycle
 
 
 @pytest.fixture

@@ -11,15 +11,15 @@ from lxml import etree
 from vmha.agents.cib import excerpt
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import ownership as agent
-from vmha.heartbeat.backup.downtime import Downtime
-from vmha.heartbeat.backup.replica import takeover
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster.ownership import Ownership
 from vmha.heartbeat.clusterfile.reading import parse
+from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.forecast import scheduler, state
 from vmha.heartbeat.guests.resize.plan import place
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.replicas import Pairing
+from vmha.heartbeat.site import takeover
+from vmha.heartbeat.site.owners import Owners
 
 DEVICE = "agent: fence_vmha_ipmi, username: a, password_file: /etc/b m"
 NODES = "".join(

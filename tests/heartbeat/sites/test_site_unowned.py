@@ -10,9 +10,9 @@ from lab.clusters.context import Killed
 from lab.operations.moves import Sites, read, running, vmha
 
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.backup.replica import departure, identities, receiver, survey
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.records import lags, protection
+from vmha.heartbeat.site import departure, identities, receiver, survey
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ DB1 = "shared/replicas/north/09c0b0e8-93c7-59a9-aebf-75bfe049b4d4"
 AGES = {"lag_s", "drill_age_s", "labels"}
 PROMOTE = f"""\
 import pathlib
-from vmha.heartbeat.backup.replica import store
+from vmha.heartbeat.site import store
 store.promote(pathlib.Path("/{DB1}"))
 """
 

@@ -12,7 +12,7 @@ from lxml import etree
 
 from vmha.agents.mirror import resource
 from vmha.agents.mirror.resource import Host
-from vmha.heartbeat.backup.container import trees
+from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.guests.create.staging import Staging
 from vmha.heartbeat.guests.resize import journal
 from vmha.heartbeat.records import revisions

@@ -73,7 +73,8 @@ def install(site, node):
     remote.Nodes.run, remote.Nodes.call = ssh, call
     if relay := sys.modules.get("vmha.heartbeat.api.backup.relay"):  # not in 2b4736ed
         relay.dependents = lambda *_: []
-        sys.modules["vmha.heartbeat.backup.downtime"].POLL_S = 0.0
+        downtime = sys.modules.get("vmha.heartbeat.domain.downtime")  # not in 0566b87a
+        (downtime or sys.modules["vmha.heartbeat.backup.downtime"]).POLL_S = 0.0
     else:
         released = importlib.import_module(".downtime", command.__name__)
         released.dependents = lambda *_: []
@@ -210,7 +211,7 @@ def shift_clock(by_s, is_everywhere):
     real = time.time
     time.time = lambda: real() + by_s
     if is_everywhere:
-        importlib.import_module("vmha.heartbeat.backup.clock").doubt = lambda *_: ""
+        importlib.import_module("vmha.heartbeat.cluster.clock").doubt = lambda *_: ""
 
 
 def enter(site, node):

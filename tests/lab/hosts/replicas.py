@@ -11,15 +11,15 @@ from lab.hosts.command import CIB, START
 from lab.hosts.host import PATH
 from lab.sites_line import TwoSites
 from lab.waiting import until
-from vmha.heartbeat.backup.replica import store
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.site import store
 
 MIB = 1024**2
 SIZE = 32 * MIB
 SITE = '<nvpair id="m2" name="vmha-replica-site" value="south"/></meta_attributes>'
 LINE = """\
 import os, time
-from vmha.heartbeat.backup.replica import line
+from vmha.heartbeat.site import line
 line.words = lambda *_: {receiver!r}
 {prelude}
 raise SystemExit"""

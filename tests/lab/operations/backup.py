@@ -18,10 +18,10 @@ from vmha.agents import pacemaker
 from vmha.agents.protocol.process import Result
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup.clone import sysprep
-from vmha.heartbeat.backup.snapshot import running, stored
-from vmha.heartbeat.backup.snapshot.snapshot import Snapshot
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
+from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy
+from vmha.heartbeat.snapshot import running, stored
 
 UUID = "5f0c1f0e-6d0b-4a52-9d55-0a3c6f1b7e11"
 NAME, THEN, NOW = "2026-01-01T000000Z", 1, 2

@@ -20,14 +20,14 @@ from lab.operations import Case, guests, ownership
 from lab.operations.ownership import set_meta
 from vmha.agents.cib import Configuration, tickets
 from vmha.heartbeat.api.site import admission, move, send
-from vmha.heartbeat.backup import disks
-from vmha.heartbeat.backup.downtime import Downtime
-from vmha.heartbeat.backup.replica import departure, sender, store
-from vmha.heartbeat.backup.replica.cycle import Sent
 from vmha.heartbeat.cluster.observed import ResourceState
+from vmha.heartbeat.domain import disks
+from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.guests.lifecycle import is_disabled
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
+from vmha.heartbeat.site import departure, sender, store
+from vmha.heartbeat.site.cycle import Sent
 
 XML = """<domain type='kvm'><name>{0}</name><uuid>{1}</uuid><memory>1024</memory>
 <vcpu>1</vcpu><devices><disk type='file'><source file='{2}'/><target dev='vda'/></disk>

@@ -10,11 +10,11 @@ from lab.operations import Case, guests
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.agents.vm import ownership as agent
-from vmha.heartbeat.backup.replica import booth, takeover
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster.ownership import with_ticket
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.site import booth, takeover
+from vmha.heartbeat.site.owners import Owners
 
 
 class Site(guests.Cluster):

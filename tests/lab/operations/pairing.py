@@ -11,12 +11,12 @@ from lab.operations import Case
 from lab.sites_line import TwoSites
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.api.site import pair
-from vmha.heartbeat.backup.replica import keys, pairing, store
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import fence_keys
 from vmha.heartbeat.cluster.observed import NodeState, Observed
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
+from vmha.heartbeat.site import keys, pairing, store
+from vmha.heartbeat.site.owners import Owners
 
 UUID = "11111111-2222-3333-4444-555555555555"
 BESIDE = "it changes no resource, and a single server has no claim"

@@ -9,10 +9,10 @@ from lab.images import numbered
 from lab.images.guest import NAMESPACE
 from lab.operations import Case
 from lab.sites_line import TwoSites
-from vmha.heartbeat.backup.drill import boot, site
-from vmha.heartbeat.backup.drill.life import Result
-from vmha.heartbeat.backup.replica import store
+from vmha.heartbeat.domain.sandbox import boot
+from vmha.heartbeat.domain.sandbox.life import Result
 from vmha.heartbeat.records import replicas, trials
+from vmha.heartbeat.site import drills, store
 
 
 def put_replica(paired, guest, xml="", first=b"", files=(), **entry):
@@ -41,10 +41,12 @@ class Drilling(FakeContext):
         self.paired = TwoSites(folder, monkeypatch).south
         self.life = lambda _guest, _obstacle: Result(trials.PASSED, "it answered")
         engine = SimpleNamespace(clear=list, obstacle=str, start=self._start)
-        monkeypatch.setattr(site, "LOCK", str(folder / "lock"))
-        monkeypatch.setattr(site, "connect", lambda *_: None)
-        monkeypatch.setattr(site, "Trials", lambda *_: engine)
-        monkeypatch.setattr(site, "SharedEnclosure", lambda: SimpleNamespace(make=list))
+        monkeypatch.setattr(drills, "LOCK", str(folder / "lock"))
+        monkeypatch.setattr(drills, "connect", lambda *_: None)
+        monkeypatch.setattr(drills, "Trials", lambda *_: engine)
+        monkeypatch.setattr(
+            drills, "SharedEnclosure", lambda: SimpleNamespace(make=list)
+        )
         monkeypatch.setattr(boot, "available_mib", lambda: 1200)
 
     def _start(self, original, obstacle):

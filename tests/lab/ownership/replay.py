@@ -11,10 +11,10 @@ from lab.operations.ownership import set_meta, two_sites
 from lab.ownership.model import SITES, SiteState
 from vmha.agents.cib import Configuration, tickets
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.replica import booth, takeover
 from vmha.heartbeat.cluster import fence_agent, ownership
 from vmha.heartbeat.render import replica
 from vmha.heartbeat.render.model import OtherSite
+from vmha.heartbeat.site import booth, takeover
 
 BOOTH = "".join(f"ticket = vmha-lease-{site}\nacquire-after = 900\n" for site in SITES)
 IS_ON = 0

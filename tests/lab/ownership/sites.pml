@@ -1,7 +1,7 @@
 /* Who owns one guest at two sites (docs/decisions/0058), as a model for spin.
  *
  * Each step is one command, one round of a timer, or one event. A failover is two steps.
- * The line may be dead for any step. The names are those of heartbeat/backup/replica.
+ * The line may be dead for any step. The names are those of heartbeat/site.
  * tests/heartbeat/sites/test_site_model.py checks the model, and replays it against the code.
  *
  * Assumed of people and of booth:

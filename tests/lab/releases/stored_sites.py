@@ -24,7 +24,7 @@ from lab.images.guest import NAMESPACE
 from lab.releases import stored
 from lab.releases.stored_cluster import packages
 from lab.waiting import until
-from vmha.heartbeat.backup.replica import store
+from vmha.heartbeat.site import store
 
 GUESTS = ("db1", "app", "web")
 FILES = (

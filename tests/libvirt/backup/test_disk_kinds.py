@@ -15,10 +15,10 @@ from lab.stock import USER
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import new_guest
-from vmha.heartbeat.backup.disks import Disk
-from vmha.heartbeat.backup.snapshot import stored
-from vmha.heartbeat.backup.snapshot.reverting import Reverting
+from vmha.heartbeat.domain.disks import Disk
 from vmha.heartbeat.records import copies
+from vmha.heartbeat.snapshot import stored
+from vmha.heartbeat.snapshot.reverting import Reverting
 
 SIZE = "8M"
 KEY = ("--object", "secret,id=key,data=sesame")

@@ -24,9 +24,9 @@ from lab.images import guest as tiny
 from lab.images.guest import Guest
 from lab.waiting import until
 
-from vmha.heartbeat.backup.disks import Disk
-from vmha.heartbeat.backup.snapshot import stored
-from vmha.heartbeat.backup.snapshot.reverting import Reverting
+from vmha.heartbeat.domain.disks import Disk
+from vmha.heartbeat.snapshot import stored
+from vmha.heartbeat.snapshot.reverting import Reverting
 
 Fresh = Callable[..., Guest]
 TCP = {"migration_transport": "tcp", "migrate_options": "--unsafe"}
@@ -151,7 +151,7 @@ def test_no_node_can_start_a_guest_whose_revert_was_killed_until_it_is_repeated(
 
     @contextmanager
     def stopped(is_whole: Callable[[], bool]) -> Iterator[None]:
-        """Stop and start the guest as Pacemaker does (``backup.downtime``)."""
+        """Stop and start the guest as Pacemaker does (``domain.downtime``)."""
         assert resource.call(alpha, "stop", STARTS_S).code == 0
         yield
         assert is_whole()

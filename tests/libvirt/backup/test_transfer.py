@@ -14,9 +14,9 @@ from lab.storage import Storage
 from lab.waiting import until
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.create import export
-from vmha.heartbeat.backup.create.export import Export
-from vmha.heartbeat.backup.drill import boot, loop
+from vmha.heartbeat.domain import export
+from vmha.heartbeat.domain.export import Export
+from vmha.heartbeat.domain.sandbox import boot, loop
 from vmha.heartbeat.storage import images, work
 from vmha.heartbeat.storage.progress import Watch
 

@@ -22,9 +22,9 @@ from lab.hosts.containers import URI
 from lab.hosts.host import Host
 from lab.waiting import until
 
-from vmha.heartbeat.backup import identity
 from vmha.heartbeat.backup.clone import container as clone
-from vmha.heartbeat.backup.container.folders import Folder
+from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.container.folders import Folder
 from vmha.heartbeat.guests.resize import change, container
 from vmha.heartbeat.guests.resize.calls import (
     DEFINE,

@@ -15,18 +15,18 @@ from lab.waiting import until
 
 from vmha.agents.domainxml import document
 from vmha.agents.hypervisor import virsh
-from vmha.heartbeat.backup.replica import store
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.guests.resize.calls import REQUEST, Request
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM
+from vmha.heartbeat.site import store
+from vmha.heartbeat.site.owners import Owners
 
 long = pytest.mark.long
 BLOCK = 4096
 DIES_BEFORE = "line.Line.commit = lambda *_: os._exit(9)"
 DIES_AFTER = "line.Line.commit = lambda *w, c=line.Line.commit: (c(*w), os._exit(9))"
 SAMPLES_HALF = """\
-from vmha.heartbeat.backup.replica import sender
+from vmha.heartbeat.site import sender
 sender.VERIFIES_S = 600
 """
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from vmha.heartbeat.backup.replica.definition import localized
 from vmha.heartbeat.guests.create import media
 from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import Files
+from vmha.heartbeat.site.definition import localized
 from vmha.heartbeat.storage import images
 
 RECORDED, BRIDGE = Path(__file__).parents[2] / "data/definitions", "lan8"

@@ -10,10 +10,10 @@ from lab.hosts.replicas import LINE, run
 from lab.images import agent, uefi
 from lab.sites_line import TwoSites
 
-from vmha.heartbeat.backup.replica import store
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.site import store
+from vmha.heartbeat.site.owners import Owners
 
 pytestmark = pytest.mark.long
 GUEST, BRIDGE, UUID = "office", "lan7", str(uuid.uuid4())

@@ -4,8 +4,8 @@ import itertools
 
 import pytest
 
-from vmha.heartbeat.backup.replica.agreement import agreed, given_up, is_released, taken
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
+from vmha.heartbeat.site.agreement import agreed, given_up, is_released, taken
 
 # North has epoch 2. South's answer: no record, or the owner and epoch that it knows.
 ANSWERS = ("-", "N1", "N2", "N3", "S1", "S2", "S3")

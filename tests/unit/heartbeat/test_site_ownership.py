@@ -11,13 +11,13 @@ from lxml import etree
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm import ownership as agent
 from vmha.agents.vm.presence import identity
-from vmha.heartbeat.backup.replica import booth, takeover
-from vmha.heartbeat.backup.replica.owners import Owners
 from vmha.heartbeat.cluster import fence_agent, shutdown
 from vmha.heartbeat.nodes.shutdown import guests as startup
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.render import replica
 from vmha.heartbeat.render.model import OtherSite
+from vmha.heartbeat.site import booth, takeover
+from vmha.heartbeat.site.owners import Owners
 
 UUID = "11111111-2222-3333-4444-555555555555"
 

@@ -7,7 +7,7 @@ from unit.heartbeat.backup.copies import DAY_S, DISK, HOUR_S, at, copy
 
 from vmha.agents.domainxml import document
 from vmha.heartbeat.backup.create.chain import LONGEST, base
-from vmha.heartbeat.backup.disks import Disk, chosen
+from vmha.heartbeat.domain.disks import Disk, chosen
 from vmha.heartbeat.records.copies import Copy
 
 NOW = at("2026-12-16 12:00")

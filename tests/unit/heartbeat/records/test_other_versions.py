@@ -16,9 +16,9 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.formats import BadRecord, Newer
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.apply import undo
-from vmha.heartbeat.backup.snapshot import running, snapshot
 from vmha.heartbeat.cluster import sleepers
 from vmha.heartbeat.doctor import verdict
+from vmha.heartbeat.domain import snapshot
 from vmha.heartbeat.drill import record as drills
 from vmha.heartbeat.history.alerts import delivery, news
 from vmha.heartbeat.history.ledger import Ledger
@@ -33,6 +33,7 @@ from vmha.heartbeat.records.restores import (
     RestoreRecord,
     Step,
 )
+from vmha.heartbeat.snapshot import running
 
 NEWER = '{"format":99}'
 each_bad = pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from vmha.agents import attributes
 from vmha.agents.health.node import verdict
 from vmha.agents.health.node.published import REASONS, SCORE
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.backup import freeze
+from vmha.heartbeat.domain import freeze
 
 
 @pytest.fixture

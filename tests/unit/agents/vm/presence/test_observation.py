@@ -22,7 +22,7 @@ from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observer
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.agents.vm.presence.states import Presence, Process
-from vmha.heartbeat.backup.drill import boot
+from vmha.heartbeat.domain.sandbox import boot
 
 UUID = "11111111-2222-3333-4444-555555555555"
 OTHER = "99999999-2222-3333-4444-555555555555"

@@ -1,0 +1,21 @@
+"""A guest, as backups, clones, snapshots and the second site need it.
+
+What it has:
+
+- ``definition``  the definition with which it starts next
+- ``disks``       which of its disks are copied; pure
+- ``container``   the folders of a container, in the place of images
+- ``snapshot``    what a snapshot is, and which guests can have one; pure
+- ``state``       reads its UEFI variables and TPM state
+- ``firmware``    replaces those on all ``hosts``
+
+What is done with it:
+
+- ``freeze``      freezes it under a ``guard``, which thaws it if we die
+- ``job``         libvirt's job, which shows its disks of one moment
+- ``export``      copies one disk of that job, and compares the copy
+- ``downtime``    keeps it stopped, under the claim, while its disks change
+- ``identity``    makes the definition of a copy that of another guest; pure
+- ``sandbox``     boots a copy where it reaches nobody
+- ``access``      places where its QEMU may create and open files
+"""

@@ -1,0 +1,78 @@
+"""Copies the folders of a running container as they are at one moment.
+
+Called for backups and snapshots. Each copy is made beside its folder, so the container
+never waits for the storage of the backups.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster.locks import exclusive
+from vmha.heartbeat.domain.container import trees
+from vmha.heartbeat.domain.container.folders import Folder
+from vmha.heartbeat.domain.container.mirror import Mirror
+from vmha.heartbeat.domain.freeze import Standstill
+from vmha.heartbeat.storage.progress import Say, Watch
+from vmha.heartbeat.storage.work import Work
+
+STAGE = ".vmha-copying"
+PASSES = 2  # the second one copies what has changed during the long first one
+
+
+class Moment(NamedTuple):
+    """The copies by folder, their time, and for how long the container was frozen."""
+
+    mirrors: dict[Folder, Mirror]
+    at_s: float
+    frozen_s: float
+
+
+@contextmanager
+def staged(folders: Sequence[Folder]) -> Iterator[None]:
+    """Give each folder an empty STAGE meanwhile, and keep other commands out."""
+    with ExitStack() as stack:
+        for _, source in folders:
+            lock = Path(f"{source}.vmha-lock")
+            stack.enter_context(exclusive(lock, "copies the container's files"))
+            trees.make_empty(source + STAGE)
+            stack.callback(trees.remove, source + STAGE)
+        yield
+
+
+def take(folders: Sequence[Folder], standstill: Standstill, say: Say) -> Moment:
+    """Copy folders to their stages; raises AgentError or OSError."""
+    mirrors = {own: Mirror(own.source, own.source + STAGE) for own in folders}
+
+    def shown(sentence: str) -> None:
+        standstill.check()
+        say(sentence)
+
+    with ExitStack() as flushes:
+        for folder, mirror in mirrors.items():
+            if not os.path.isdir(folder.source):
+                raise Refused(f"{folder.source} is missing")
+            flushes.enter_context(trees.flushed(folder.source + STAGE))
+            for _ in range(PASSES):
+                Work(mirror.prepare).wait(watch(folder, shown))
+        with standstill.frozen() as mapped:
+            at_s = time.time()
+            for folder, mirror in mirrors.items():
+                Work(partial(mirror.capture, mapped=mapped)).wait(watch(folder, shown))
+        for folder, mirror in mirrors.items():
+            Work(mirror.finish).wait(watch(folder, say))
+    return Moment(mirrors, at_s, standstill.frozen_s)
+
+
+def watch(folder: Folder, say: Say) -> Watch:
+    """Return what ends the copying of a folder before its storage is full."""
+    room = Watch(f"copying {folder.source}", say, folder.source + STAGE)
+    room(0.0)
+    return room

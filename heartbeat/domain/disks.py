@@ -1,0 +1,114 @@
+"""Which of a guest's disks are copied, and libvirt's XML for the job.
+
+Pure. A running guest's definition names its disks; read-only ones and media have
+nothing of its own, shared ones belong to several guests.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from lxml import etree
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from vmha.agents.domainxml.document import Document
+
+DRBD_DEVICES = "/dev/drbd"
+RECORDING = "qcow2"
+"""The format whose images can record which of their parts change (bitmaps)."""
+
+
+class Disk(NamedTuple):
+    """A disk that is copied: its name in the guest, its image and the image's format.
+
+    ``source`` is "" for an image without a path on the node; ``pool`` is then that
+    of its volume, if any. An old one, of qcow2's version 2, cannot record changes.
+    """
+
+    target: str
+    source: str
+    kind: str
+    is_old: bool = False
+    pool: str = ""
+
+    @property
+    def records_changes(self) -> bool:
+        """Return whether a copy of the changes alone is possible."""
+        return self.kind == RECORDING and not self.is_old
+
+
+def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
+    """Return the disks to copy, and what is left out, each with the reason."""
+    found, left_out = [], []
+    for element in definition.parts("devices/disk"):
+        is_medium = element.attribute("device") in ("cdrom", "floppy")
+        if is_medium or element.has("readonly") or not element.has("source"):
+            continue
+        (target,) = element.attributes("target", "dev")
+        if element.attribute("device") == "lun":
+            left_out.append(f"{target} (SCSI passthrough)")
+            continue
+        if element.has("shareable") or element.has("transient"):
+            why = "shared" if element.has("shareable") else "transient"
+            left_out.append(f"{target} ({why})")
+            continue
+        paths = element.attributes("source", "file")
+        paths += element.attributes("source", "dev")
+        kinds = element.attributes("driver", "type")
+        disk = Disk(target, paths[0] if paths else "", (kinds or ["raw"])[0])
+        found.append(disk._replace(pool="".join(element.attributes("source", "pool"))))
+    return found, left_out
+
+
+def backup_xml(
+    disks: Iterable[Disk], socket: str, scratch: str, parent: str, bitmap: str
+) -> str:
+    """Return the job that shows the disks over NBD at a socket.
+
+    ``scratch`` begins the paths of the files that keep what the guest overwrites during
+    the job. With a ``parent`` checkpoint, disks that record changes also show these, as
+    ``bitmap``.
+    """
+    root = etree.Element("domainbackup", mode="pull")
+    etree.SubElement(root, "server", transport="unix", socket=socket)
+    listed = etree.SubElement(root, "disks")
+    for disk in disks:
+        words = {"name": disk.target, "backup": "yes", "type": "file"}
+        if parent:
+            words["backupmode"] = "full"
+        if parent and disk.records_changes:
+            words["backupmode"], words["incremental"] = "incremental", parent
+            words["exportbitmap"] = bitmap
+        one = etree.SubElement(listed, "disk", words)
+        etree.SubElement(one, "scratch", file=f"{scratch}{disk.target}")
+    return etree.tostring(root, encoding="unicode")
+
+
+def checkpoint_xml(disks: Iterable[Disk], name: str) -> str:
+    """Return the checkpoint from which changes are recorded, "" if no disk can."""
+    root = etree.Element("domaincheckpoint")
+    etree.SubElement(root, "name").text = name
+    listed = etree.SubElement(root, "disks")
+    can_record = False
+    for disk in disks:
+        can_record = can_record or disk.records_changes
+        kind = "bitmap" if disk.records_changes else "no"
+        etree.SubElement(listed, "disk", name=disk.target, checkpoint=kind)
+    return etree.tostring(root, encoding="unicode") if can_record else ""
+
+
+def alone(checkpoint: str) -> str:
+    """Return a checkpoint's XML without its parent, which other hosts do not have."""
+    root = etree.fromstring(checkpoint.encode())
+    for parent in root.findall("parent"):
+        root.remove(parent)
+    return etree.tostring(root, encoding="unicode")
+
+
+def nvram_device(definition: Document) -> str:
+    """Return the DRBD device with a guest's UEFI variables, "" for none."""
+    paths = definition.attributes("os/nvram/source", "dev")
+    return next((path for path in paths if path.startswith(DRBD_DEVICES)), "")

@@ -1,0 +1,66 @@
+"""Which of a guest's disks may be opened by their path.
+
+QEMU's tools follow an image's header, and libvirt follows the definition. Code that
+reads or writes a stopped guest's images asks here whether both show the same data.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Collection
+
+from vmha.agents.domainxml.document import Document
+from vmha.heartbeat.domain import disks
+from vmha.heartbeat.site import blocks
+
+
+def against(definition: Document, disk: disks.Disk) -> str:
+    """Say why a disk's path does not show what the guest sees; else "".
+
+    Raises AgentError if its backing chain cannot be read.
+    """
+    element = f"devices/disk/target[@dev='{disk.target}']/.."
+    if not disk.source:
+        return f"disk {disk.target} has no path on this node"
+    if definition.parts(f"{element}//encryption"):
+        return f"libvirt encrypts disk {disk.target}"
+    if definition.parts(f"{element}//slices"):
+        return f"the definition gives disk {disk.target} a slice of its image"
+    if definition.parts(f"{element}//dataStore"):
+        return f"the definition gives disk {disk.target} a data file"
+    links = definition.parts(f"{element}//backingStore")
+    if links and not _follows_headers(disk, links):
+        return f"the definition gives disk {disk.target} a backing chain of its own"
+    return ""
+
+
+def writable(definition: Document, among: Collection[str] = ()) -> list[disks.Disk]:
+    """Return the disks that can take the other site's changes; raises AgentError.
+
+    The others, and mirrors, stay as they are: the guest comes back on new images. With
+    ``among``, only disks with these paths are examined.
+    """
+    return [
+        disk
+        for disk in disks.chosen(definition)[0]
+        if (disk.source in among or not among)
+        and not (disk.source.startswith("/dev/drbd") or against(definition, disk))
+    ]
+
+
+def _follows_headers(disk: disks.Disk, links: list[Document]) -> bool:
+    """An empty <backingStore/> ends a chain; without one, libvirt reads on."""
+    words = ["info", "-U", "--backing-chain", "--output=json", "-f", disk.kind]
+    below = json.loads(blocks.qemu_img([*words, disk.source], lambda: None))[1:]
+    named = [link for link in links if link.has("source")]
+    is_ended = len(named) < len(links)
+    if len(named) > len(below) or (is_ended and len(named) < len(below)):
+        return False
+    for link, image in zip(named, below):
+        path = link.attributes("source", "file") or link.attributes("source", "dev")
+        if not path or os.path.realpath(path[0]) != os.path.realpath(image["filename"]):
+            return False
+        if link.attributes("format", "type") not in ([], [image["format"]]):
+            return False
+    return True

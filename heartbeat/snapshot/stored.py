@@ -1,0 +1,107 @@
+"""The snapshots in disk images, through qemu-img.
+
+Called to list them, and by ``reverting``. Only images of a guest that is proven stopped
+are changed; qemu-img locks them, so that no emulator can open one meanwhile.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from vmha.agents.protocol import process
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.domain import snapshot
+from vmha.heartbeat.storage.images import QEMU_IMG
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.snapshot import Snapshot
+
+HELD = ".vmha-reverting"
+"""What the name of an image ends with while it is changed, so that no guest starts."""
+ANSWERS_S = 10.0
+LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it is slow
+
+
+def snapshots(disks: Iterable[Disk]) -> list[Snapshot]:
+    """Return the snapshots in a guest's disks, the newest first; raises Refused."""
+    found = {}
+    for disk in disks:
+        can_have = disk.kind == snapshot.QCOW2
+        if can_have and disk.pool:
+            raise Refused(
+                f"disk {disk.target} cannot be read: storage pool {disk.pool} has no "
+                "file for it on this node; look at virsh pool-list --all"
+            )
+        found[disk.target] = tags(disk.source) if can_have and disk.source else {}
+    return snapshot.read(found)
+
+
+def obstacle(path: str) -> str:
+    """Return why qemu-img could not revert an image, "" if it can.
+
+    It opens the backing files that the image names, and has no keys.
+    """
+    words = ["info", "-U", "--backing-chain", "--output=json", "-f", "qcow2"]
+    try:
+        chain = json.loads(_run([*words, place(path)], ANSWERS_S))
+    except Refused as error:
+        return f"{path} cannot be opened without libvirt: {error}"
+    for image in chain:
+        if image.get("encrypted"):
+            return f"{image['filename']} is encrypted"
+    if "data-file" in chain[0].get("format-specific", {}).get("data", {}):
+        return f"{path} has its data in another file"
+    return ""
+
+
+def tags(path: str) -> dict[str, int]:
+    """Return the snapshots in an image with their times; also while a guest uses it."""
+    found = _info(path).get("snapshots", ())
+    return {str(one["name"]): int(one["date-sec"]) for one in found}
+
+
+def place(path: str) -> str:
+    """Return where an image is now: a revert that was killed may have renamed it."""
+    held = path + HELD
+    return held if not os.path.exists(path) and os.path.exists(held) else path
+
+
+def create(path: str, tag: str) -> None:
+    """Make a snapshot of an image."""
+    _run(["snapshot", "-c", tag, place(path)], LONGEST_S)
+
+
+def repair(path: str) -> None:
+    """Correct what qemu-img has left behind when it was killed; raises Refused."""
+    _run(["check", "-q", "-r", "all", "-f", "qcow2", place(path)], LONGEST_S)
+
+
+def apply(path: str, tag: str) -> None:
+    """Give an image the data of a snapshot; can be repeated after a kill.
+
+    Records of changes (bitmaps) go first: they would not include this one. So the next
+    backup copies everything.
+    """
+    data = _info(path).get("format-specific", {}).get("data", {})
+    for bitmap in data.get("bitmaps", ()):
+        _run(["bitmap", "--remove", place(path), str(bitmap["name"])], ANSWERS_S)
+    _run(["snapshot", "-a", tag, place(path)], LONGEST_S)
+
+
+def _info(path: str) -> dict[str, Any]:
+    words = ["info", "-U", "--output=json", "-f", "qcow2", place(path)]
+    return dict(json.loads(_run(words, ANSWERS_S)))
+
+
+def _run(words: list[str], within_s: float) -> str:
+    answer = process.run([QEMU_IMG, *words], Deadline(within_s))
+    if answer.exit_code != 0:
+        raise Refused(" ".join(answer.stderr.split()).removeprefix("qemu-img: "))
+    return answer.stdout
