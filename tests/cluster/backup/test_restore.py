@@ -25,7 +25,7 @@ DISK = """\
 <source file='/shared/db1-{0}.img'/><target dev='{0}' bus='virtio'/></disk>"""
 COMMAND = """
 import time
-from vmha.heartbeat.backup import clock
+from vmha.heartbeat.cluster import clock
 from vmha.heartbeat.command.main import main
 real = time.time
 time.time = lambda: real() + {by_s}

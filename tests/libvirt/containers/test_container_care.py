@@ -42,7 +42,7 @@ from vmha.heartbeat.storage.seed import Network
 
 SLOW = """
 import os, time
-from vmha.heartbeat.backup.container.mirror import Mirror
+from vmha.heartbeat.domain.container.mirror import Mirror
 capture = Mirror.capture
 def slow(*words, **more):
     while os.path.exists({!r}):

@@ -264,7 +264,7 @@ def test_the_timer_gives_way_to_a_move_and_then_waits_for_the_interval(new):
 @long
 def test_a_cycle_leaves_the_job_of_a_backup_alone(db):
     slow = """
-from vmha.heartbeat.backup.create import export
+from vmha.heartbeat.domain import export
 def copy(*words, real=export.copy):
     print(flush=True)
     sys.stdin.read()
