@@ -20,7 +20,7 @@ from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Ownership
 from vmha.heartbeat.records import trials
-from vmha.heartbeat.records.replicas import Age, Pairing, aged
+from vmha.heartbeat.records.replicas import UNSENT, Age, Pairing, aged
 from vmha.heartbeat.render import replica
 from vmha.heartbeat.render.model import Replication
 from vmha.heartbeat.text.durations import at_most, duration
@@ -216,6 +216,8 @@ def of(cib: Configuration, notes: Notes, now: Age | None = None) -> tuple[Lag, .
             if record.is_contested:
                 why = ownership.contest(guest, record)
                 lag = lag._replace(state=CONTESTED, why=why)
+            elif record.is_claimed:
+                lag = lag._replace(state=UNKNOWN, why=ownership.why_held(cib, guest))
             elif ownership.is_away(cib, guest):
                 lag = _of_hand_over(lag, record, notes.get(record.peer, Folders()))
             lags[guest, record.peer] = lag
@@ -239,22 +241,48 @@ def _of_hand_over(lag: Lag, ours: Ownership, folders: Folders) -> Lag:
     if there.problem:
         why = f"it was handed over, and no site is known to run it: {there.problem}"
         return lag._replace(state=UNKNOWN, why=why.rstrip("."))
-    if theirs is None or here.inventory.away.get(lag.guest) != ours:
+    if here.inventory.away.get(lag.guest) != ours:
         return lag
-    giver = here if newer is ours else there
+    if theirs is None:
+        if lag.guest in there.inventory.replicas:  # it stays listed once it is taken
+            return lag
+        why = (
+            f"it was handed over, but site {ours.peer} has no replica of it: vmha site "
+            f"failover {lag.guest} --dry-run says whether it can start here"
+        )
+        return lag._replace(state=UNKNOWN, why=why)
     if theirs.is_claimed:
         where = f"site {ours.peer}"
     elif ours.is_unilateral and theirs.is_unilateral:
         where = "the site whose disks you want to keep"
+    elif newer is ours:
+        where = _taker(lag.guest, ours, here.inventory, there.inventory)
     else:
-        where = f"site {newer.site}"
-        if newer.has_unsent or lag.guest in giver.inventory.unsent:
-            where += ", or at the other one to keep the changes that it never sent"
+        where = _taker(lag.guest, theirs, there.inventory, here.inventory)
     why = (
-        "neither site owns the guest, so it cannot run: unless a move is under way, "
-        f"run vmha site failover {lag.guest} at {where}"
+        "neither site owns the guest, so it cannot run: unless a move or a failover is "
+        f"under way, run vmha site failover {lag.guest} at {where}"
     )
     return lag._replace(state=UNOWNED, why=why)
+
+
+def _taker(guest: str, given: Ownership, giver: Inventory, taker: Inventory) -> str:
+    """Say which site should take a guest that one of them has given up."""
+    summary = taker.replicas.get(guest, Summary())
+    if summary.problem:
+        return (
+            f"the site that gave it up, because the replica at {given.site} has a "
+            f"problem: {summary.problem.rstrip('.')}"
+        )
+    # Copies of earlier epochs are kept too, but no failover brings their changes back.
+    is_kept = any(
+        f"{os.path.basename(folder)}-".startswith(f"{UNSENT}{given.epoch}-")
+        for folder in giver.unsent.get(guest, ())
+    )
+    where = f"site {given.site}"
+    if given.has_unsent or is_kept:
+        where += ", or at the other one to keep the changes that it never sent"
+    return where
 
 
 def _judged(lag: Lag, folders: Folders, how: Replication | None, now: Age) -> Lag:

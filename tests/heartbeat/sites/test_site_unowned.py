@@ -107,6 +107,29 @@ def test_nor_is_a_failover_that_died_after_its_claim(sites):
         ["db1"], lambda record: ownership.Holding(record._replace(is_claimed=True))
     )
     assert asked(sites.north).why.endswith("failover db1 at site south")
+    assert asked(sites.south).state == lags.UNKNOWN
+
+
+def test_nor_is_a_replica_that_the_other_site_has_forgotten(sites):
+    move_without_a_start(sites)
+    assert vmha(sites.south, "forget", "db1", "--force", "--yes")[0] == 0
+    assert asked(sites.north).state == lags.UNKNOWN
+    _, *printed = vmha(sites.north, "failover", "db1", "--dry-run")
+    assert "--confirm-off south" in "".join(printed)
+    vmha(sites.north, "failover", "db1", "--yes", "--confirm-off", "south")
+    assert (running(sites.north), read(sites.north)) == (["db1"], "last")
+
+
+def test_a_site_whose_replica_is_damaged_is_not_recommended(sites):
+    move_without_a_start(sites)
+    (image,) = sites.south.paired.root.glob("*/vda.raw")
+    image.unlink()
+    for site in (sites.north, sites.south):
+        why = asked(site).why
+        assert "at the site that gave it up" in why
+        assert str(image) in why
+    assert vmha(sites.north, "failover", "db1", "--yes")[0] == 0
+    assert (running(sites.north), read(sites.north)) == (["db1"], "last")
 
 
 def test_unsent_changes_are_named_and_the_failover_at_their_site_has_them(sites):
@@ -117,6 +140,13 @@ def test_unsent_changes_are_named_and_the_failover_at_their_site_has_them(sites)
     assert "or at the other one to keep" in asked(sites.south).why
     assert vmha(sites.north, "failover", "db1", "--yes")[0] == 0
     assert (running(sites.north), read(sites.north)) == (["db1"], "new")
+
+    sites.south.tick()
+    sites.north.tick()
+    move_without_a_start(sites)
+    lag = asked(sites.north)
+    assert lag.unsent
+    assert lag.why.endswith("at site south")
 
 
 def test_a_person_chooses_if_both_have_given_it_up(sites):
