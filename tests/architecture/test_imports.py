@@ -1,7 +1,9 @@
 """Arrows point downwards, and each outside library has one door."""
 
+import ast
 import re
 import sys
+from symtable import symtable
 
 from lab.checkout.source import Module, everything, production
 from lab.tiers.declared import TIERS as DECLARED
@@ -62,6 +64,8 @@ FOUNDATIONS = (
 
 # The folder libvirt is not among them: that name is the library's.
 TIERS = ("architecture", *(t.name for t in DECLARED if t.name != "libvirt"))
+
+EMBEDDED_IMPORT = re.compile(r"from (vmha\.[\w.]+) import (\w+(?:, \w+)*)")
 
 MODULES = production()
 
@@ -172,3 +176,25 @@ def test_tests_stand_on_the_lab_and_on_no_other_tier() -> None:
         if module.imports_any(*others):
             offenders.append(module.path)
     assert offenders == []
+
+
+def test_scripts_in_strings_import_only_what_exists() -> None:
+    """No other check reads them, and most run only with --long."""
+    texts = {module.name: module.text for module in MODULES}
+    imports = [
+        (module.path, origin, name)
+        for module in everything()
+        if module.path != "tests/lab/releases/stored_recorder.py"  # for older releases
+        for node in ast.walk(module.tree)
+        if isinstance(node, ast.Constant) and isinstance(node.value, str)
+        for origin, names in EMBEDDED_IMPORT.findall(node.value)
+        for name in names.split(", ")
+    ]
+    assert imports
+    missing = [
+        (path, origin, name)
+        for path, origin, name in imports
+        if f"{origin}.{name}" not in texts
+        and name not in symtable(texts.get(origin, ""), path, "exec").get_identifiers()
+    ]
+    assert missing == []
