@@ -170,7 +170,11 @@ def test_the_checks_notice_a_lost_write_and_a_second_copy(pair):
 
 def test_the_guest_answers_with_and_without_a_secondary(pair, client, figures):
     halves = pair.await_lockstep()
-    assert "in lockstep" in pair.vmha("status", check=False).stdout
+    until(  # status also waits for the secondary's promotion score
+        30,
+        lambda: "in lockstep" in pair.vmha("status", check=False).stdout,
+        "status does not show the lockstep",
+    )
     figures += [f"in lockstep, {line}" for line in costs(client, halves)]
     began_s = time.time()
     with pair.link_cut():
