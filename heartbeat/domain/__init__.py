@@ -6,6 +6,7 @@ What it has:
 - ``disks``       which of its disks are copied; pure
 - ``container``   the folders of a container, in the place of images
 - ``snapshot``    what a snapshot is, and which guests can have one; pure
+- ``meta``        edits its meta attributes in a CIB; pure
 - ``state``       reads its UEFI variables and TPM state
 - ``firmware``    replaces those on all ``hosts``
 

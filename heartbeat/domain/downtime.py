@@ -3,12 +3,13 @@
 Called for a restore and a revert. The guest is stopped as ``pcs resource disable`` does
 it, and started again if it was to run. Ctrl-C, SIGTERM and a closed terminal wait until
 then. After a kill the guest stays stopped. One meta attribute keeps whether it was to
-run, and another one makes the agent refuse every start (``render.marks``).
+run, and another one makes the agent refuse every start (``render.marks``). They
+change together with the role, so a held guest always names the command that frees it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Callable
 
@@ -19,6 +20,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import observed, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import ENVIRONMENT
+from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
@@ -29,6 +31,7 @@ from vmha.heartbeat.text.durations import duration
 POLL_S = 0.5
 STOPS_S = 1200.0
 STARTS_S = 600.0
+CHANGES_S = 300.0  # each status update of a busy cluster makes a patch begin again
 LONGEST_S = 24 * 3600.0  # a large block device is written meanwhile
 IDLE_LOOKS = 20
 STARTED, STOPPED = "Started", "Stopped"
@@ -67,7 +70,7 @@ class Downtime:
     def take_over(self, command: str) -> None:
         """Make an open exchange that of another command."""
         if self.ban():
-            self._set(EXCHANGE, command)
+            self._set({EXCHANGE: command})
 
     def check_free(self, subcommand: str) -> None:
         """Raise Refused for a replica, or if another subcommand's exchange is open."""
@@ -137,9 +140,7 @@ class Downtime:
         self._return_to(self._role_before())
 
     def _stop(self, before: str, command: str) -> None:
-        self._set(BEFORE, before or NONE)
-        self._set(TARGET_ROLE, STOPPED)
-        self._set(EXCHANGE, command)
+        self._set({BEFORE: before or NONE, TARGET_ROLE: STOPPED, EXCHANGE: command})
         self._await_stop()
 
     def release(self) -> None:
@@ -166,7 +167,8 @@ class Downtime:
 
     def _return_to(self, role: str) -> None:
         """Let the guest start; failed starts with its previous disks do not count."""
-        self._set(EXCHANGE, "")
+        if not _is_stopped(self._meta().get(TARGET_ROLE, "")):
+            self._set({EXCHANGE: ""})  # the start after the refresh would fail again
         with suppress(AgentError):
             seen = self._look()
             if any(one.resource == self._guest for one in seen.failures):
@@ -174,8 +176,7 @@ class Downtime:
                 # Without --force, all resources of its group are refreshed.
                 words = ["crm_resource", "--refresh", "--force", "-r", self._guest]
                 pacemaker.answer(words, self._context.deadline(), self._environ)
-        self._set(TARGET_ROLE, role)
-        self._set(BEFORE, "")
+        self._set({BEFORE: "", TARGET_ROLE: role, EXCHANGE: ""})
 
     def _look(self) -> observed.Observed:
         return self._context.state(self._context.deadline())
@@ -194,16 +195,12 @@ class Downtime:
             raise Refused("the cluster has no quorum")
         return state
 
-    def _set(self, name: str, value: str) -> None:
-        """Set a meta attribute of the guest, or delete it."""
-        words = ["crm_resource", "--resource", self._guest, "--meta"]
-        change = ["--set-parameter", name, "--parameter-value", value]
-        if not value:
-            if name not in self._meta():
-                return  # Pacemaker 3.0 would fail
-            change = ["--delete-parameter", name]
-        self._context.await_migrations()
-        pacemaker.answer([*words, *change], self._context.deadline(), self._environ)
+    def _set(self, values: Mapping[str, str]) -> None:
+        """Change meta attributes of the guest in one step; "" deletes one."""
+        self._context.cluster.amend(
+            lambda cib: with_meta(cib, self._guest, values),
+            self._context.deadline(CHANGES_S),
+        )
 
     def _await_stop(self) -> None:
         deadline = self._context.deadline(STOPS_S)

@@ -19,6 +19,7 @@ from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import failcounts, lockstep
 from vmha.heartbeat.cluster.interruption import uninterrupted
+from vmha.heartbeat.domain.meta import is_plain, unused_id
 from vmha.heartbeat.forecast.effects import Step
 from vmha.heartbeat.guests.fencing import hold
 from vmha.heartbeat.operation.context import Context
@@ -87,29 +88,19 @@ def with_role(cib: etree._Element, guest: str, role: str) -> etree._Element:
     if why := why_held(known, guest):
         raise Refused(why)
     primitive = known.primitives[guest]
-    sets = [s for s in primitive.iterfind("meta_attributes[@id]") if _is_plain(s)]
+    sets = [s for s in primitive.iterfind("meta_attributes[@id]") if is_plain(s)]
     clones = known.outer(guest) if known.is_lockstep(guest) else ()
     outer = [s for clone in clones for s in clone.iterfind("meta_attributes")]
-    for attributes in (*sets, *filter(_is_plain, outer)):
+    for attributes in (*sets, *filter(is_plain, outer)):
         for pair in attributes.findall(f"nvpair[@name='{ROLE}']"):
             attributes.remove(pair)
     if role == STOPPED or is_disabled(known, guest):
         if not sets:
-            ident = _unused(made, f"{guest}-meta_attributes")
+            ident = unused_id(made, f"{guest}-meta_attributes")
             sets = [etree.SubElement(primitive, "meta_attributes", id=ident)]
-        ident = _unused(made, f"{guest}-meta_attributes-{ROLE}")
+        ident = unused_id(made, f"{guest}-meta_attributes-{ROLE}")
         etree.SubElement(sets[0], "nvpair", id=ident, name=ROLE, value=role)
     return made
-
-
-def _is_plain(attributes: etree._Element) -> bool:
-    return attributes.find("rule") is None
-
-
-def _unused(cib: etree._Element, ident: str) -> str:
-    while cib.xpath("configuration//*[@id=$ident]", ident=ident):
-        ident += "-1"
-    return ident
 
 
 def without_failures(cib: etree._Element, guest: str) -> etree._Element:

@@ -184,6 +184,8 @@ class Restoring:
             restore = self._settled()
             if begun and begun.phase is Phase.PREPARING and not begun.was_mixed:
                 return ()  # the guest had its own disks
+            if begun and _is_taken_back(begun):  # a killed revert, finished just now
+                return (*begun.notes, *([_MIXED] if begun.was_mixed else []))
             if restore is None:
                 raise Refused("there is no restore to revert")
             self._check_reversible(restore)
@@ -380,6 +382,11 @@ class Restoring:
                 version1.remove_links(self._store.folder)
         self._record.remove()
         self._now = self._now._replace(copy="")
+
+
+def _is_taken_back(restore: Restore) -> bool:
+    steps = {part.step for part in restore.parts}
+    return restore.phase is Phase.CLEANING and steps == {Step.OLD}
 
 
 def _has_lost_former(part: Part) -> bool:

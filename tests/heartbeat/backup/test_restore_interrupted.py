@@ -77,6 +77,7 @@ def test_a_repeated_restore_keeps_what_the_guest_has_written_since(nodes):
     nodes.name_variables()
     then_and_now(nodes)
     interrupt(nodes, BEFORE_THE_START)
+    nodes.set_meta(BAN, "")  # 0566b87a lifted it in a step of its own
     nodes.change(home="n2", offline=["n1"])
     nodes.enable()
     nodes.write(2, 3)
@@ -208,11 +209,32 @@ def test_a_restore_that_dies_before_the_start_is_finished(nodes):
     assert nodes.starts() == [then]
 
 
+@pytest.mark.parametrize("killed", [RESTORE, REVERT], ids=["restore", "revert"])
+def test_the_command_that_starts_the_guest_is_named_until_its_start(nodes, killed):
+    wanted, now = then_and_now(nodes)
+    if killed == REVERT:
+        done(nodes, *RESTORE)
+        nodes.starts()
+        wanted = now
+    interrupt(nodes, BEFORE_THE_START, *killed)
+    remedy = nodes.vmha("explain", "db1").said.splitlines()[0].split("run vmha ")[1]
+    done(nodes, *remedy.rstrip(".").split(), "--yes", node="n2")
+    assert nodes.starts() == [wanted]
+
+
+def test_no_guest_is_stopped_before_its_command_is_named(nodes):
+    then_and_now(nodes)
+    interrupt(nodes, at("subprocess.Popen", BAN))
+    assert nodes.node()
+
+
 def test_a_killed_revert_does_not_make_a_restore_look_unfinished(nodes):
     then_and_now(nodes)
     done(nodes, *RESTORE)
     nodes.write(2, 3)
     interrupt(nodes, at("subprocess.Popen", BAN), *REVERT)
+    nodes.set_meta("vmha-role-before", "none")  # 0566b87a set these two first
+    nodes.set_meta("target-role", "Stopped")
     assert "confirm or revert" in refused(nodes, *RESTORE)
 
 

@@ -44,6 +44,16 @@ def install(site, node):
         killing.spared.pop()
         return ""
 
+    def patch(_, before, after, _deadline):
+        # In the words of crm_resource, so that a kill point also fits the releases.
+        words = ["cibadmin", *guest_meta(after)]
+        for name in guest_meta(before).keys() - guest_meta(after):
+            words += ["--delete-parameter", name]
+        sys.audit("subprocess.Popen", words[0], words, None, None)
+        killing.spared.append(words)
+        site.change(meta=guest_meta(after))
+        killing.spared.pop()
+
     def ssh(_, other, script, deadline, stdin=""):
         words = [
             "unshare",
@@ -68,6 +78,7 @@ def install(site, node):
     pacemaker.answer = crm_resource
     pacemaker.Cluster.node_name = lambda *_: node
     live.Cluster.read = lambda *_: etree.fromstring(site.cib())
+    live.Cluster.change = patch
     live.Cluster.is_idle = lambda *_: True
     observed.look = lambda *_: _observed(site)
     remote.Nodes.run, remote.Nodes.call = ssh, call
@@ -79,6 +90,12 @@ def install(site, node):
         released = importlib.import_module(".downtime", command.__name__)
         released.dependents = lambda *_: []
     _install_libvirt(site)
+
+
+def guest_meta(cib):
+    """Return the meta attributes of db1."""
+    pairs = cib.iterfind(".//primitive[@id='db1']/meta_attributes/nvpair")
+    return {p.get("name"): p.get("value") for p in pairs}
 
 
 def _observed(site):

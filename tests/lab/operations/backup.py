@@ -11,10 +11,10 @@ from contextlib import nullcontext
 from types import SimpleNamespace
 
 from lab.backups.site import BLOCK, RESOURCE, blocks, run
+from lab.backups.standins import guest_meta
 from lab.clusters.context import FakeContext
 from lab.clusters.examples import live, probed
 from lab.operations import Case
-from vmha.agents import pacemaker
 from vmha.agents.protocol.process import Result
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup.clone import sysprep
@@ -45,7 +45,9 @@ class Protected(FakeContext):
     """
 
     def __init__(self, folder, monkeypatch, cluster_name="vmha"):
-        cluster = SimpleNamespace(read=self._read, change=self._change, settle=bool)
+        cluster = SimpleNamespace(
+            read=self._read, change=self._change, amend=self._amend, settle=bool
+        )
         nodes = SimpleNamespace(own="n1", run=self._run, call=self._call)
         super().__init__(cluster, nodes)
         self.folder, self.image = folder, folder / "db1.img"
@@ -55,7 +57,6 @@ class Protected(FakeContext):
         (folder / "bin").mkdir()
         (folder / "bin/virsh").write_text(VIRSH)
         (folder / "bin/virsh").chmod(0o755)
-        monkeypatch.setattr(pacemaker, "answer", self._crm_resource)
         monkeypatch.setattr(RecordStore, "read", lambda *_: None)
         monkeypatch.setattr(sysprep, "SYSPREP", "")
         run("qemu-img", "create", "-f", "qcow2", self.image, BLOCK)
@@ -91,11 +92,9 @@ class Protected(FakeContext):
         self.effect("cibadmin")
         self.added = after
 
-    def _crm_resource(self, words, *_):
-        self.effect(words)
-        self.meta.pop(words[5], None)
-        if words[4] == "--set-parameter":
-            self.meta[words[5]] = words[7]
+    def _amend(self, make, deadline):
+        self.effect("cibadmin")
+        self.meta = guest_meta(make(self._read(deadline)))
 
     def _run(self, node, script, _deadline, stdin=""):
         """All nodes see the same files."""

@@ -118,9 +118,9 @@ class Sites:
         self.send(self.north.context, guest)
 
     def _patch(self, monkeypatch):
-        def set_attribute(downtime, name, value):
-            self._effect(name)
-            set_meta(downtime._context.cluster, downtime._guest, name, value)
+        def set_attribute(downtime, values, real=Downtime._set):
+            self._effect("meta")
+            real(downtime, values)
 
         def save(folder, replica, real=store.save):
             self._effect("record")
