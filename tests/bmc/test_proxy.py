@@ -22,7 +22,9 @@ def log_in(proxy: Proxy) -> Session:
     return open_session(access, Deadline(5))
 
 
-def test_a_good_network_passes_everything_on(bmc: Simulator) -> None:
+def test_a_good_network_passes_everything_on(bmc: Simulator, monkeypatch) -> None:
+    # On a busy machine a request would be repeated, and counted twice.
+    monkeypatch.setattr("vmha.fence.ipmi.wire.FIRST_RESEND_S", 5.0)
     with Proxy(bmc.port) as proxy:
         session = log_in(proxy)
         assert session.command(0, 1, (), Deadline(5))[0] == 0
@@ -57,9 +59,10 @@ def test_an_order_that_is_played_again_is_carried_out_again_while_its_session_la
     with Proxy(bmc.port) as proxy:
         session = log_in(proxy)
         session.command(0, 2, (0,), Deadline(5))
+        off = proxy.kept[-1]  # a request whose answer is late is sent again
         session.command(0, 2, (1,), Deadline(5))
         assert bmc.orders() == ["set power 0", "set power 1"]
-        proxy.replay(proxy.kept[-2:-1])
+        proxy.replay([off])
         session.command(0, 1, (), Deadline(5))
         assert bmc.orders()[2:] == ["set power 0"]
         assert session.close(Deadline(1))
