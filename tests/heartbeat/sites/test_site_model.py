@@ -89,6 +89,16 @@ def test_a_story_that_ends_badly_under_other_rules_ends_well(
     replay(trace, True, tmp_path, monkeypatch)
 
 
+def test_a_site_sheds_its_lease_at_once_if_the_peer_has_never_relied_on_it(
+    tmp_path, monkeypatch
+):
+    story = "north LEASE_HOME, north TICK, north POWER, north POWER, north RESUME"
+    trace = model.follow(tmp_path, 1, model.steps(story))
+    _, (north, _) = trace.steps[-1]
+    assert north.runs
+    replay(trace, True, tmp_path, monkeypatch)
+
+
 EPISODES = (
     "B POWER, A FAILOVER_CONFIRMED, A FINISH, B POWER",
     "B POWER, A FAILOVER_CONTROLLERS, B POWER, B TICK, A FINISH",

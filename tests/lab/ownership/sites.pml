@@ -164,7 +164,8 @@ inline agree() {
 
 inline drop_stale_tickets() { if :: is_timer_due -> ME.ticket = 0 :: else fi }
 
-/* takeover._proven. No timer of the peer runs while it waits: repeating it is the same. */
+/* takeover._proven. It asks again after its announcement. No timer of the peer runs while
+ * it waits: repeating the command is the same. */
 inline prove() {
     released_at = 0; awaits = 0;
 #ifdef SHED_ALONE
@@ -186,7 +187,7 @@ inline prove() {
         proven = proven && !sheds
 #endif
     fi;
-    if :: proven && awaits -> ME.stop = 0; proven = 0 :: else fi
+    if :: proven && awaits -> ME.stop = 0; proven = !relies :: else fi
 }
 
 inline taken(at, is_shed) {
