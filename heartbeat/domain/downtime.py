@@ -20,7 +20,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import observed, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import ENVIRONMENT
-from vmha.heartbeat.domain.meta import with_meta
+from vmha.heartbeat.domain.meta import ruled_sets, with_meta
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
@@ -134,6 +134,12 @@ class Downtime:
                 raise Refused(
                     f"{self._guest} may still run on {host}: {reason}; {REMEDY}"
                 )
+        primitive = cib.primitives.get(self._guest)
+        if primitive is not None and (ruled := ruled_sets(primitive, TARGET_ROLE)):
+            raise Refused(
+                f"a rule sets the target-role of {self._guest}, and could keep it "
+                f"running: remove target-role from the meta_attributes {ruled[0]} first"
+            )
 
     def lift(self) -> None:
         """Give the guest its former role, and wait for no start."""

@@ -22,23 +22,35 @@ def with_meta(
     primitive = Configuration(made).primitives.get(guest)
     if primitive is None:
         raise Refused(f"{guest} has been removed meanwhile")
-    sets = [s for s in primitive.iterfind("meta_attributes[@id]") if is_plain(s)]
     for name, value in values.items():
-        is_set = False
-        for attributes in sets:
-            for pair in attributes.findall(f"nvpair[@name='{name}']"):
-                if value:
-                    pair.set("value", value)
-                    is_set = True
-                else:
-                    attributes.remove(pair)
-        if value and not is_set:
-            if not sets:
-                ident = unused_id(made, f"{guest}-meta_attributes")
-                sets = [etree.SubElement(primitive, "meta_attributes", id=ident)]
+        pairs = primitive.xpath("meta_attributes[not(rule)]/nvpair[@name=$n]", n=name)
+        for pair in pairs:
+            if value:
+                pair.set("value", value)
+            else:
+                pair.getparent().remove(pair)
+        if value and not pairs:
+            attributes = _private_set(made, primitive)
             ident = unused_id(made, f"{guest}-meta_attributes-{name}")
-            etree.SubElement(sets[0], "nvpair", id=ident, name=name, value=value)
+            etree.SubElement(attributes, "nvpair", id=ident, name=name, value=value)
     return made
+
+
+def _private_set(cib: etree._Element, primitive: etree._Element) -> etree._Element:
+    """Return a set that no other resource uses, and that borrows no value."""
+    shared = {use.get("id-ref") for use in cib.iter("meta_attributes")}
+    for attributes in primitive.iterfind("meta_attributes[@id]"):
+        borrows = attributes.find("nvpair[@id-ref]") is not None
+        if is_plain(attributes) and not borrows and attributes.get("id") not in shared:
+            return attributes
+    ident = unused_id(cib, f"{primitive.get('id')}-meta_attributes")
+    return etree.SubElement(primitive, "meta_attributes", id=ident)
+
+
+def ruled_sets(primitive: etree._Element, name: str) -> list[str]:
+    """Return the ids of the sets that give a meta attribute only under a rule."""
+    sets = primitive.iterfind(f"meta_attributes[rule]/nvpair[@name='{name}']/..")
+    return [attributes.get("id", "") for attributes in sets]
 
 
 def is_plain(attributes: etree._Element) -> bool:

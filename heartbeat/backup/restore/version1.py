@@ -64,7 +64,9 @@ def read(folder: Path, nvram: str, is_held: bool) -> Restore | None:
     disks = [one for one in parts if one not in local]
     is_done = bool(done_s)
     if is_confirmed:
-        return Restore(copy, Phase.CLEANING, tuple(parts), converted=text)
+        # The previous images may be deleted by now, which would look like a revert.
+        restored = tuple(part._replace(step=Step.NEW) for part in parts)
+        return Restore(copy, Phase.CLEANING, restored, converted=text)
     if is_held or not is_done:
         _check_present(disks)
     # Firmware files were exchanged on one node alone, which may be another one.

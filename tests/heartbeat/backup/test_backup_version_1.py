@@ -64,3 +64,15 @@ def test_its_killed_revert_is_not_confirmed(nodes, release):
     answer = nodes.vmha(*CONFIRM)
     assert (answer.code, "backup revert db1" in answer.said) == (2, True)
     assert nodes.vmha("status").code == 1
+
+
+def test_its_killed_confirmation_is_not_taken_for_a_revert(nodes, release):
+    load(nodes, release, "restored")
+    (journal,) = nodes.root.rglob("restore.json")
+    record = json.loads(journal.read_text())
+    record |= {"phase": "cleaning"} if "phase" in record else {"is_confirmed": True}
+    journal.write_text(json.dumps(record))
+    for former in nodes.root.rglob("*.vmha-former"):
+        former.unlink()
+    assert "no restore to revert" in nodes.vmha(*REVERT).said
+    assert (nodes.content(), nodes.leftovers()) == (THEN, [])

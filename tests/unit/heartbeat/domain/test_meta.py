@@ -1,10 +1,14 @@
 """Several meta attributes change at once, in any layout that pcs or crm has left."""
 
+from types import SimpleNamespace
+
 import pytest
+from lab.clusters.context import FakeContext
 from lab.clusters.examples import live
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.domain.meta import with_meta
 
 GUEST = """<primitive id="db" class="ocf" provider="vmha" type="VirtualMachine">
@@ -30,6 +34,21 @@ def test_values_are_set_and_deleted(sets):
     assert len(released.xpath("//rule/../nvpair[@value='Started']")) == sets.count(
         "<rule"
     )
+
+
+def test_a_guest_that_shares_a_set_is_not_stopped_too():
+    other = GUEST.replace('"db"', '"web"').format('<meta_attributes id-ref="m"/>')
+    cib = live(2, GUEST.format('<meta_attributes id="m"/>') + other)
+    held = Configuration(with_meta(cib, "db", {"target-role": "Stopped"}))
+    assert held.meta("db")["target-role"] == "Stopped"
+    assert "target-role" not in held.meta("web")
+
+
+def test_a_guest_whose_role_has_a_rule_is_not_held():
+    cib = live(2, GUEST.format(SET.format("by-day", '<rule id="r"/>')))
+    context = FakeContext(SimpleNamespace(read=lambda _: cib))
+    with pytest.raises(Refused, match="by-day"):
+        Downtime(context, "db").hold("backup restore db")
 
 
 def test_a_removed_guest_is_refused():
