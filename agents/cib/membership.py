@@ -2,7 +2,7 @@
 
 Pure. Called by ``stopped``, and by a start, which has read the CIB anyway and so saves
 a call of crm_mon. Source: Pacemaker's lib/pengine/unpack.c; since 2.1.7 ``in_ccm`` and
-``crmd`` are times, 0 for "no".
+``crmd`` are times, 0 for "no". Of a remote host that 0 says nothing: see ``attached``.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ OFF_ON_PURPOSE = ("asleep", "waking")
 _FENCING = ("stonith-enabled", "fencing-enabled", "startup-fencing")
 _INACTIVE = (("stop", "0"), ("monitor", "7"), ("monitor", "5"))  # 5: it has no agent
 _OFFLINE = ("offline", "0")
+_PENDING_STOP = "lrm_rsc_op[@op-status='-1'][@operation='stop']"
 
 
 def states(cib: Configuration) -> dict[str, Element]:
@@ -43,11 +44,12 @@ def online(cib: Configuration) -> list[str]:
             found.append(name)
     if any(_has_controller(known[name]) for name in known.keys() - cib.hosts.keys()):
         return []  # a new member, which the configuration does not have yet
+    inside = attached(cib)
     for name in cib.remote_hosts:
         state = known.get(name)
         if state is None or is_fenced(state):
             continue
-        if not is_false(state.get("in_ccm")) or not has_left(cib, name):
+        if name in inside or not has_left(cib, name):
             found.append(name)
     return found
 
@@ -76,23 +78,34 @@ def is_down(state: Element) -> bool:
     return is_false(state.get("in_ccm")) or state.find("lrm/*/*") is not None
 
 
+def attached(cib: Configuration) -> set[str]:
+    """Return the remote hosts that have joined, and that Pacemaker has not taken down.
+
+    Since 2.1.7 a controller reads the time in a remote host's ``in_ccm`` as "no", and
+    writes 0 at the next election (remote_state_from_cib in lib/cluster/membership.c).
+    So with 0 the history of the connection decides, as it does for the scheduler.
+    """
+    known = states(cib)
+    inside, undecided = set(), set()
+    for host in known.keys() & cib.remote_hosts:
+        if not is_false(known[host].get("in_ccm")):
+            inside.add(host)
+        elif known[host].get("in_ccm") == "0" and not is_fenced(known[host]):
+            undecided.add(host)
+    for history in _connections(cib, undecided):
+        is_stopping = history.find(_PENDING_STOP) is not None
+        if _has_succeeded(history) and not is_stopping:
+            inside.add(history.get("id"))
+    return inside
+
+
 def connected(cib: Configuration) -> set[str]:
     """Return the remote hosts to which a member has a connection, or renews it.
 
-    ``in_ccm`` alone stays true when that member is fenced, and no other one connects.
+    A host stays ``attached`` when that member is fenced, and no other one connects.
     """
-    known = states(cib)
-    candidates = {
-        host
-        for host in cib.remote_hosts
-        if host in known and not is_false(known[host].get("in_ccm"))
-    }
-    return {
-        history.get("id")
-        for member in known.keys() & cib.members.keys()
-        for history in known[member].iterfind("lrm/*/lrm_resource")
-        if history.get("id") in candidates and _is_started(history)
-    }
+    histories = _connections(cib, attached(cib))
+    return {history.get("id") for history in histories if _is_started(history)}
 
 
 def is_disabled(cib: Configuration, host: str) -> bool:
@@ -101,7 +114,7 @@ def is_disabled(cib: Configuration, host: str) -> bool:
 
 
 def has_left(cib: Configuration, host: str) -> bool:
-    """Return whether Pacemaker has emptied a remote host, and then disconnected it.
+    """Return whether Pacemaker has emptied a remote host that is not ``connected``.
 
     Probes alone are no sign of that: its member may have died before the last one.
     After all members have restarted, only the record of ``vmha power`` is left.
@@ -124,10 +137,27 @@ def _has_controller(state: Element) -> bool:
     return not is_false(state.get("in_ccm")) and state.get("crmd", "0") not in _OFFLINE
 
 
+def _connections(cib: Configuration, hosts: set[str]) -> list[Element]:
+    """Return the histories that the members have of these hosts' connections."""
+    if not hosts:
+        return []
+    known = states(cib)
+    return [
+        history
+        for member in known.keys() & cib.members.keys()
+        for history in known[member].iterfind("lrm/*/lrm_resource")
+        if history.get("id") in hosts
+    ]
+
+
 def _is_started(history: Element) -> bool:
     for operation in history.iterfind("lrm_rsc_op[@op-status='-1']"):  # pending
         if operation.get("operation") != "monitor":
             return True
+    return _has_succeeded(history)
+
+
+def _has_succeeded(history: Element) -> bool:
     name, code = _last_result(history)
     return name != "stop" and code == "0"
 

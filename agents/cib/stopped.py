@@ -80,10 +80,11 @@ def forgotten_hosts(cib: Configuration, guests: Iterable[str]) -> dict[str, list
 def hosts_to_ask(cib: Configuration, guest: str) -> list[str]:
     """Return ``membership.online`` without offline hosts that cannot run the guest."""
     site = _Site(cib)
+    attached = membership.attached(cib)
     return [
         host
         for host in membership.online(cib)
-        if not is_false(site.states[host].get("in_ccm")) or site.reason(guest, host)
+        if host not in cib.remote_hosts or host in attached or site.reason(guest, host)
     ]
 
 

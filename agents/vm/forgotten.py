@@ -89,7 +89,7 @@ def _is_given_up(known: Configuration, host: str) -> bool:
     )
     if is_false(meta.get("is-managed")) or any(map(is_true, paused)):
         return False
-    if not is_false(membership.states(known)[host].get("in_ccm")):
+    if host in membership.attached(known):
         return False
     history = f"status/node_state/lrm/*/*[@id='{host}']/lrm_rsc_op"
     if known.root.find(f"{history}[@op-status='-1'][@operation='start']") is not None:

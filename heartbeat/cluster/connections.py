@@ -35,8 +35,8 @@ def online(cib: Configuration) -> list[str]:
         name
         for name, state in membership.states(cib).items()
         if state.get("crmd", "0") not in ("offline", "0")
-        or (name in cib.remote_hosts and not is_false(state.get("in_ccm", "0")))
     }
+    inside |= membership.attached(cib)
     return sorted(inside.intersection(hosts(cib)))
 
 

@@ -24,7 +24,7 @@ from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.history.finding import incidents
 from vmha.heartbeat.nodes.maintenance import prediction
 from vmha.heartbeat.records import clocks, lines, pacemaker, remote_hosts
-from vmha.heartbeat.records.event import merged
+from vmha.heartbeat.records.event import LOG, LOST, Event, merged
 
 DATA = Path(__file__).resolve().parents[2] / "data"
 HOSTS = [f"node{number}" for number in range(1, 6)]
@@ -160,6 +160,34 @@ def test_an_outage_begins_before_the_monitor_that_timed_out(cib):
     assert (failover.subject, failover.stages[0].source) == ("node4", "connection")
     timed_out_s = lines.parsed(log[0], now_s).at_s
     assert timed_out_s - outage.began_s == pytest.approx(5.125, abs=0.01)
+
+
+@pytest.mark.parametrize(
+    ("before", "is_lost"),
+    [
+        ([], False),
+        ([(-1, "stop", "node1")], True),
+        ([(1, "stop", "node1")], True),
+        ([(-1, "fenced", "node2")], True),
+        ([(-60, "stop", "node1")], False),
+        ([(-3, "stop", "node1"), (-1, "joined", "node3")], False),
+        ([(-3, "migrate_to", "node1"), (-2, "stop", "node1")], False),
+        (
+            [(-9, "migrate_to", "node1"), (-8, "stop", "node1"), (-1, "stop", "node2")],
+            True,
+        ),
+    ],
+)
+def test_a_remote_host_is_logged_as_lost_only_when_its_connection_ends(
+    cib, before, is_lost
+):
+    """The DC of Pacemaker 3.0 logs "state is now lost" for each connected host."""
+    events = [
+        Event(100 + at_s, kind, "node4", node, LOG)
+        for at_s, kind, node in [*before, (0, LOST, "node3")]
+    ]
+    explained = remote_hosts.explained(events, Configuration(cib))
+    assert (LOST in [event.kind for event in explained]) == is_lost
 
 
 @pytest.mark.parametrize(("ahead_s", "offset_s"), [(0, 0), (60, 59.98), (-60, -59.5)])

@@ -5,6 +5,7 @@ import pytest
 from vmha.agents import cib
 from vmha.agents.cib import stopped
 from vmha.agents.cib.stopped import ACTIVE, BUSY, FORGOTTEN, UNCLEAN, UNPROBED
+from vmha.heartbeat.cluster import connections
 
 UP = "in_ccm='true' crmd='online' expected='member'"
 CONNECTED, OFFLINE = "in_ccm='true' node_fenced='0'", "in_ccm='false'"
@@ -146,6 +147,33 @@ def test_a_remote_host(words, histories, more, reason):
     assert stopped.forgotten_hosts(known, ["db"]) == forgotten
     is_asked = words == CONNECTED or reason is not None
     assert ("r" in stopped.hosts_to_ask(known, "db")) == is_asked
+
+
+EMPTIED = history("x", "start 0", "stop 0")
+
+
+@pytest.mark.parametrize(
+    ("connection", "more", "is_connected"),
+    [
+        (STARTED, "", True),
+        (history("r", "start 0", "monitor 0"), "", True),
+        (history("r", "migrate_from 0"), "", True),
+        (history("r", "start 0", "migrate_to pending"), "", True),
+        (history("r", "start 0", "stop pending"), "", False),
+        (history("r", "start 0", "stop 0"), "", False),
+        (history("r", "start 0", "monitor 1"), "", False),
+        (STARTED, "node_fenced='1766000000'", False),
+        ("", "", False),
+    ],
+)
+def test_a_zero_of_pacemaker_3_does_not_hide_a_connected_host(
+    connection, more, is_connected
+):
+    known = site(r=state("r", f"in_ccm='0' {more}", EMPTIED), connection=connection)
+    assert ("r" in connections.online(known)) == is_connected
+    assert ("r" in stopped.hosts_to_ask(known, "db")) == is_connected
+    unproven = {"r": UNPROBED} if is_connected else {}
+    assert stopped.unproven_hosts(known, "db") == unproven
 
 
 @pytest.mark.parametrize(
