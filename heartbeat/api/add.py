@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from dataclasses import replace
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
@@ -13,13 +12,19 @@ from vmha.agents.domainxml.identity import declared_name
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.files import read_text
-from vmha.heartbeat.api.apply import Apply, ChangeOutcome, ChangePlan, Limits
-from vmha.heartbeat.api.cluster_file import Draft, editable
-from vmha.heartbeat.api.diff import Scope
 from vmha.heartbeat.apply import host_groups, single
+from vmha.heartbeat.apply.change import ChangeOutcome, ChangePlan, Limits
+from vmha.heartbeat.apply.cluster_file import editable
+from vmha.heartbeat.apply.comparison import Scope
+from vmha.heartbeat.apply.file_change import Apply
+from vmha.heartbeat.apply.register import with_guest
 from vmha.heartbeat.cluster import disks
-from vmha.heartbeat.clusterfile import editing, sizes, writing
+from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
+from vmha.heartbeat.domain.prerequisites import (
+    ask_nodes,
+    storage,
+)
 from vmha.heartbeat.forecast import locks
 from vmha.heartbeat.guests import mirror
 from vmha.heartbeat.operation import runner
@@ -27,12 +32,9 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
-from vmha.heartbeat.render.model import ClusterFile, Guest, GuestClass
-from vmha.heartbeat.setup.guest import obstacles, storage
+from vmha.heartbeat.render.model import ClusterFile, Guest
 from vmha.heartbeat.setup.names import present_as, resource_name
 from vmha.heartbeat.text.sizes import of_mib
-
-CONTAINERS = "lxc:///system"  # they never move live
 
 
 class NewGuest(NamedTuple):
@@ -71,38 +73,6 @@ def add(
     context.stage(f"This adds {guest.name} ({size}){more}:")
     operation = Apply(limits, changed, Scope())
     return runner.run(operation, context, consent)
-
-
-def with_guest(draft: Draft, guest: Guest) -> Draft:
-    """Return the file with a new guest, with the priority and recovery of its class."""
-    classes = draft.file.classes
-    if guest.guest_class not in (None, *classes):
-        known = ", ".join(classes) or "none"
-        text = f"there is no class {guest.guest_class} (known: {known})"
-        raise CannotDo(text, "--class")
-    of_class = classes.get(guest.guest_class or "", GuestClass(0))
-    guest = replace(guest, priority=of_class.priority, recovery=of_class.recovery)
-    entry = writing.guest_entry(guest, classes)
-    try:
-        return draft.changed(editing.with_guest(draft.text, entry))
-    except editing.Unfit as error:
-        raise CannotDo(f"{error}; add {entry}", "--file") from error
-
-
-def ask_nodes(
-    context: Context, names: list[str], guest: Guest, deadline: Deadline
-) -> list[str]:
-    """Return why the guest could not run on a node; warn if it cannot move live."""
-    context.progress("asking every node whether it could run the guest")
-    problems, ties = obstacles(context.nodes, names, str(guest.config), deadline)
-    if guest.mirror:  # its devices exist once the cluster has brought it up
-        problems = [problem for problem in problems if "/dev/drbd" not in problem]
-    if guest.hypervisor != CONTAINERS:
-        for tie in ties:
-            context.notice(
-                f"warning: {guest.name} cannot move live, a move restarts it: {tie}"
-            )
-    return problems
 
 
 def _report_locks(guest: Guest, context: Context, deadline: Deadline) -> None:

@@ -12,10 +12,11 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import connections
-from vmha.heartbeat.guests import address, running
+from vmha.heartbeat.domain import running
+from vmha.heartbeat.domain.guest_agent import GuestAgent
+from vmha.heartbeat.domain.running import Guest
+from vmha.heartbeat.guests import address
 from vmha.heartbeat.guests.address import AddressState, Exchange
-from vmha.heartbeat.guests.guest_agent import GuestAgent
-from vmha.heartbeat.guests.running import Guest
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context

@@ -43,7 +43,7 @@ def own_file(context: Context, cib: Cib) -> OwnFile:
     """Ask the nodes for the cluster's file, and compare the cluster with it."""
     if not named(cib.root) or (store := context.revisions) is None:
         return OwnFile()
-    from vmha.heartbeat.api.cluster_file import NAME
+    from vmha.heartbeat.apply.cluster_file import NAME
     from vmha.heartbeat.apply.difference import changes
     from vmha.heartbeat.apply.proposal import applied
     from vmha.heartbeat.clusterfile.reading import parse

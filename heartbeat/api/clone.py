@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 from vmha.agents.hypervisor.uri import LXC, SYSTEM, driver
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api import guest_entry
-from vmha.heartbeat.api.backup import selection
-from vmha.heartbeat.api.backup.create import back_up
-from vmha.heartbeat.api.backup.selection import BackupChoice
+from vmha.heartbeat.apply import guest_entry
+from vmha.heartbeat.backup import selection
 from vmha.heartbeat.backup.clone import register, resource
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions
 from vmha.heartbeat.backup.clone.register import Newcomer
+from vmha.heartbeat.backup.create.dispatch import back_up
 from vmha.heartbeat.backup.hold import held
+from vmha.heartbeat.backup.selection import BackupChoice
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.clusterfile import schema
 from vmha.heartbeat.forecast.newcomer import objections

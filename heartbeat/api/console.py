@@ -6,8 +6,9 @@ from collections.abc import Callable
 
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.interruption import ended_by_hangup
-from vmha.heartbeat.guests import console, inventory
-from vmha.heartbeat.guests.inventory import GuestDetails
+from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.domain.guest_details import GuestDetails
+from vmha.heartbeat.guests import console
 from vmha.heartbeat.operation.context import Context
 
 STDIN, STDOUT = 0, 1
@@ -19,8 +20,8 @@ def locate(context: Context, name: str, is_screen: bool) -> tuple[str, GuestDeta
         raise Refused("vmha console needs root: it gives full control of a guest")
     view = context.view()
     node = view.node_of(name)
-    query = inventory.query(view.cib, name, True)
-    guest = inventory.ask(context, {node: {name: query}})[name]
+    query = guest_details.query(view.cib, name, True)
+    guest = guest_details.ask(context, {node: {name: query}})[name]
     if guest.problem:
         raise Refused(f"the console of {name} cannot be opened: {guest.problem}")
     if is_screen and guest.screen is None:

@@ -15,19 +15,19 @@ from typing import NamedTuple
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api import add, cluster_file, registration
-from vmha.heartbeat.api.apply import Limits
-from vmha.heartbeat.api.host_groups import before_definition
-from vmha.heartbeat.api.plan import plan as assessed
-from vmha.heartbeat.apply import host_groups, single
+from vmha.heartbeat.apply import cluster_file, host_groups, register, single
+from vmha.heartbeat.apply.change import Limits
+from vmha.heartbeat.apply.outside_group import before_definition
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.cluster import disks, shutdown
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Moved
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
+from vmha.heartbeat.doctor.assessment import assess, read_source
+from vmha.heartbeat.domain import inventory, prerequisites
+from vmha.heartbeat.domain.prerequisites import storage
 from vmha.heartbeat.forecast import locks
-from vmha.heartbeat.guests import census
 from vmha.heartbeat.guests.create import arrival, choices, hosts, staging
 from vmha.heartbeat.guests.create.arrival import Arrival
 from vmha.heartbeat.guests.create.choices import Options
@@ -44,7 +44,6 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.model import Guest
-from vmha.heartbeat.setup.guest import storage
 from vmha.heartbeat.storage import images
 
 __all__ = ["Limits", "Options", "create"]
@@ -136,9 +135,7 @@ class Create(Operation[CreatePlan, Created]):
         design = self._designed(context, view, machine, offer, None)
         of_place = design.place.plan(machine, design.platform, offer.needed_bytes)
         remarks = (*offer.remarks, *_remarks(context, design, of_place))
-        adding = registration.adding(
-            context, self.limits, self.options.file, design.guest
-        )
+        adding = register.adding(context, self.limits, self.options.file, design.guest)
         change = before_definition(adding.plan(context), name)
         refusals = [*_refusals(view, name), *change.refusals]
         facts = {**change.facts, **described(design), "origin": offer.origin}
@@ -180,7 +177,10 @@ class Create(Operation[CreatePlan, Created]):
             return Created(design, seen, risk or f"its mirror is unknown: {error}")
 
     def _place(
-        self, context: Context, view: ClusterView, known: Sequence[census.Definition]
+        self,
+        context: Context,
+        view: ClusterView,
+        known: Sequence[inventory.KnownDefinition],
     ) -> Folder:
         name, folder = self.options.name, self.options.storage
         if not folder and is_mirrored(view.cib):
@@ -200,7 +200,7 @@ class Create(Operation[CreatePlan, Created]):
         nodes = [name for name, node in view.state.nodes.items() if node.is_online]
         if context.nodes.own not in nodes:
             raise Refused("this node has not joined the cluster: try again later")
-        known = census.take(context, view.cib, nodes)
+        known = inventory.take(context, view.cib, nodes)
         choices.require_new(machine, known)
         owners.require_none(offer.unconfirmed, view.cib, known)
         place = place or self._place(context, view, known)
@@ -264,7 +264,7 @@ class Create(Operation[CreatePlan, Created]):
     def _ask_nodes(self, context: Context, design: Design) -> str:
         """Make the check of ``vmha add``; return an objection that was overridden."""
         deadline = context.deadline(self.limits.timeout_s)
-        problems = add.ask_nodes(
+        problems = prerequisites.ask_nodes(
             context, design.group or design.nodes, design.guest, deadline
         )
         self._stop_for(context, [Refusal("cannot-run", p, FORCE) for p in problems])
@@ -282,9 +282,7 @@ class Create(Operation[CreatePlan, Created]):
             cluster_file.await_idle(context, context.deadline(IDLE_S))
             _require_free_name(context.view(), name)
             design.place.keep()
-            change = registration.adding(
-                context, limits, self.options.file, design.guest
-            )
+            change = register.adding(context, limits, self.options.file, design.guest)
             plan = change.plan(context)
             self._stop_for(context, plan.refusals)
             if plan.details:
@@ -387,7 +385,7 @@ def _risk(context: Context, design: Design) -> str:
     if nodes := unproven.nodes():
         return f"the fencing of {listed(nodes)} is not proven"
     try:
-        assessment = assessed(context, tolerate=1)
+        assessment = assess(context, read_source(context, "", tolerate=1))
     except AgentError as error:
         return f"there is no forecast: {error}"
     if not assessment.holds:

@@ -2,36 +2,19 @@
 
 from __future__ import annotations
 
-from difflib import unified_diff
-from typing import NamedTuple
-
-from lxml import etree
-
-from vmha.agents.cib import Configuration
-from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.api import cluster_file, guest_nodes, host_groups
-from vmha.heartbeat.api.cluster_file import NAME, Draft, Overtaken
-from vmha.heartbeat.apply import passwords, succession, watchdog
-from vmha.heartbeat.apply.difference import changes
-from vmha.heartbeat.apply.proposal import Proposal, applied, propose
+from vmha.heartbeat.apply import (
+    cluster_file,
+)
+from vmha.heartbeat.apply.comparison import (
+    Scope,
+    compared,
+)
+from vmha.heartbeat.apply.proposal import Proposal, propose
 from vmha.heartbeat.cluster import saved
 from vmha.heartbeat.cluster.live import parsed
-from vmha.heartbeat.clusterfile import comments, reading
-from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.clusterfile import reading
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage
-from vmha.heartbeat.records.revisions import Superseded, named
-
-
-class Scope(NamedTuple):
-    """Whether resources of others are taken over, and missing guests removed.
-
-    ``new_mirrors`` will be made before the change.
-    """
-
-    adopt: bool = False
-    remove: bool = False
-    new_mirrors: tuple[str, ...] = ()
 
 
 def diff(
@@ -46,81 +29,3 @@ def diff(
     file, deadline = reading.read(path), context.deadline(timeout_s)
     document = parsed(saved.text(cib, deadline), cib)
     return propose(document, file, deadline, *scope, context.progress)
-
-
-def compared(
-    context: Context,
-    live: etree._Element,
-    draft: Draft,
-    scope: Scope,
-    deadline: Deadline,
-) -> Proposal:
-    """Return what a draft would do to the cluster and its file; raises Overtaken."""
-    if draft.revision not in (None, named(live)):
-        raise Overtaken
-    proposal = _configured(context, live, draft, scope, deadline)
-    if (revision := cluster_file.basis(context, draft)) is None:
-        return proposal
-    reasons, reverts = [*proposal.reasons], []
-    if draft.path and not draft.is_current:
-        missed = cluster_file.missed_by(context, draft, revision, live)
-        if succession.protected(revision, missed):
-            reverts = [former.setting for former in missed]
-            way = "vmha apply --overwrite reverts them"
-            reasons.append(f"{_outdated(draft, missed)}; {way}")
-        elif missed:
-            warning = _outdated(draft, missed)
-            context.notice(f"warning: {warning}")
-            proposal = proposal._replace(warnings=(*proposal.warnings, warning))
-    if draft.unedited and draft.is_current:  # pcs or an older vmha may have been used
-        drift = changes(live, applied(live, draft.unedited, deadline).cib)
-        if also := {c.subject for c in drift} & {c.subject for c in proposal.changes}:
-            reasons.append(
-                f"the cluster differs from its file, so this also changes "
-                f"{listed(sorted(also))}: see vmha diff, then vmha edit or vmha apply"
-            )
-    lines = text_changes(revision.text, comments.without_secrets(draft.text)[0])
-    return proposal._replace(
-        reasons=tuple(reasons), file_changes=lines, reverts=tuple(reverts)
-    )
-
-
-def _outdated(draft: Draft, missed: list[Superseded]) -> str:
-    what = listed([f"{former.setting} (vmha {former.command})" for former in missed])
-    return (
-        f"{draft.path} would revert changes to {NAME}: {what}. Use vmha edit, or "
-        "update your copy from vmha edit --print"
-    )
-
-
-def text_changes(old: str, new: str) -> tuple[str, ...]:
-    """Return the hunks of a unified diff."""
-    return tuple(unified_diff(old.split("\n"), new.split("\n"), n=0, lineterm=""))[2:]
-
-
-def _configured(
-    context: Context,
-    live: etree._Element,
-    draft: Draft,
-    scope: Scope,
-    deadline: Deadline,
-) -> Proposal:
-    """Return what applying the file would do, with the objections of the nodes.
-
-    A saved CIB may be of another cluster: then the files of this machine do not count.
-    """
-    completes = draft.unedited is None  # a command for one guest leaves the others
-    proposal = propose(live, draft.file, deadline, *scope, context.progress, completes)
-    proposal = host_groups.verified(context, proposal)
-    proposal = guest_nodes.verified(context, proposal)
-    if not context.is_saved and watchdog.is_trusted_more(proposal):
-        proposal = watchdog.verified(proposal, context.nodes, deadline)
-    before, after = Configuration(proposal.before), Configuration(proposal.after)
-    if context.is_saved or not (files := passwords.new_files(before, after)):
-        return proposal
-    required, nodes = passwords.must_answer(Configuration(live), after), context.nodes
-    lacking, unasked = passwords.ask(files, before.members, nodes, deadline, required)
-    for warning in unasked:
-        context.notice(f"warning: {warning}")
-    reasons = (*proposal.reasons, *lacking)
-    return proposal._replace(reasons=reasons, warnings=tuple(unasked))

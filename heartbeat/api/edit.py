@@ -16,10 +16,11 @@ from pathlib import Path
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.api import cluster_file
-from vmha.heartbeat.api.apply import Apply, ChangeOutcome, Limits
-from vmha.heartbeat.api.cluster_file import NAME, Draft, Overtaken
-from vmha.heartbeat.api.diff import Scope
+from vmha.heartbeat.apply import cluster_file
+from vmha.heartbeat.apply.change import ChangeOutcome, Limits
+from vmha.heartbeat.apply.cluster_file import NAME, Draft, Overtaken
+from vmha.heartbeat.apply.comparison import Scope
+from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.cluster.live import Migrating, Moved
 from vmha.heartbeat.clusterfile import reading
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
@@ -27,11 +28,17 @@ from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
-from vmha.heartbeat.records.revisions import FOLDER
+from vmha.heartbeat.records.revisions import FOLDER, Revision
 
 EDITORS = ("editor", "nano", "vi")
 AGAIN = "Edit it again?"
 TRIES = 3
+
+
+def current(context: Context) -> Revision:
+    """Return the cluster's file; raises CannotDo without one."""
+    _, revision = cluster_file.current(context)
+    return revision
 
 
 def edit(

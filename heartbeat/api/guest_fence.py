@@ -17,7 +17,8 @@ from lxml import etree
 from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import fence_keys, transition
-from vmha.heartbeat.guests import inventory, lifecycle
+from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.guests.fencing import decision, hold, host
 from vmha.heartbeat.guests.fencing.decision import (
     DONE,
@@ -151,8 +152,8 @@ def _why_stranger(
         return ""
     for guest in sorted(guests, key=request.guest.__eq__):
         if where := decision.running(view.state, guest):
-            query = {where: {guest: inventory.query(view.cib, guest, True)}}
-            if inventory.ask(context, query)[guest].uuid in ("", request.caller):
+            query = {where: {guest: guest_details.query(view.cib, guest, True)}}
+            if guest_details.ask(context, query)[guest].uuid in ("", request.caller):
                 return ""
     return (
         "the machine that asks is fenced itself, or its UUID is not that of a running "

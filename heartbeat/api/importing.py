@@ -8,7 +8,6 @@ from typing import NamedTuple
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.files import read_text
-from vmha.heartbeat.api.render import write_output
 from vmha.heartbeat.cluster import saved
 from vmha.heartbeat.cluster.live import parsed
 from vmha.heartbeat.clusterfile.writing import text_of
@@ -21,6 +20,7 @@ from vmha.heartbeat.importing.acceptable import Unacceptable
 from vmha.heartbeat.importing.sizes import Sizes
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.operation.output import write_output
 
 PRIVATE = 0o640
 NO_NODE = (

@@ -10,13 +10,13 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api import cluster_file
-from vmha.heartbeat.api.resize import Failure, Resize
+from vmha.heartbeat.apply import cluster_file
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import read
 from vmha.heartbeat.guests.resize import journal
 from vmha.heartbeat.guests.resize.change import HardwareRequest
 from vmha.heartbeat.guests.resize.execute import Pacemaker
+from vmha.heartbeat.guests.resize.operation import Failure, Resize
 from vmha.heartbeat.guests.resize.plan import ResizePlan
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context

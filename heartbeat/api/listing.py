@@ -8,9 +8,9 @@ from typing import NamedTuple
 from vmha.heartbeat.cluster import lockstep, services
 from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.cib import Cib
+from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.domain.guest_details import GuestDetails, GuestQuery
 from vmha.heartbeat.forecast.guests import size
-from vmha.heartbeat.guests import inventory
-from vmha.heartbeat.guests.inventory import GuestDetails, GuestQuery
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.records import protection
@@ -62,11 +62,11 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
     by_node: dict[str, dict[str, GuestQuery]] = {}
     if not context.is_saved:
         for row in rows:
-            query = inventory.query(
+            query = guest_details.query(
                 view.cib, row.name, bool(row.node), with_addresses=True
             )
             by_node.setdefault(row.node or context.nodes.own, {})[row.name] = query
-    answers = inventory.ask(context, by_node) if by_node else {}
+    answers = guest_details.ask(context, by_node) if by_node else {}
     notes = {} if context.is_saved else protection.read()
     backups = {backup.guest: backup for backup in protection.of(view.cib, notes)}
     mirrors = {mirror.guest: mirror.as_json() for mirror in context.mirrors(view.cib)}

@@ -10,15 +10,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from vmha.heartbeat.api import lifecycle as shared
-from vmha.heartbeat.api.lifecycle import GuestOutcome, GuestPlan, GuestResult
+from vmha.heartbeat.api import guest_operation
+from vmha.heartbeat.api.guest_operation import GuestOutcome, GuestPlan, GuestResult
 from vmha.heartbeat.cluster import lockstep, site
+from vmha.heartbeat.domain import running
 from vmha.heartbeat.forecast import effects
 from vmha.heartbeat.forecast.effects import MIGRATE, RESTART
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.guests import lifecycle, running
+from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.nodes import moves, preflight
 from vmha.heartbeat.nodes.balance import fitness, moving, trial
 from vmha.heartbeat.nodes.balance.decision import Move
@@ -36,7 +37,7 @@ def move(context: Context, guest: str, node: str, consent: Consent) -> GuestOutc
 
 
 @dataclass
-class MoveGuest(shared.RestartGuest):
+class MoveGuest(guest_operation.RestartGuest):
     """A cold move is a restart with another target."""
 
     name = "move"
@@ -56,7 +57,7 @@ class MoveGuest(shared.RestartGuest):
             raise unknown("node", self.node, view.state.nodes)
         is_idle = context.cluster.is_idle(context.deadline())
         plan.refusals += of_cluster("", {}, True, False, is_idle)
-        if plan.refusals or not shared.require_running(plan):
+        if plan.refusals or not guest_operation.require_running(plan):
             return
         if view.cib.is_lockstep(guest) and self.node != plan.source:
             step = lockstep.how_to_vacate(view.cib, view.state, guest, str(plan.source))
@@ -66,7 +67,7 @@ class MoveGuest(shared.RestartGuest):
             plan.refusals += of_mirrors(own, str(plan.source))
         if plan.refusals:
             return
-        until_s = context.now_s() + shared.FORECAST_S
+        until_s = context.now_s() + guest_operation.FORECAST_S
         target = plan.target = self.node or self._chosen(plan, until_s)
         if target is None or target == plan.source:
             return
@@ -79,11 +80,11 @@ class MoveGuest(shared.RestartGuest):
         if why := self._why_not_live(context, plan, stages):
             text = f"{guest} cannot move live, and would be restarted: {why}"
             plan.refuse("not-live", text, "--allow-restart")
-            stages = shared.plan_restart(context, plan, target)
+            stages = guest_operation.plan_restart(context, plan, target)
             self._stays(plan, stages[1:], target)
         elif running.find(context, guest).is_busy:
             plan.refuse("guest-busy", f"{guest} {site.BUSY}")
-        shared.add_others(context, plan, stages)
+        guest_operation.add_others(context, plan, stages)
         if stopped := [o.resource for o in plan.others if o.source and not o.target]:
             plan.refusals = [r for r in plan.refusals if r.code != "stops-others"]
             plan.refuse("displaces", f"the move would stop {listed(stopped)}")

@@ -18,7 +18,15 @@ def of_kind(context: Context, kind: str, guest: str) -> list[str]:
 
         return [*FAULTS]
     if kind == "SNAPSHOT" and not context.is_saved:
-        from vmha.heartbeat.api.snapshot import snapshots
-
-        return [s.name for s in snapshots(context, [guest])[0].get(guest, ())]
+        return _snapshots(context, guest)
     return []
+
+
+def _snapshots(context: Context, guest: str) -> list[str]:
+    from vmha.heartbeat.snapshot import listing
+
+    cib = context.tools.read(context.deadline(ANSWERS_S))
+    if not context.is_root or guest not in cib.guests("vmha", "VirtualMachine"):
+        return []
+    known = listing.of_guest(cib, guest)
+    return [snapshot.name for snapshot in known if not snapshot.problem]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from vmha.heartbeat.guests.inventory import NODE_S, REQUEST, GuestDetails, here
+from vmha.heartbeat.domain.guest_details import NODE_S, REQUEST, GuestDetails, here
 from vmha.heartbeat.operation.context import Context
 
 

@@ -35,9 +35,9 @@ def node_recover(context: Context) -> list[str]:
 
 def _watch_services(context: Context) -> None:
     """Each step reads the CIB anew, because the one before may have changed it."""
-    from vmha.heartbeat.api.services import look
     from vmha.heartbeat.history import recorder
     from vmha.heartbeat.history.ledger import Ledger
+    from vmha.heartbeat.service.look import look
 
     look(context, Configuration(context.cluster.read(context.deadline())))
     cib = Configuration(context.cluster.read(context.deadline()))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import half
+from vmha.heartbeat.storage import local_mirror
 
 
 def node_volumes(context: Context, text: str) -> object:
     """Carry out a request in JSON; a refusal of the step is part of the reply."""
-    request = half.REQUEST.read(text, "standard input")
+    request = local_mirror.REQUEST.read(text, "standard input")
     if context.is_saved:
         raise Refused("vmha node-volumes does not work on a saved CIB: unset CIB_file")
-    return half.REPLY.as_json(half.answered(request))
+    return local_mirror.REPLY.as_json(local_mirror.answered(request))

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.guests import running
-from vmha.heartbeat.guests.running import Guest
+from vmha.heartbeat.domain import running
+from vmha.heartbeat.domain.running import Guest
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context

@@ -8,18 +8,18 @@ from typing import NamedTuple, Optional
 
 from vmha.agents.cib import Configuration, stopped
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.api.apply import (
-    Apply,
+from vmha.heartbeat.apply import single
+from vmha.heartbeat.apply.change import (
     ChangeOutcome,
     ChangePlan,
     ConfigurationChange,
     Limits,
 )
-from vmha.heartbeat.api.cluster_file import editable
-from vmha.heartbeat.api.diff import Scope
-from vmha.heartbeat.api.registration import SingleChange, has_file
-from vmha.heartbeat.apply import single
+from vmha.heartbeat.apply.cluster_file import editable
+from vmha.heartbeat.apply.comparison import Scope
+from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.apply.proposal import Proposal
+from vmha.heartbeat.apply.register import SingleChange, has_file
 from vmha.heartbeat.backup.store import stores
 from vmha.heartbeat.cluster import connections, lockstep, ownership
 from vmha.heartbeat.clusterfile import editing

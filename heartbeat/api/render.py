@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import os
 
-from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster import options
 from vmha.heartbeat.clusterfile import reading
 from vmha.heartbeat.corosync import conf
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.operation.output import write_output
 from vmha.heartbeat.render import cib, crm, pcs, rendering
 from vmha.heartbeat.render.model import ClusterFile
 
@@ -26,15 +25,6 @@ def render(context: Context, path: str, form: str, output: str | None = None) ->
     if output is not None:
         write_output(output, text, READABLE)
     return text
-
-
-def write_output(path: str, text: str, mode: int) -> None:
-    """Write the file that --output names; raises CannotDo."""
-    try:
-        write_atomically(os.path.abspath(path), text, mode)
-    except OSError as error:
-        problem = f"{path} cannot be written: {error.strerror}"
-        raise CannotDo(problem, "--output") from error
 
 
 def _rendered(file: ClusterFile, form: str, context: Context) -> str:

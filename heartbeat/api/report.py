@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.api.status import status
+from vmha.heartbeat.api.overview import statuses
 from vmha.heartbeat.doctor.catalogue import checks
 from vmha.heartbeat.doctor.check import Severity
 from vmha.heartbeat.doctor.examination import Report, examine
@@ -25,7 +25,7 @@ def report(
     context: Context, path: str, output: str, days: float, target: float
 ) -> SafetyVerdict:
     """Write the page, and return its verdict; ``path`` may name a cluster file."""
-    overview = next(status(context, path)).overview
+    overview = next(statuses(context, path)).overview
     findings, unknown = _examined(context, path)
     book, now_s = Ledger().read(), context.now_s()
     if deletion := sla.deletion(book, now_s, days):

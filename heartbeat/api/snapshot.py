@@ -12,28 +12,28 @@ from typing import NamedTuple
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.api.backup.relay import (
+from vmha.heartbeat.backup.create.node import runs_here
+from vmha.heartbeat.backup.restore.losses import CHANGED, AffectedFile
+from vmha.heartbeat.backup.selection import configuration, named_guests
+from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.domain import disks
+from vmha.heartbeat.domain.container import folders
+from vmha.heartbeat.domain.definition import definition_of, disks_of_others
+from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.relay import (
     DiskOperation,
     DiskOutcome,
     Result,
     Route,
     other_node,
 )
-from vmha.heartbeat.api.backup.selection import configuration, named_guests
-from vmha.heartbeat.backup.create.node import runs_here
-from vmha.heartbeat.backup.restore.losses import CHANGED, AffectedFile
-from vmha.heartbeat.cluster import ownership
-from vmha.heartbeat.domain import disks
-from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.domain.definition import OtherDisks, definition_of, disks_of_others
-from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.domain.snapshot import NAME, Snapshot, problems
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.render.mirror import PARAMETER
-from vmha.heartbeat.snapshot import container, running, stored
+from vmha.heartbeat.snapshot import container, listing, running
 from vmha.heartbeat.snapshot.reverting import Reverting
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import moment, stamp
@@ -85,21 +85,13 @@ def snapshots(
     cib, readable, failures = configuration(context), {}, {}
     for guest in named_guests(cib, guests):
         try:
-            definition = definition_of(guest, cib.parameters(guest) or {})
-            known = _stored(definition, partial(disks_of_others, cib, guest))
+            known = listing.of_guest(cib, guest)
             readable[guest] = [snapshot for snapshot in known if not snapshot.problem]
             if reason := problems(known):
                 failures[guest] = reason
         except AgentError as error:
             failures[guest] = str(error)
     return readable, failures
-
-
-def _stored(definition: Document, others: OtherDisks) -> list[Snapshot]:
-    if folders.is_container(definition):
-        own, _ = folders.chosen(definition, others())
-        return container.snapshots(own, declared_uuid(definition))
-    return stored.snapshots(disks.chosen(definition)[0])
 
 
 class _SnapshotOperation(DiskOperation[Result]):
@@ -217,7 +209,7 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
         """Find the snapshot, and what else the guest's stop affects."""
         route, guest = self._open(context, "--yes"), self.guest
         definition = definition_of(guest, self._parameters)
-        self._wanted = self._among(_stored(definition, self._others))
+        self._wanted = self._among(listing.of_definition(definition, self._others))
         command = f"{self.name} {guest} {self._name}"
         downtime, say = Downtime(context, guest), context.progress
         stopped = partial(downtime.stopped, command=command)

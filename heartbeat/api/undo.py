@@ -15,8 +15,15 @@ from lxml import etree
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.api import cluster_file, guest_nodes, host_groups
-from vmha.heartbeat.api.apply import (
+from vmha.heartbeat.apply import (
+    cluster_file,
+    guest_nodes,
+    outside_group,
+    succession,
+    watchdog,
+    withheld,
+)
+from vmha.heartbeat.apply.change import (
     ChangeOutcome,
     ChangePlan,
     ConfigurationChange,
@@ -25,9 +32,8 @@ from vmha.heartbeat.api.apply import (
     patch,
     planned,
 )
-from vmha.heartbeat.api.cluster_file import NAME
-from vmha.heartbeat.api.diff import text_changes
-from vmha.heartbeat.apply import succession, watchdog, withheld
+from vmha.heartbeat.apply.cluster_file import NAME
+from vmha.heartbeat.apply.comparison import text_changes
 from vmha.heartbeat.apply.proposal import Proposal, proposed
 from vmha.heartbeat.apply.undo import SHARED, Step, parsed, undone
 from vmha.heartbeat.clusterfile import editing, reading
@@ -175,7 +181,7 @@ class Undo(ConfigurationChange):
         proposal = proposed(live, after, deadline, context.progress)
         if not context.is_saved and watchdog.is_trusted_more(proposal):
             proposal = watchdog.verified(proposal, context.nodes, deadline)
-        proposal = host_groups.verified(context, proposal)
+        proposal = outside_group.verified(context, proposal)
         return planned(guest_nodes.verified(context, proposal))
 
     def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:

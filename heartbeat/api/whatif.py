@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from vmha.heartbeat.api.plan import Source, read_source
+from vmha.heartbeat.doctor.assessment import Source, read_source
 from vmha.heartbeat.forecast import changes
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.outcome import Outcome, Plan

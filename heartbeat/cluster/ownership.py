@@ -65,7 +65,7 @@ class Holding(NamedTuple):
     is_granted: bool = False
 
 
-class Standing(NamedTuple):
+class PeerStatus(NamedTuple):
     """What a site answers to its peer: its records, and the guests that may run.
 
     ``unproven`` says of those that are not seen running why they may run all the same.
@@ -78,7 +78,7 @@ class Standing(NamedTuple):
 
 
 FORMAT = Record("ownership", Ownership, remedy="see docs/site-ownership.md")
-STANDING = Record("answer about ownership", Standing)
+PEER_STATUS = Record("answer about ownership", PeerStatus)
 
 
 def of(cib: Configuration, guest: str) -> Ownership | None:

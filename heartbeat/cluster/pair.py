@@ -21,15 +21,15 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.remote import RELAYED_S, Nodes
-from vmha.heartbeat.storage import half, volumes
-from vmha.heartbeat.storage.half import Reply, Request, Stock
+from vmha.heartbeat.storage import local_mirror, volumes
+from vmha.heartbeat.storage.local_mirror import MirrorInventory, Reply, Request
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.volumes import DATA, GROWTH, METADATA, LogicalVolume
 from vmha.heartbeat.text.sizes import size
 
 # Above those that people usually choose for DRBD by hand.
 FIRST_MINOR, FIRST_PORT = 200, 7800
-ANSWERS_S = half.STEP_S + 30
+ANSWERS_S = local_mirror.STEP_S + 30
 TRIES = 5
 RECEIVE = """\
 set -eu
@@ -45,36 +45,38 @@ sync "$new"
 mv "$new" {path}
 sync "$(dirname {path})"
 """
-Stocks = Mapping[str, Stock]
+MirrorInventories = Mapping[str, MirrorInventory]
 
 
 class Pair:
     """The mirror ``name``, from one of its two nodes."""
 
     def __init__(self, nodes: Nodes, name: str, say: Say = lambda _: None) -> None:
-        link = half.link()
+        link = local_mirror.link()
         if link is None:
             raise Refused(f"{nodes.own} has no disk for mirrors: see vmha setup --help")
         self._nodes, self.name, self._say, self.link = nodes, name, say, link
         self.names = sorted(host.node for host in link)
 
-    def look(self) -> dict[str, Stock]:
+    def look(self) -> dict[str, MirrorInventory]:
         """Return what each node has."""
         return {node: reply.stock for node, reply in self._both("look").items()}
 
     def planned(self, sizes: Sequence[int]) -> Mirror:
         """Return the mirror that ``make`` would make now, or raise why it would not."""
-        stocks = self.look()
-        self._require_unfinished(stocks)
-        for node, stock in stocks.items():
-            left = sum(part.size_bytes for part in stock.parts)
-            self.require_room(node, stock, sum(map(volumes.needed_bytes, sizes)) - left)
-        return self._numbered(stocks, len(sizes))
+        inventories = self.look()
+        self._require_unfinished(inventories)
+        for node, inventory in inventories.items():
+            left = sum(part.size_bytes for part in inventory.parts)
+            self.require_room(
+                node, inventory, sum(map(volumes.needed_bytes, sizes)) - left
+            )
+        return self._numbered(inventories, len(sizes))
 
     @contextmanager
     def alone(self) -> Iterator[None]:
         """Be the only command that makes or deletes this mirror."""
-        with marks.held(self.name, half.COMMAND, Deadline(1)):
+        with marks.held(self.name, local_mirror.COMMAND, Deadline(1)):
             peer = self.link.peer.node
             if self._one(peer, Request("look", self.name)).stock.is_busy:
                 raise Refused(f"a command on {peer} is changing the mirror {self.name}")
@@ -119,26 +121,32 @@ class Pair:
 
     def discard(self) -> None:
         """Delete it if it is unfinished; any other one is refused."""
-        stocks = self.look()
-        self._require_unfinished(stocks)
-        for node in (node for node, stock in stocks.items() if stock.state.is_primary):
+        inventories = self.look()
+        self._require_unfinished(inventories)
+        for node in (
+            node
+            for node, inventory in inventories.items()
+            if inventory.state.is_primary
+        ):
             self._one(node, Request("demote", self.name))
-        if any(stock.parts for stock in stocks.values()):
+        if any(inventory.parts for inventory in inventories.values()):
             self._both("delete")
 
     def delete(self) -> None:
         """Delete it with its data and ``half.files``, unless a node uses it."""
-        for node, stock in self.look().items():
-            if stock.state.is_primary:
-                if not all(part.is_unfinished for part in stock.parts):
+        for node, inventory in self.look().items():
+            if inventory.state.is_primary:
+                if not all(part.is_unfinished for part in inventory.parts):
                     raise Refused(f"the mirror {self.name} is in use on {node}")
                 self._one(node, Request("demote", self.name))
         self._both("delete")
 
-    def unused(self, stocks: Stocks) -> Iterator[Volume]:
+    def unused(self, inventories: MirrorInventories) -> Iterator[Volume]:
         """Yield the volumes that it can get next."""
-        numbers = (n for stock in stocks.values() for n in stock.sizes)
-        for number, minor in enumerate(_minors(stocks), max(numbers, default=-1) + 1):
+        numbers = (n for inventory in inventories.values() for n in inventory.sizes)
+        for number, minor in enumerate(
+            _minors(inventories), max(numbers, default=-1) + 1
+        ):
             yield volumes.volume(self.name, number, minor)
 
     def add(self, volume: Volume, size_bytes: int) -> None:
@@ -160,52 +168,59 @@ class Pair:
     def grow(self, volume: Volume, size_bytes: int) -> None:
         """Give a disk at least this size, also under a guest; it can be repeated."""
         self.prune()
-        stocks, size_bytes = self.look(), volumes.rounded(size_bytes)
-        self.in_sync(stocks)
+        inventories, size_bytes = self.look(), volumes.rounded(size_bytes)
+        self.in_sync(inventories)
         parts = {
             node: LogicalVolume(GROWTH, volume.number, self.name, more_bytes, True)
-            for node, stock in stocks.items()
-            if (more_bytes := size_bytes - stock.sizes[volume.number]) > 0
+            for node, inventory in inventories.items()
+            if (more_bytes := size_bytes - inventory.sizes[volume.number]) > 0
         }
         self._each({n: Request("allocate", self.name, (p,)) for n, p in parts.items()})
         self._zero(parts)
         self._each({n: Request("extend", self.name, (p,)) for n, p in parts.items()})
         whole = LogicalVolume(DATA, volume.number, self.name, size_bytes)
-        node = max(stocks, key=lambda name: stocks[name].state.is_primary)
+        node = max(inventories, key=lambda name: inventories[name].state.is_primary)
         self._one(node, Request("resize", self.name, (whole,), (volume,)))
 
-    def in_sync(self, stocks: Stocks) -> Mirror:
+    def in_sync(self, inventories: MirrorInventories) -> Mirror:
         """Return it as this node has it; raises Refused unless both are up to date."""
-        mirror = stocks[self._nodes.own].mirror
-        if mirror and all(s.mirror and s.state.is_in_sync for s in stocks.values()):
+        mirror = inventories[self._nodes.own].mirror
+        if mirror and all(
+            s.mirror and s.state.is_in_sync for s in inventories.values()
+        ):
             return mirror
         raise Refused(f"the mirror {self.name} is not in sync: see vmha mirror")
 
-    def require_room(self, node: str, stock: Stock, needed_bytes: int) -> None:
+    def require_room(
+        self, node: str, inventory: MirrorInventory, needed_bytes: int
+    ) -> None:
         """Raise Refused if a node's volume group is too full."""
-        if needed_bytes > stock.free_bytes:
+        if needed_bytes > inventory.free_bytes:
+            free = size(inventory.free_bytes)
             raise Refused(
-                f"the disk for mirrors on {node} has {size(stock.free_bytes)} free, "
+                f"the disk for mirrors on {node} has {free} free, "
                 f"but {self.name} needs {size(needed_bytes)}"
             )
 
-    def _require_unfinished(self, stocks: Stocks) -> None:
-        for node, stock in stocks.items():
-            is_kept = not all(part.is_unfinished for part in stock.parts)
-            if is_kept or (stock.mirror and not stock.parts):
+    def _require_unfinished(self, inventories: MirrorInventories) -> None:
+        for node, inventory in inventories.items():
+            is_kept = not all(part.is_unfinished for part in inventory.parts)
+            if is_kept or (inventory.mirror and not inventory.parts):
                 raise Refused(
                     f"{node} still has the disks of a guest {self.name}: choose "
                     "another name, or delete them with "
                     f"vmha remove {shlex.quote(self.name)} --delete-disks"
                 )
-            if stock.files and not stock.parts:
+            if inventory.files and not inventory.parts:
                 text = "choose another name, or move it away"
-                raise Refused(f"{stock.files[0]} exists already on {node}: {text}")
+                raise Refused(f"{inventory.files[0]} exists already on {node}: {text}")
 
-    def _numbered(self, stocks: Stocks, disks: int) -> Mirror:
-        ports = {port for stock in stocks.values() for port in stock.ports}
+    def _numbered(self, inventories: MirrorInventories, disks: int) -> Mirror:
+        ports = {port for inventory in inventories.values() for port in inventory.ports}
         port = next(port for port in count(FIRST_PORT) if port not in ports)
-        new = map(partial(volumes.volume, self.name), range(disks), _minors(stocks))
+        new = map(
+            partial(volumes.volume, self.name), range(disks), _minors(inventories)
+        )
         return Mirror(self.name, port, tuple(new), *self.link)
 
     def _allocate(self, sizes: Mapping[int, int]) -> None:
@@ -253,12 +268,12 @@ class Pair:
 
     def _ask(self, node: str, request: Request) -> Reply:
         if node == self._nodes.own:
-            return half.answered(request)
-        text = half.REQUEST.text(request)
+            return local_mirror.answered(request)
+        text = local_mirror.REQUEST.text(request)
         said = self._nodes.call(node, ["node-volumes"], Deadline(ANSWERS_S), text)
-        return half.REPLY.read(said.stdout, "its answer")
+        return local_mirror.REPLY.read(said.stdout, "its answer")
 
 
-def _minors(stocks: Stocks) -> Iterator[int]:
-    used = {minor for stock in stocks.values() for minor in stock.minors}
+def _minors(inventories: MirrorInventories) -> Iterator[int]:
+    used = {minor for inventory in inventories.values() for minor in inventory.minors}
     return (minor for minor in count(FIRST_MINOR) if minor not in used)

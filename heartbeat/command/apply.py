@@ -44,7 +44,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Apply the file."""
     from vmha.heartbeat.api.apply import apply
-    from vmha.heartbeat.api.diff import Scope
+    from vmha.heartbeat.apply.comparison import Scope
 
     request = difference.request(arguments, streams)
     scope = Scope(arguments.adopt, arguments.remove)

@@ -223,7 +223,7 @@ def _drill(context: Context, arguments: argparse.Namespace, streams: Streams) ->
 
 def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.backup.restore import confirm, restore, revert
-    from vmha.heartbeat.api.backup.selection import BackupChoice
+    from vmha.heartbeat.backup.selection import BackupChoice
 
     (guest,), allowed = arguments.guests, terminal.consent(arguments, streams)
     if arguments.action != RESTORE:

@@ -33,7 +33,8 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the difference."""
-    from vmha.heartbeat.api.diff import Scope, diff
+    from vmha.heartbeat.api.diff import diff
+    from vmha.heartbeat.apply.comparison import Scope
 
     context = terminal.context(arguments, streams)
     scope = Scope(arguments.adopt, arguments.remove)

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from vmha.heartbeat.api.apply import Limits
+    from vmha.heartbeat.apply.change import Limits
     from vmha.heartbeat.apply.proposal import Proposal
     from vmha.heartbeat.forecast.scheduler import Action
     from vmha.heartbeat.operation.context import Context
@@ -85,7 +85,7 @@ def request(
     arguments: argparse.Namespace, streams: Streams, shows_text: bool = False
 ) -> tuple[Context, Limits, Consent]:
     """Return the first arguments of each function that changes the configuration."""
-    from vmha.heartbeat.api.apply import Limits
+    from vmha.heartbeat.apply.change import Limits
 
     def show_plan(plan: Plan[Proposal | None]) -> None:
         if (proposal := plan.details) is None:

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    from vmha.heartbeat.api.backup.relay import DiskOutcome, Result
     from vmha.heartbeat.command.streams import Streams
+    from vmha.heartbeat.domain.relay import DiskOutcome, Result
     from vmha.heartbeat.operation.runner import Plan
 
 
@@ -53,7 +53,7 @@ def ended(
     streams: Streams,
 ) -> int:
     """Print an outcome, and return the exit code; ``show`` prints a local result."""
-    from vmha.heartbeat.api.backup.relay import Relayed
+    from vmha.heartbeat.domain.relay import Relayed
     from vmha.heartbeat.operation.runner import DECLINED
 
     if DECLINED in outcome.refusals:

@@ -29,13 +29,12 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the file, or edit and apply it."""
-    from vmha.heartbeat.api.cluster_file import current
-    from vmha.heartbeat.api.diff import Scope
-    from vmha.heartbeat.api.edit import edit
+    from vmha.heartbeat.api.edit import current, edit
+    from vmha.heartbeat.apply.comparison import Scope
 
     context, limits, allowed = difference.request(arguments, streams, shows_text=True)
     if arguments.print:
-        _, revision = current(context)
+        revision = current(context)
         if arguments.json:
             streams.json({"text": revision.text, "former_texts": revision.former_texts})
         else:

@@ -15,7 +15,7 @@ from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.api.plan import Assessment
+    from vmha.heartbeat.doctor.assessment import Assessment
 
 RACK = "rack"
 MOST_FAILURES = 8

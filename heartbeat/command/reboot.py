@@ -12,7 +12,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.reboot import Restart
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.guests.running import Guest
+    from vmha.heartbeat.domain.running import Guest
     from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from vmha.heartbeat.api.setup.checklist import Checklist
+    from vmha.heartbeat.api.setup.cluster import Checklist
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.runner import Outcome, Plan
     from vmha.heartbeat.setup.accounts import Accounts
@@ -195,8 +195,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 
 def _set_up(arguments: argparse.Namespace, streams: Streams) -> int:
-    from vmha.heartbeat.api.setup.cluster import Options, join, set_up
-    from vmha.heartbeat.api.setup.watchdog import Request
+    from vmha.heartbeat.api.setup.cluster import Options, Request, join, set_up
     from vmha.heartbeat.setup import watchdog
 
     dialogue, path = Dialogue(arguments, streams), arguments.file

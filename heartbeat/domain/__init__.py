@@ -1,4 +1,12 @@
-"""A guest, as backups, clones, snapshots and the second site need it.
+"""A guest, as all capabilities need it.
+
+What the nodes know of it:
+
+- ``inventory``      the definitions of all guests on all nodes
+- ``guest_details``  its size, consoles and addresses, for many guests at once
+- ``running``        the guest as libvirt on its node has it
+- ``guest_agent``    runs a program in it
+- ``prerequisites``  what a node lacks to run it
 
 What it has:
 
@@ -16,6 +24,7 @@ What is done with it:
 - ``job``         libvirt's job, which shows its disks of one moment
 - ``export``      copies one disk of that job, and compares the copy
 - ``downtime``    keeps it stopped, under the claim, while its disks change
+- ``relay``       has its node carry out an operation on its disks
 - ``identity``    makes the definition of a copy that of another guest; pure
 - ``sandbox``     boots a copy where it reaches nobody
 - ``access``      places where its QEMU may create and open files

@@ -24,7 +24,7 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests.guest_agent import Failed
+from vmha.heartbeat.domain.guest_agent import Failed
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.text.durations import duration
 
@@ -32,7 +32,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
-    from vmha.heartbeat.guests.guest_agent import GuestAgent
+    from vmha.heartbeat.domain.guest_agent import GuestAgent
     from vmha.heartbeat.operation.context import Context
 
 FOREVER_S = 2**32 - 1  # as the kernel has it

@@ -19,7 +19,7 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.guests.inventory import GuestDetails
+from vmha.heartbeat.domain.guest_details import GuestDetails
 
 OPENS_S = 15.0
 CHUNK = 65536

@@ -18,9 +18,10 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests import census, mirror, node_files, usage
-from vmha.heartbeat.guests.census import Definition
-from vmha.heartbeat.guests.inventory import query
+from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.guest_details import query
+from vmha.heartbeat.domain.inventory import KnownDefinition
+from vmha.heartbeat.guests import mirror, node_files, usage
 from vmha.heartbeat.guests.node_files import NodeFile, is_one_file
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render.mirror import configured
@@ -54,7 +55,7 @@ class Deletion(NamedTuple):
         """All that is deleted."""
         return list(dict.fromkeys((*self.mirrored, *self.paths)))
 
-    def is_own(self, entry: Definition) -> bool:
+    def is_own(self, entry: KnownDefinition) -> bool:
         """Return whether a definition is of this guest."""
         if entry.resource:
             return entry.resource == self.guest
@@ -63,7 +64,7 @@ class Deletion(NamedTuple):
 
 def planned(context: Context, cib: Configuration, guest: str) -> Deletion:
     """Return what would be deleted; it changes nothing."""
-    known = _whole_census(context, cib)
+    known = _whole_inventory(context, cib)
     own = [entry for entry in known if entry.resource == guest]
     variants = [dict(_files(entry.xml)) for entry in own]
     reasons = {
@@ -95,7 +96,7 @@ def planned(context: Context, cib: Configuration, guest: str) -> Deletion:
 
 def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
     """Delete the files of a removed guest, once no node runs it or locks them."""
-    known = _whole_census(context, cib)
+    known = _whole_inventory(context, cib)
     if deletion.guest in cib.primitives:
         raise Refused(f"{deletion.guest} is in the cluster again")
     for entry in known:
@@ -110,7 +111,7 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
         node_files.each(context, node, _UNLOCKED, own)
     if deletion.mirror:
         pair = Pair(context.nodes, deletion.mirror)
-        with pair.alone():  # a vmha create may have ended since the census
+        with pair.alone():  # a vmha create may have ended since the inventory
             cib = context.view().cib
             now = _of_mirror(context, cib, known, deletion)
             if now != deletion.mirrored or deletion.guest in cib.primitives:
@@ -120,7 +121,7 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
         node_files.each(context, node, 'rm -rf --one-file-system -- "$p"', own)
 
 
-def _identities(guest: str, known: Sequence[Definition]) -> frozenset[str]:
+def _identities(guest: str, known: Sequence[KnownDefinition]) -> frozenset[str]:
     own = [entry for entry in known if entry.resource == guest]
     nodes = {entry.uuid: entry.node for entry in own if entry.uuid}
     if len(nodes) > 1:
@@ -163,7 +164,10 @@ def _still_as_planned(plan: Deletion, now: Deletion) -> list[NodeFile]:
 
 
 def _of_mirror(
-    context: Context, cib: Configuration, known: Sequence[Definition], plan: Deletion
+    context: Context,
+    cib: Configuration,
+    known: Sequence[KnownDefinition],
+    plan: Deletion,
 ) -> tuple[str, ...]:
     if not plan.mirror:
         return ()
@@ -183,8 +187,8 @@ def _of_mirror(
     return tuple(paths)
 
 
-def _whole_census(context: Context, cib: Configuration) -> list[Definition]:
-    known = census.take(context, cib, connections.hosts(cib))
+def _whole_inventory(context: Context, cib: Configuration) -> list[KnownDefinition]:
+    known = inventory.take(context, cib, connections.hosts(cib))
     if unread := {*cib.of_agents(GUEST_AGENTS)} - {entry.resource for entry in known}:
         raise Refused(
             f"no node can read the definition of {listed(unread)}, so it is unknown "
@@ -213,13 +217,16 @@ def _files(xml: Document) -> Iterator[tuple[str, str]]:
 
 
 def _sifted(
-    context: Context, cib: Configuration, known: Sequence[Definition], plan: Deletion
+    context: Context,
+    cib: Configuration,
+    known: Sequence[KnownDefinition],
+    plan: Deletion,
 ) -> Deletion:
     """Leave out what no node has, what is no plain file, and what others need."""
     others = [entry for entry in known if not plan.is_own(entry)]
     is_running = any(entry.is_active and plan.is_own(entry) for entry in known)
     paths = [path for path in plan.paths if os.path.isabs(path)]
-    replies = census.of_each(
+    replies = inventory.of_each(
         context,
         connections.hosts(cib),
         lambda node: node_files.find(context, node, paths, follows_links=False),
@@ -245,7 +252,10 @@ def _sifted(
 
 
 def _users(
-    context: Context, cib: Configuration, others: Sequence[Definition], plan: Deletion
+    context: Context,
+    cib: Configuration,
+    others: Sequence[KnownDefinition],
+    plan: Deletion,
 ) -> dict[str, str]:
     """Return the paths of a plan that something else needs, under whatever name."""
     nodes = connections.hosts(cib)
@@ -259,7 +269,7 @@ def _users(
 
 
 def _why_kept(
-    path: str, views: Sequence[NodeFile], user: str, others: Iterable[Definition]
+    path: str, views: Sequence[NodeFile], user: str, others: Iterable[KnownDefinition]
 ) -> str:
     if not views:
         return _NOWHERE

@@ -17,10 +17,11 @@ from lxml import etree
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import failcounts, lockstep
+from vmha.heartbeat.cluster import failcounts, lockstep, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.domain.meta import is_plain, unused_id
 from vmha.heartbeat.forecast.effects import Step
+from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.guests.fencing import hold
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal, unknown
@@ -210,3 +211,16 @@ def wait(context: Context, guest: str, role: str, limit_s: float) -> bool:
             return False
         deadline.sleep(POLL_S)
     return True
+
+
+def why_down(then: Forecast, guest: str) -> str:
+    """Return why a forecast has no node for a guest."""
+    if held := ownership.why_held(then.cib, guest):
+        return held
+    for group in then.cib.outer(guest):
+        role = then.cib.pairs(group, "meta_attributes").get(ROLE, "")
+        if role.lower() == STOPPED.lower():
+            name = group.get("id")
+            return f"its group is stopped; start that with pcs resource enable {name}"
+    reasons = {entry.guest: entry.text for entry in then.outcome(then.now).unplaced}
+    return reasons.get(guest, f"vmha explain {guest} says why").rstrip(".")

@@ -12,12 +12,12 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.pair import Pair
-from vmha.heartbeat.guests.census import Definition
+from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.render.mirror import configured
 from vmha.heartbeat.render.model import Guest
-from vmha.heartbeat.storage import half
+from vmha.heartbeat.storage import local_mirror
 
 
 def of_definition(context: Context, xml: Document) -> str | None:
@@ -29,12 +29,12 @@ def of_definition(context: Context, xml: Document) -> str | None:
         if devices & {volume.device for volume in resource.read(name).volumes}:
             _require_owner(name, xml)
             pair = Pair(context.nodes, name)
-            stocks = pair.look()
-            if any(all(p.is_unfinished for p in s.parts) for s in stocks.values()):
+            inventories = pair.look()
+            if any(all(p.is_unfinished for p in s.parts) for s in inventories.values()):
                 raise Refused(f"the mirror {name} is unfinished: make the guest again")
             # Without mirrored guests, a mirror is up only where it was last in use.
-            if all(stock.state.is_up for stock in stocks.values()):
-                pair.in_sync(stocks)
+            if all(inventory.state.is_up for inventory in inventories.values()):
+                pair.in_sync(inventories)
             return name
     return None
 
@@ -59,7 +59,7 @@ def _require_owner(name: str, xml: Document) -> None:
     if foreign := resource.read(name).foreign(xml.attributes(".//source", "dev")):
         device = foreign[0]
         raise Refused(f"{device} is not of the mirror {name}: correct the definition")
-    if (path := Path(half.files(name)[0])).exists():
+    if (path := Path(local_mirror.files(name)[0])).exists():
         owner = parse(path.read_text("utf-8"), str(path))
         if owner.text_at("uuid") != xml.text_at("uuid"):
             raise Refused(
@@ -70,20 +70,24 @@ def _require_owner(name: str, xml: Document) -> None:
 
 def of_guest(context: Context, cib: Configuration, guest: str) -> str:
     """Return a guest's mirror, or the one that a removed guest has left; or ""."""
-    if half.link() is None or not resource.NAME.fullmatch(guest):
+    if local_mirror.link() is None or not resource.NAME.fullmatch(guest):
         return ""
     if guest in cib.primitives:
         return configured(cib.root).get(guest, "")
-    stocks = Pair(context.nodes, guest).look().values()
-    return guest if any(stock.parts or stock.mirror for stock in stocks) else ""
+    inventories = Pair(context.nodes, guest).look().values()
+    return (
+        guest
+        if any(inventory.parts or inventory.mirror for inventory in inventories)
+        else ""
+    )
 
 
-def paths(context: Context, name: str, others: Iterable[Definition]) -> list[str]:
+def paths(context: Context, name: str, others: Iterable[KnownDefinition]) -> list[str]:
     """Return all that goes with a mirror; no other guest may need any of it."""
-    stocks = Pair(context.nodes, name).look().values()
-    own = {v.device for s in stocks if s.mirror for v in s.mirror.volumes}
-    own.update(part.path for stock in stocks for part in stock.parts)
-    own.update(path for stock in stocks for path in stock.files)
+    inventories = Pair(context.nodes, name).look().values()
+    own = {v.device for s in inventories if s.mirror for v in s.mirror.volumes}
+    own.update(part.path for inventory in inventories for part in inventory.parts)
+    own.update(path for inventory in inventories for path in inventory.files)
     for other in others:
         named = (other.xml.attributes(".//source", key) for key in ("dev", "file"))
         if shared := own & set().union(*named):

@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.guests import census
+from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.operation.context import Context
 
 # An NFS client would otherwise answer with the size and time that it has seen last.
@@ -87,4 +87,6 @@ def each(
 ) -> list[str]:
     """Return what a command prints for each path, which it gets as $p."""
     script = f"for p in {shlex.join(paths)}; do {command}; printf '\\0'; done"
-    return [text.strip() for text in census.run(context, node, script).split("\0")[:-1]]
+    return [
+        text.strip() for text in inventory.run(context, node, script).split("\0")[:-1]
+    ]

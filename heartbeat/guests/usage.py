@@ -17,8 +17,9 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.guests import census, node_files
-from vmha.heartbeat.guests.census import Definition
+from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.inventory import KnownDefinition
+from vmha.heartbeat.guests import node_files
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 
@@ -32,7 +33,7 @@ why=$(qemu-img info -U --backing-chain --output=json -f {} -- "$p" 2>&1 >&3)
 class _Image(NamedTuple):
     """An image that may have a base. One on the network has no absolute ``path``."""
 
-    guest: Definition
+    guest: KnownDefinition
     path: str
     format: str
     is_declared: bool
@@ -47,7 +48,7 @@ class _NodeUsage(NamedTuple):
 
 
 def of_guests(
-    context: Context, nodes: Sequence[str], guests: Sequence[Definition]
+    context: Context, nodes: Sequence[str], guests: Sequence[KnownDefinition]
 ) -> dict[str, dict[str, str]]:
     """Return the paths of ``survey``; raises Refused if some are unknown."""
     needed, unknown = survey(context, nodes, guests)
@@ -57,13 +58,13 @@ def of_guests(
 
 
 def survey(
-    context: Context, nodes: Sequence[str], guests: Sequence[Definition]
+    context: Context, nodes: Sequence[str], guests: Sequence[KnownDefinition]
 ) -> tuple[dict[str, dict[str, str]], list[str]]:
     """Return for each node the paths that its guests need, each with one of them.
 
     The list has a sentence for each image whose base is unknown.
     """
-    replies = census.of_each(context, nodes, lambda n: _of_node(context, n, guests))
+    replies = inventory.of_each(context, nodes, lambda n: _of_node(context, n, guests))
     images = [pair for reply in replies.values() for pair in reply.images]
     known = {
         (identity, image.path)
@@ -105,7 +106,7 @@ def users(
             if file.may_be(other)
         }
 
-    replies = census.of_each(context, needed, of_node).values()
+    replies = inventory.of_each(context, needed, of_node).values()
     # The node that knows of the use may not see the file itself.
     by_name = {p: user for used in needed.values() for p, user in used.items()}
     named = {path: by_name[path] for path in paths if path in by_name}
@@ -126,11 +127,13 @@ def of_replicas(context: Context, guest: str) -> dict[str, str]:
     return paths
 
 
-def _name(guest: Definition) -> str:
+def _name(guest: KnownDefinition) -> str:
     return guest.resource or f"libvirt's guest {guest.name} on {guest.node}"
 
 
-def _of_node(context: Context, node: str, guests: Sequence[Definition]) -> _NodeUsage:
+def _of_node(
+    context: Context, node: str, guests: Sequence[KnownDefinition]
+) -> _NodeUsage:
     paths: dict[str, str] = {}
     images = []
     for guest in (guest for guest in guests if guest.node == node):
@@ -184,7 +187,7 @@ def _path(context: Context, node: str, disk: Document) -> str:
     pools, volumes = (disk.attributes("source", key) for key in ("pool", "volume"))
     if pools and volumes:
         script = shlex.join(virsh.volume_path(SYSTEM, pools[0], volumes[0]))
-        return census.run(context, node, script).strip()
+        return inventory.run(context, node, script).strip()
     if protocols := disk.attributes("source", "protocol"):
         return f"{protocols[0]}:{''.join(disk.attributes('source', 'name'))}"
     return devices.Disk(disk).path

@@ -15,9 +15,10 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests import census, node_files, usage
-from vmha.heartbeat.guests.census import Definition, Reply
-from vmha.heartbeat.guests.inventory import query
+from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.guest_details import query
+from vmha.heartbeat.domain.inventory import KnownDefinition, Reply
+from vmha.heartbeat.guests import node_files, usage
 from vmha.heartbeat.operation.context import Context
 
 
@@ -49,7 +50,7 @@ def of_files(
     if not paths:
         return Users({})
     replies = _answering(
-        context, hosts, lambda host: census.take(context, cib, [host], False)
+        context, hosts, lambda host: inventory.take(context, cib, [host], False)
     )
     known = [entry for entries in replies.values() for entry in entries]
     # A guest of the other site has only a replica here, or nothing yet.
@@ -87,8 +88,8 @@ def _existing(context: Context, hosts: Sequence[str], paths: list[str]) -> list[
 
 
 def _others(
-    cib: Configuration, known: Sequence[Definition], files: GuestFiles
-) -> list[Definition]:
+    cib: Configuration, known: Sequence[KnownDefinition], files: GuestFiles
+) -> list[KnownDefinition]:
     """Leave out the guest's own definitions; a namesake in libvirt is another guest."""
     has_config = bool(query(cib, files.guest, False).config)
     names = {entry.name for entry in known if entry.resource == files.guest}
@@ -110,7 +111,7 @@ def _answering(
     context: Context, hosts: Iterable[str], ask: Callable[[str], Reply]
 ) -> dict[str, Reply]:
     questions = {host: partial(ask, host) for host in hosts}
-    replies = together(questions, context.deadline(census.NODES_S))
+    replies = together(questions, context.deadline(inventory.NODES_S))
     return {
         h: reply for h, reply in replies.items() if not isinstance(reply, AgentError)
     }

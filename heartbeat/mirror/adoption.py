@@ -17,8 +17,8 @@ from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.mirror import steps
 from vmha.heartbeat.mirror.steps import Reply, Request
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.storage import half
-from vmha.heartbeat.storage.side import Side
+from vmha.heartbeat.storage import local_mirror
+from vmha.heartbeat.storage.mirror_status import MirrorStatus
 
 
 def ask(nodes: Nodes, node: str, request: Request) -> Reply:
@@ -31,7 +31,7 @@ def ask(nodes: Nodes, node: str, request: Request) -> Reply:
     return reply
 
 
-def against_source(peer: str, name: str, side: Side) -> Refusal | None:
+def against_source(peer: str, name: str, side: MirrorStatus) -> Refusal | None:
     """Return why the peer's copy must not be the source.
 
     Beside a blank half, DRBD would also call a copy current that may be old. That is a
@@ -51,7 +51,7 @@ def adopt(nodes: Nodes, node: str, peer: str, name: str) -> None:
     side = ask(nodes, peer, Request(steps.LOOK)).side(name)
     if refusal := against_source(peer, name, side):
         raise Refused(refusal.text)
-    local_files.copy(nodes, peer, node, half.files(name))
+    local_files.copy(nodes, peer, node, local_mirror.files(name))
     path = shlex.quote(resource.path_of(name))
     peer_file = nodes.run(peer, f"cat {path}", Deadline(steps.LOOK_S))
     parts = ask(nodes, peer, Request(steps.PARTS)).parts

@@ -11,7 +11,7 @@ from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.mirror import steps
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.storage.side import Side
+from vmha.heartbeat.storage.mirror_status import MirrorStatus
 from vmha.heartbeat.text.sizes import size
 
 CONSISTENT, INCONSISTENT = "Consistent", "Inconsistent"
@@ -22,7 +22,7 @@ class Copies(NamedTuple):
 
     guest: str
     name: str
-    sides: Mapping[str, Side]
+    sides: Mapping[str, MirrorStatus]
     has_fencing: bool = True
     gap: str = ""
 
@@ -65,12 +65,12 @@ class Repair(NamedTuple):
     refusals: Sequence[Refusal] = ()
 
 
-def is_diskless(side: Side) -> bool:
+def is_diskless(side: MirrorStatus) -> bool:
     """Return whether the mirror is up, and lacks a disk."""
     return side.state.is_up and any(v.disk in NO_DISK for v in side.state.volumes)
 
 
-def _is_torn(side: Side) -> bool:
+def _is_torn(side: MirrorStatus) -> bool:
     return any(volume.disk == INCONSISTENT for volume in side.state.volumes)
 
 

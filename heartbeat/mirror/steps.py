@@ -18,8 +18,8 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import half, side, volumes
-from vmha.heartbeat.storage.side import Side
+from vmha.heartbeat.storage import local_mirror, mirror_status, volumes
+from vmha.heartbeat.storage.mirror_status import MirrorStatus
 from vmha.heartbeat.storage.volumes import LogicalVolume
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 from vmha.heartbeat.text.sizes import size
@@ -43,14 +43,14 @@ class Request(NamedTuple):
 class Reply(NamedTuple):
     """The answer to LOOK, by mirror, or to PARTS."""
 
-    sides: dict[str, Side] = {}  # noqa: RUF012 - never changed in place
+    sides: dict[str, MirrorStatus] = {}  # noqa: RUF012 - never changed in place
     parts: tuple[LogicalVolume, ...] = ()
     refused: str = ""
 
-    def side(self, name: str) -> Side:
+    def side(self, name: str) -> MirrorStatus:
         """Return a mirror's side, or why it is unknown."""
         why = self.refused or f"it has no {resource.path_of(name)}"
-        absent = Side(problem=why, is_missing=not self.refused)
+        absent = MirrorStatus(problem=why, is_missing=not self.refused)
         return self.sides.get(name, absent)
 
 
@@ -67,7 +67,9 @@ def look(context: Context, nodes: Iterable[str]) -> dict[str, Reply]:
     }
 
 
-def sides_of(context: Context, nodes: Iterable[str], name: str) -> dict[str, Side]:
+def sides_of(
+    context: Context, nodes: Iterable[str], name: str
+) -> dict[str, MirrorStatus]:
     """Ask nodes for their side of one mirror."""
     return {node: reply.side(name) for node, reply in look(context, nodes).items()}
 
@@ -106,7 +108,7 @@ def answered(request: Request) -> Reply:
     }
     try:
         if request.step == LOOK:
-            return Reply({name: side.look(name) for name in resource.names()})
+            return Reply({name: mirror_status.look(name) for name in resource.names()})
         if request.step == PARTS:
             return Reply(parts=tuple(volumes.listing(deadline)))
         if request.step == ADOPT:
@@ -190,7 +192,7 @@ def _adopt(request: Request, limit: Deadline) -> None:
     name, theirs = request.name, resource.parse(request.name, request.peer_file)
     mirror = theirs._replace(own=theirs.peer, peer=theirs.own)
     secret = resource.secret_in(name, request.peer_file)
-    if half.link() != (mirror.own, mirror.peer):
+    if local_mirror.link() != (mirror.own, mirror.peer):
         text = f"it is not set up for mirrors at {mirror.own.address}"
         raise Refused(f"{text}: run vmha setup with --mirror again")
     drbd.load(limit)
@@ -217,6 +219,6 @@ def _adopt(request: Request, limit: Deadline) -> None:
 
 
 def _note_verified(mirror: Mirror, _: Deadline) -> None:
-    times = {s.digest: s.verified_s for s in map(side.look, resource.names())}
-    times[side.look(mirror.name).digest] = time.time()
-    write_atomically(side.VERIFIED_FILE, side.VERIFIED.text(times))
+    times = {s.digest: s.verified_s for s in map(mirror_status.look, resource.names())}
+    times[mirror_status.look(mirror.name).digest] = time.time()
+    write_atomically(mirror_status.VERIFIED_FILE, mirror_status.VERIFIED.text(times))

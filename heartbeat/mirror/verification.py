@@ -11,7 +11,7 @@ from vmha.heartbeat.mirror import steps
 from vmha.heartbeat.mirror.repair import Copies
 from vmha.heartbeat.mirror.steps import Request
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage.side import VERIFY_EVERY_S
+from vmha.heartbeat.storage.mirror_status import VERIFY_EVERY_S
 from vmha.heartbeat.text.durations import duration
 
 PAUSE_S = 2.0

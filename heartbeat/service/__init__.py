@@ -4,6 +4,7 @@
 - ``network``  which addresses may be asked, and whether this node is cut off itself
 - ``notes``    what this member remembers from one look to the next
 - ``remedy``   when a guest moves, and when it restarts
+- ``look``     calls them for all guests, every 10 s
 
-``api.services`` calls them. ``cluster.services`` reads what the members publish.
+``cluster.services`` reads what the members publish.
 """

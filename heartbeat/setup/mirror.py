@@ -20,7 +20,7 @@ from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.setup.plan import Site, Step
 from vmha.heartbeat.setup.steps import CLUSTER_S, Steps
-from vmha.heartbeat.storage.half import FOLDER, LINK, LINK_FILE, Link
+from vmha.heartbeat.storage.local_mirror import FOLDER, LINK, LINK_FILE, Link
 from vmha.heartbeat.storage.volumes import EXTENT_BYTES, GROUP
 from vmha.heartbeat.text.sizes import size
 

@@ -17,8 +17,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.job import CheckedWatch
 from vmha.heartbeat.records.replicas import Age
 from vmha.heartbeat.site.checksums import Part
+from vmha.heartbeat.site.connection import Cycle, SiteConnection, State
 from vmha.heartbeat.site.differences import COARSE, Differences
-from vmha.heartbeat.site.line import Cycle, Line, State
 from vmha.heartbeat.site.nbd import Disk
 from vmha.heartbeat.storage.progress import Say
 from vmha.heartbeat.storage.work import Work
@@ -82,7 +82,7 @@ class Sent(NamedTuple):
 def send(
     order: Order,
     source: Source,
-    line: Line,
+    connection: SiteConnection,
     say: Say,
     check: Callable[[], None],
     pace: Callable[[], None],
@@ -91,17 +91,17 @@ def send(
 
     ``pace`` is called as the data flow, and may hang with a storage.
     """
-    state = line.state(order.uuid)
+    state = connection.state(order.uuid)
     with source(state.moment.partition(".")[0]) as moment:
-        transfer = _Transfer(order, moment, state, line, pace)
+        transfer = _Transfer(order, moment, state, connection, pace)
 
         def check_both() -> None:
             check()
             moment.check()
 
         Work(transfer.run).wait(CheckedWatch(order.guest, say, check_both))
-    line.watch = pace
-    line.commit(moment.files, order.entry, moment.age)
+    connection.watch = pace
+    connection.commit(moment.files, order.entry, moment.age)
     return transfer.result()
 
 
@@ -125,10 +125,15 @@ class _Transfer:
         order: Order,
         moment: Moment,
         state: State,
-        line: Line,
+        connection: SiteConnection,
         pace: Callable[[], None],
     ) -> None:
-        self._order, self._moment, self._line, self._pace = order, moment, line, pace
+        self._order, self._moment, self._connection, self._pace = (
+            order,
+            moment,
+            connection,
+            pace,
+        )
         sizes = {target: disk.size_bytes for target, disk in moment.disks.items()}
         is_resumed = state.staged_bytes > RESUMED_SHARE * sum(sizes.values())
         recorded = () if order.proves or is_resumed else moment.recorded
@@ -151,10 +156,10 @@ class _Transfer:
             work.advance(done_bytes)
             self._pace()
 
-        self._line.watch = advance  # the line has its own limit for silence
-        self._line.begin(self._cycle)
+        self._connection.watch = advance  # the line has its own limit for silence
+        self._connection.begin(self._cycle)
         for target, disk in self._moment.disks.items():
-            differences = Differences(target, disk, self._line, advance)
+            differences = Differences(target, disk, self._connection, advance)
             if target not in self._cycle.compared:
                 parts = self._moment.changes(work, target)
                 work.begin(f"sending {target}", sum(length for _, length in parts))
@@ -171,7 +176,7 @@ class _Transfer:
             self._order.guest,
             self._cycle.moment,
             self._changed_bytes,
-            self._line.counted_bytes,
+            self._connection.counted_bytes,
             (*self._cycle.compared, *self._repaired),
             self._repaired,
             self._order.proves,

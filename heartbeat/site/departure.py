@@ -213,7 +213,7 @@ def _require_stopped(context: Context, paired: Pairing, guest: str) -> None:
     owners = Owners(context, paired)
     if why := why_unproven(owners.cib(), guest):
         raise Refused(why)
-    if guest in owners.standing().active:
+    if guest in owners.peer_status().active:
         raise Refused("it has not stopped yet")
 
 

@@ -12,7 +12,7 @@ from typing import Callable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.site import checksums
 from vmha.heartbeat.site.checksums import READ_BYTES, Part, pieces
-from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.nbd import Disk
 
 FINE, COARSE = 4096, 256 * 1024
@@ -24,9 +24,13 @@ class Differences:
     """One disk in a cycle that has begun. ``advance`` gets the bytes that are done."""
 
     def __init__(
-        self, target: str, disk: Disk, line: Line, advance: Callable[[int], None]
+        self,
+        target: str,
+        disk: Disk,
+        connection: SiteConnection,
+        advance: Callable[[int], None],
     ) -> None:
-        self._target, self._disk, self._line = target, disk, line
+        self._target, self._disk, self._connection = target, disk, connection
         self._advance = advance
         self.changed_bytes = 0
 
@@ -49,7 +53,7 @@ class Differences:
 
     def are_equal(self, parts: Iterable[Part]) -> bool:
         """Return whether both sites have the same in these parts."""
-        self._line.flush()
+        self._connection.flush()
         return not any(self._differing(batch, COARSE) for batch in _batches(parts))
 
     def _differing(self, parts: Sequence[Part], block: int) -> list[tuple[Part, bool]]:
@@ -57,7 +61,7 @@ class Differences:
             return []
         ours = b"".join(checksums.sums(self._disk, *part, block) for part in parts)
         self._advance(0)
-        theirs = self._line.sums_of(self._target, parts, block)
+        theirs = self._connection.sums_of(self._target, parts, block)
         return [*checksums.differing(parts, block, ours, theirs)]
 
     def _send(self, blocks: Iterable[Part]) -> None:
@@ -65,7 +69,7 @@ class Differences:
             for at, length in pieces(part, READ_BYTES):
                 data = self._disk.read(at, length)
                 self._advance(0)
-                self._line.write(self._target, at, data)
+                self._connection.write(self._target, at, data)
                 self.changed_bytes += length
 
 

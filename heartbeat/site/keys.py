@@ -24,7 +24,7 @@ from vmha.heartbeat.cluster import fence_keys
 from vmha.heartbeat.cluster.remote import THERE
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import KEY, KNOWN_HOSTS, SITE, Pairing
-from vmha.heartbeat.site.line import ALIAS
+from vmha.heartbeat.site.connection import ALIAS
 
 COMMENT = " vmha-site"
 HOST_KEYS = "/etc/ssh"

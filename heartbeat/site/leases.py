@@ -11,13 +11,13 @@ from functools import partial
 
 from vmha.agents.cib import Configuration, tickets
 from vmha.heartbeat.cluster import ownership, transition
-from vmha.heartbeat.cluster.ownership import HEARD, Ownership, Standing
+from vmha.heartbeat.cluster.ownership import HEARD, Ownership, PeerStatus
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.site import booth
 
 
 def note_answer(
-    context: Context, cib: Configuration, peer: str, standing: Standing
+    context: Context, cib: Configuration, peer: str, peer_status: PeerStatus
 ) -> None:
     """Grant the ticket if the records rely on just what this answer promises."""
     relied_on = {
@@ -25,7 +25,7 @@ def note_answer(
         for guest, record in ownership.read(cib).items()
         if record.site == peer and record.stop_s
     }
-    promised = {guest: record.stop_s for guest, record in standing.guests.items()}
+    promised = {guest: record.stop_s for guest, record in peer_status.guests.items()}
     is_current = bool(relied_on) and relied_on.items() <= promised.items()
     if is_current and HEARD + peer not in tickets.granted(cib):
         noted = partial(ownership.with_ticket, ticket=HEARD + peer)

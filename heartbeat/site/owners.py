@@ -24,7 +24,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import answers, locks, ownership, transition
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.ownership import Holding, Ownership, Standing
+from vmha.heartbeat.cluster.ownership import Holding, Ownership, PeerStatus
 from vmha.heartbeat.domain.definition import definition_of
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
@@ -71,12 +71,12 @@ class Owners:
         """Return a guest's record."""
         return self._holding(self.cib(), guest).record
 
-    def standing(self) -> Standing:
+    def peer_status(self) -> PeerStatus:
         """Return the answer to the peer. Without quorum the CIB may be an old one."""
         cib = self.cib()
         records = self.all(cib)
         if self._paired.is_single:
-            return Standing(records, tuple(self.domains()), (self._site,))
+            return PeerStatus(records, tuple(self.domains()), (self._site,))
         self._quorate(cib)
         granted, active, unproven = tickets.granted(cib), [], {}
         # A resource of another name has no ticket, so it outlasts the loss of one.
@@ -95,7 +95,7 @@ class Owners:
                 active.append(guest)
                 if not _is_seen_running(cib, guest):
                     unproven[guest] = stopped.why_unproven(cib, doubtful[0])
-        return Standing(records, tuple(active), tuple(sorted(cib.hosts)), unproven)
+        return PeerStatus(records, tuple(active), tuple(sorted(cib.hosts)), unproven)
 
     def domains(self) -> dict[str, str]:
         """Return the UUID of each guest that runs on this single server."""

@@ -27,8 +27,8 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import KNOWN_HOSTS, MARK, Pairing
 from vmha.heartbeat.site import keys, store
+from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.keys import Keys
-from vmha.heartbeat.site.line import Line
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 NODES = "nodes"
@@ -203,8 +203,10 @@ def _try(context: Context, request: Keys) -> Facts:
     """Return the hosts of the other site that take this site's key."""
 
     def ask(host: str) -> object:
-        with Line(request.paired._replace(hosts=(host,)), patience_s=TRIES_S) as line:
-            return line.ask("hosts")
+        with SiteConnection(
+            request.paired._replace(hosts=(host,)), patience_s=TRIES_S
+        ) as connection:
+            return connection.ask("hosts")
 
     questions = {host: partial(ask, host) for host in request.paired.hosts}
     answers = together(questions, context.deadline())
@@ -265,8 +267,8 @@ def _catch_up(context: Context, paired: Pairing) -> None:
 def _learn(own: Keys, own_nodes: set[str]) -> None:
     """Take the other site's word for its new nodes; a known host key vouches for it."""
     paired = own.paired
-    with Line(paired, patience_s=TRIES_S) as line:
-        theirs = FACTS.of(line.ask("hosts"), f"site {paired.site}")
+    with SiteConnection(paired, patience_s=TRIES_S) as connection:
+        theirs = FACTS.of(connection.ask("hosts"), f"site {paired.site}")
     is_current = keys.stored(replicas.pairing(paired.site)) == own
     if is_current and {*theirs.host_keys} - {*own.host_keys}:
         names = merged(paired.hosts, theirs.hosts, own_nodes)

@@ -47,8 +47,8 @@ def _state(_: Context, paired: Pairing, uuid: object) -> object:
     return wire.STATE.as_json(state)
 
 
-def _standing(context: Context, paired: Pairing, _: object) -> object:
-    return ownership.STANDING.as_json(Owners(context, paired).standing())
+def _peer_status(context: Context, paired: Pairing, _: object) -> object:
+    return ownership.PEER_STATUS.as_json(Owners(context, paired).peer_status())
 
 
 def _inventory(context: Context, paired: Pairing, _: object) -> object:
@@ -70,7 +70,7 @@ ANSWERS: dict[str, Callable[[Context, Pairing, Any], object]] = {
     "hosts": pairing.hosts,
     "inventory": _inventory,
     "state": _state,
-    "standing": _standing,
+    "standing": _peer_status,
 }
 """The requests that only read, and need no cycle."""
 

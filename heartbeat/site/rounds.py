@@ -12,7 +12,7 @@ from vmha.agents.cib import Configuration, tickets
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.cluster import ownership, transition
-from vmha.heartbeat.cluster.ownership import Holding, Ownership, Standing
+from vmha.heartbeat.cluster.ownership import Holding, Ownership, PeerStatus
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import replica
@@ -57,18 +57,18 @@ def agree(context: Context, paired: Pairing) -> None:
     # The lease is read first: an answer from before its return proves nothing.
     has_booth = not paired.is_single and bool(booth.settings(paired.own))
     has_lease = has_booth and booth.holds(context, cib, paired.own)
-    standing = takeover.ask(paired, cib)
+    peer_status = takeover.ask(paired, cib)
     sent = {g for g, how in replica.replicated(cib).items() if how.site == paired.site}
-    new = _newcomers(cib, paired, standing, sent)
-    if anew := _created_anew(owners, cib, standing):
+    new = _newcomers(cib, paired, peer_status, sent)
+    if anew := _created_anew(owners, cib, peer_status):
         owners.note_uuids(anew)  # the next round decides on these
 
     def decided(guest: str, held: Holding) -> Holding:
         if held.record != before.get(guest):  # the answer is older than that change
             return held
-        theirs, is_active = standing.guests.get(guest), guest in standing.active
+        theirs, is_active = peer_status.guests.get(guest), guest in peer_status.active
         record, is_granted = agreement.agreed(
-            new.get(guest, held), theirs, is_active, guest in standing.unproven
+            new.get(guest, held), theirs, is_active, guest in peer_status.unproven
         )
         if record and record.is_ours and guest in cib.primitives:
             if has_lease and guest in sent:
@@ -83,9 +83,9 @@ def agree(context: Context, paired: Pairing) -> None:
     if paired.is_single:
         stop_lost(owners)
     else:
-        leases.note_answer(context, after, paired.site, standing)
-        if ownership.hosts_of(after, paired.site) != standing.hosts:
-            owners.note_hosts(standing.hosts)
+        leases.note_answer(context, after, paired.site, peer_status)
+        if ownership.hosts_of(after, paired.site) != peer_status.hosts:
+            owners.note_hosts(peer_status.hosts)
     needed_s = max(
         (r.stop_s for r in owners.all(after).values() if r.is_ours), default=0
     )
@@ -98,12 +98,12 @@ def agree(context: Context, paired: Pairing) -> None:
 
 
 def _created_anew(
-    owners: Owners, cib: Configuration, standing: Standing
+    owners: Owners, cib: Configuration, peer_status: PeerStatus
 ) -> dict[str, str]:
     """Return the UUIDs that no cycle has recorded, of guests that both sites own."""
     uuids = {}
     for guest, ours in owners.all(cib).items():
-        theirs = standing.guests.get(guest)
+        theirs = peer_status.guests.get(guest)
         if ours.is_ours and theirs and theirs.is_ours:
             uuid = owners.uuid(cib, guest)
             if uuid not in ("", ours.uuid):
@@ -112,7 +112,7 @@ def _created_anew(
 
 
 def _newcomers(
-    cib: Configuration, paired: Pairing, standing: Standing, sent: Collection[str]
+    cib: Configuration, paired: Pairing, peer_status: PeerStatus, sent: Collection[str]
 ) -> dict[str, Holding]:
     """Return the peer's guests that have no record here, with what to assume.
 
@@ -122,7 +122,7 @@ def _newcomers(
     first = Holding(Ownership(paired.own, 1, paired.site), True)
     return {
         guest: first if guest in sent else Holding()
-        for guest in sorted({*standing.guests} - {*ownership.guests(cib)})
+        for guest in sorted({*peer_status.guests} - {*ownership.guests(cib)})
         if guest in sent or (guest not in cib.primitives and NAME.fullmatch(guest))
     }
 

@@ -29,11 +29,11 @@ from vmha.heartbeat.render.model import OtherSite, Replication
 from vmha.heartbeat.render.scores import CPU, MEMORY
 from vmha.heartbeat.render.start_order import AFTER, DELAY, ORDER
 from vmha.heartbeat.site import cycle, turns
-from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.owners import Owners, lacks_quorum
 from vmha.heartbeat.site.running import RunningGuest
 from vmha.heartbeat.site.stopped import CHANGED, StoppedGuest
-from vmha.heartbeat.storage import half
+from vmha.heartbeat.storage import local_mirror
 
 VERIFIES_S = 7 * 86400
 """The cycles of so long a time compare each block once."""
@@ -175,14 +175,16 @@ class _Sending:
                 source = self._stopped(definition).moment
                 self._open_mirror(stack, proves)
             share = stack.enter_context(turns.bandwidth(self._paired, guest, other))
-            line = stack.enter_context(Line(self._paired, other.hosts, share()))
+            connection = stack.enter_context(
+                SiteConnection(self._paired, other.hosts, share())
+            )
 
             def pace() -> None:
-                line.limit(share())
+                connection.limit(share())
 
             sample = how.every_s / VERIFIES_S
             order = cycle.Order(guest, uuid, epoch, entry, sample, proves)
-            return cycle.send(order, source, line, say, check, pace)
+            return cycle.send(order, source, connection, say, check, pace)
 
     def _record(self, definition: Document, uuid: str) -> Record | None:
         """Return the guest if it runs on this node."""
@@ -231,4 +233,4 @@ class _Sending:
                     "it is stopped, and reading its mirror would hinder a start: run "
                     f"vmha site send {self._guest} --verify while it stays stopped"
                 )
-            stack.enter_context(half.opened(resource.read(name)))
+            stack.enter_context(local_mirror.opened(resource.read(name)))

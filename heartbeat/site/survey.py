@@ -34,7 +34,7 @@ from vmha.heartbeat.records.replicas import Pairing, Replica
 from vmha.heartbeat.render import replica as settings
 from vmha.heartbeat.render.model import OtherSite
 from vmha.heartbeat.site import arrival, entry, identities, store
-from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site.connection import SiteConnection
 
 FOLDER_S, PATIENCE_S, ALL_S = 10.0, 12.0, 45.0
 IDENTITIES_S = 3.0
@@ -131,8 +131,12 @@ def _uuids(site: str, cib: Configuration) -> dict[str, str]:
 
 def _there(site: str, hosts: Sequence[str]) -> Sighting:
     asked = replicas.aged(0.0)  # the time of the answer counts as lag
-    with Line(replicas.pairing(site), hosts, patience_s=PATIENCE_S) as line:
-        return Sighting(lags.INVENTORY.of(line.ask("inventory"), f"site {site}"), asked)
+    with SiteConnection(
+        replicas.pairing(site), hosts, patience_s=PATIENCE_S
+    ) as connection:
+        return Sighting(
+            lags.INVENTORY.of(connection.ask("inventory"), f"site {site}"), asked
+        )
 
 
 def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:

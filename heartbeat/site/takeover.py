@@ -14,14 +14,14 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import fence_agent, ownership
-from vmha.heartbeat.cluster.ownership import STANDING, Holding, Ownership, Standing
+from vmha.heartbeat.cluster.ownership import PEER_STATUS, Holding, Ownership, PeerStatus
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import replica
 from vmha.heartbeat.render.model import OtherSite
 from vmha.heartbeat.site import agreement, booth, leases
-from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.owners import Owners
 
 HANDED_OVER, POWERED_OFF, LEASE = "handed-over", "powered-off", "lease"
@@ -54,23 +54,25 @@ class Proof(NamedTuple):
         return self.kind == UNPROVEN
 
 
-def ask(paired: Pairing, cib: Configuration) -> Standing:
+def ask(paired: Pairing, cib: Configuration) -> PeerStatus:
     """Return the other site's records; raises AgentError."""
     hosts = replica.sites(cib).get(paired.site, OtherSite()).hosts
-    with Line(paired, hosts, patience_s=PATIENCE_S) as line:
-        standing = STANDING.of(line.ask("standing", {}), f"site {paired.site}")
-    for record in standing.guests.values():
+    with SiteConnection(paired, hosts, patience_s=PATIENCE_S) as connection:
+        peer_status = PEER_STATUS.of(
+            connection.ask("standing", {}), f"site {paired.site}"
+        )
+    for record in peer_status.guests.values():
         if record.peer != paired.own or record.site not in (paired.own, paired.site):
             raise Refused(f"site {paired.site} answers for other sites: pair it again")
-    return standing
+    return peer_status
 
 
-def of_answer(standing: Standing, peer: str, guest: str) -> Proof:
+def of_answer(peer_status: PeerStatus, peer: str, guest: str) -> Proof:
     """Return what a site's own answer proves. Pure."""
-    theirs = standing.guests.get(guest)
+    theirs = peer_status.guests.get(guest)
     if theirs is None:
         return Proof(UNPROVEN, f"site {peer} answers, but has no record of {guest}")
-    if agreement.is_released(theirs, guest in standing.active):
+    if agreement.is_released(theirs, guest in peer_status.active):
         return Proof(HANDED_OVER, f"site {peer} has handed {guest} over", theirs.epoch)
     if theirs.is_ours:
         text = (
@@ -78,8 +80,8 @@ def of_answer(standing: Standing, peer: str, guest: str) -> Proof:
             f"or vmha site resume {guest} --give-up if it cannot send the disks"
         )
         return Proof(ALIVE, text)
-    if guest in standing.unproven and not theirs.is_claimed:
-        return Proof(ALIVE, f"at site {peer}, {standing.unproven[guest]}")
+    if guest in peer_status.unproven and not theirs.is_claimed:
+        return Proof(ALIVE, f"at site {peer}, {peer_status.unproven[guest]}")
     doing = f"is taking {guest} over" if theirs.is_claimed else f"still runs {guest}"
     return Proof(ALIVE, f"site {peer} {doing}: see vmha status there")
 
@@ -91,17 +93,17 @@ def proofs(
     owners = Owners(context, paired)
     cib = owners.cib()
     try:
-        standing = ask(paired, cib)
+        peer_status = ask(paired, cib)
     except AgentError as error:
         return of_silence(context, paired, guests, error)
-    answered = {guest: of_answer(standing, paired.site, guest) for guest in guests}
+    answered = {guest: of_answer(peer_status, paired.site, guest) for guest in guests}
     unleased = _unleased(context, paired, cib, guests)
     for guest, ours in owners.all(cib).items():
         # A failover takes long enough for a lease to go to the peer and to come back.
         if guest in unleased or (guest in guests and not ours.is_ours):
             answered[guest] = answered[guest]._replace(
                 sheds_lease=guest in unleased,
-                awaits_peer=agreement.may_rely(standing.guests.get(guest), ours),
+                awaits_peer=agreement.may_rely(peer_status.guests.get(guest), ours),
             )
     return answered
 

@@ -1,6 +1,6 @@
 """What travels between the sites, and how it is framed, compressed and paced.
 
-Used by ``line`` and ``receiver``. A frame is a Message as JSON, and a payload of bytes.
+Used by ``connection`` and ``receiver``. A frame is a Message as JSON, and a payload.
 """
 
 from __future__ import annotations

@@ -3,6 +3,7 @@
 - ``running``     makes and deletes snapshots of a guest that runs on this node
 - ``stored``      the snapshots in disk images; reverts images of a stopped guest
 - ``container``   those of a container, which are copies of its folders
+- ``listing``     those of a guest of either kind
 - ``reverting``   gives a guest the disks of a snapshot
 
 A snapshot is inside the disk images (qcow2). So an image has the same path before,

@@ -6,5 +6,7 @@
 - ``progress``  bytes, rate and time left of long work
 - ``seed``      the small disk from which cloud-init reads its settings
 - ``volumes``   the logical volumes below mirrors
-- ``half``      this node's steps that make, grow and delete a mirror
+
+``local_mirror`` has this node's steps that make, grow and delete a mirror, and
+``mirror_status`` its state here.
 """

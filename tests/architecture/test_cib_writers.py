@@ -16,7 +16,7 @@ HARMLESS = {
     "heartbeat/cluster/arming.py": "its guard waits until Pacemaker is idle",
     "heartbeat/nodes/held_starts.py": "it is called only while Pacemaker is idle",
     "heartbeat/recovery/clearing.py": "a round ends when a migration is in the way",
-    "heartbeat/api/services.py": "it writes only while Pacemaker is idle",
+    "heartbeat/service/look.py": "it writes only while Pacemaker is idle",
     "heartbeat/operation/claim.py": "a private attribute is not in the CIB",
     "heartbeat/domain/guard.py": "a guest that may be frozen is reported at once",
     "heartbeat/switch/agents.py": "api/switch.py waits; then maintenance mode is on",

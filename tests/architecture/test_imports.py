@@ -31,7 +31,6 @@ TOO_SLOW_EVERYWHERE = ("importlib.metadata", "xml.sax.saxutils", "urllib", "asyn
 # What a person asks for: one folder of heartbeat/ each, also those that are planned.
 CAPABILITIES = (
     "setup",
-    "apply",
     "importing",
     "doctor",
     "history",
@@ -50,6 +49,7 @@ CAPABILITIES = (
 
 # What they stand on: each imports only those that are named after it.
 FOUNDATIONS = (
+    "apply",
     "domain",
     "operation",
     "forecast",
@@ -94,6 +94,21 @@ def test_only_api_and_command_import_a_capability() -> None:
                 "vmha.heartbeat.command", "vmha.heartbeat.api", *others
             ):
                 offenders.append(module.path)
+    assert offenders == []
+
+
+def test_no_api_operation_imports_another() -> None:
+    """An api module is an operation if the command uses it."""
+    api = [m for m in MODULES if m.path.startswith("heartbeat/api/")]
+    commands = [m for m in MODULES if m.path.startswith("heartbeat/command/")]
+    used = {name for command in commands for name in command.imports()}
+    operations = {m.name for m in api if m.name in used and "__init__" not in m.path}
+    assert "vmha.heartbeat.api.create" in operations
+    offenders = [
+        (module.path, name)
+        for module in api
+        for name in operations.intersection(module.imports())
+    ]
     assert offenders == []
 
 

@@ -7,7 +7,7 @@ import subprocess
 from lab.sites_line import TwoSites
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.site import store
-from vmha.heartbeat.site.line import Cycle, Line
+from vmha.heartbeat.site.connection import Cycle, SiteConnection
 
 UUID = "11111111-2222-3333-4444-555555555555"
 KIB, MIB = 1024, 1024**2
@@ -83,7 +83,7 @@ class South(TwoSites):
 
     def send(self, moment, disks, before=()):
         try:
-            with Line(self.north) as line:
+            with SiteConnection(self.north) as line:
                 self.stage(line, moment, disks, before)
                 commit(line, moment)
         finally:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing
-from vmha.heartbeat.site import identities, line
+from vmha.heartbeat.site import connection, identities
 
 RECEIVER = """\
 import os, sys
@@ -34,7 +34,7 @@ class TwoSites:
     def __init__(self, folder, monkeypatch):
         self.prelude = ""
         monkeypatch.setenv("VMHA_SITES", str(folder / "sites"))
-        monkeypatch.setattr(line, "words", self.words)
+        monkeypatch.setattr(connection, "words", self.words)
         monkeypatch.setattr(identities, "listing", lambda: "true")
         self.north = _paired("south", "north", folder)
         self.south = _paired("north", "south", folder)

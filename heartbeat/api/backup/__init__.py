@@ -5,8 +5,6 @@
 - ``offsite``    send, fetch
 - ``drill``      drill
 - ``restore``    restore, confirm, revert; ``restore --as`` is in ``api.clone``
-- ``selection``  the guests and the backup that a request names
-- ``relay``      an operation on the node where its guest runs; also for snapshots
 
 Only ``restore`` has operations. The rest leaves guests and cluster as they were, and
 never waits for the claim. Backups can be listed and fetched without libvirt.

@@ -7,10 +7,10 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.api.backup.selection import named_stores
 from vmha.heartbeat.backup import schedule
 from vmha.heartbeat.backup.create.retention import kept
 from vmha.heartbeat.backup.restore.obstacles import obstacle
+from vmha.heartbeat.backup.selection import named_stores
 from vmha.heartbeat.backup.store import Store, in_folders
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import AHEAD_S, Copy, flaw, newest_verified

@@ -6,18 +6,15 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from vmha.agents.cib import LOCKSTEP
-from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.backup.relay import Route, other_node
-from vmha.heartbeat.api.backup.selection import configuration, named_stores
+from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.backup.create import node
-from vmha.heartbeat.backup.store import Store
-from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.backup.create.dispatch import back_up
+from vmha.heartbeat.backup.selection import configuration, named_stores
 from vmha.heartbeat.domain.errors import GaveWay, NotHere
 from vmha.heartbeat.domain.freeze import thaw_marked
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import require_root
-from vmha.heartbeat.records.copies import CREATED, Copy
+from vmha.heartbeat.records.copies import Copy
 
 
 class BackupAttempt(NamedTuple):
@@ -80,32 +77,3 @@ def _name_omitted(context: Context) -> None:
             f"warning: {guest} is not backed up, because it is a lockstep guest: "
             "back it up from inside"
         )
-
-
-def back_up(context: Context, store: Store, is_full: bool = False) -> Copy:
-    """Back up a guest on the node where it runs; raises AgentError."""
-    guest = store.guest
-    say = context.progress
-    if node.runs_here(guest):
-        with locked(node.LOCK, "waiting for another backup on this node", say):
-            return node.back_up(
-                store,
-                say,
-                "it was asked for" if is_full else "",
-                lambda: disks_of_others(configuration(context), guest),
-            )
-    where = other_node(context, guest)
-    if not where:
-        raise Refused("it does not run, so there is nothing new to copy")
-    say(f"{guest}: copying on {where}")
-    words = ["backup", "create", "--json"]
-    if is_full:
-        words.append("--full")
-    words.append(guest)
-    answer = Route(where, words).relay(context).answer
-    if not answer.strip():
-        raise Refused(f"the backup on {where} gave no answer")
-    created = CREATED.read(answer, f"the answer of the backup on {where}")
-    if not created.copies:
-        raise Refused(created.failures.get(guest, f"the backup on {where} failed"))
-    return created.copies[0]

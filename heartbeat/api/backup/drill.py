@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from vmha.heartbeat.api.backup.selection import named_stores
+from vmha.heartbeat.backup.selection import named_stores
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.runner import require_root

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.api.backup.selection import latest_s, named_stores
 from vmha.heartbeat.backup.offsite import fetching, sending
 from vmha.heartbeat.backup.offsite.repository import Busy
+from vmha.heartbeat.backup.selection import latest_s, named_stores
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo

@@ -15,13 +15,7 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api.backup import selection
-from vmha.heartbeat.api.backup.relay import (
-    DiskOperation,
-    DiskOutcome,
-    Route,
-    other_node,
-)
+from vmha.heartbeat.backup import selection
 from vmha.heartbeat.backup.restore import losses
 from vmha.heartbeat.backup.restore.losses import Losses
 from vmha.heartbeat.backup.restore.mirrored import MirroredRestoring
@@ -33,6 +27,7 @@ from vmha.heartbeat.domain import hosts
 from vmha.heartbeat.domain.definition import disks_of_others
 from vmha.heartbeat.domain.disks import DRBD_DEVICES
 from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.relay import DiskOperation, DiskOutcome, Route, other_node
 from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.users import GuestFiles
 from vmha.heartbeat.operation.context import Context

@@ -12,6 +12,7 @@ from vmha.heartbeat.api.setup import checklist, private_copy, watchdog
 from vmha.heartbeat.api.setup.checklist import Checklist, Person, ServerOperation
 from vmha.heartbeat.api.setup.proving import Proving
 from vmha.heartbeat.api.setup.replacing import Replacing
+from vmha.heartbeat.api.setup.watchdog import Request
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.clusterfile import reading, writing
 from vmha.heartbeat.operation import runner
@@ -38,6 +39,8 @@ from vmha.heartbeat.setup.plan import Site
 from vmha.heartbeat.setup.steps import Steps
 from vmha.heartbeat.setup.watchdog import against_joining
 
+__all__ = ["Checklist", "Options", "Request", "join", "set_up"]
+
 
 class Options(NamedTuple):
     """The cluster's file and name, vmha's packages, and the file of accounts.
@@ -51,7 +54,7 @@ class Options(NamedTuple):
     controllers: str | None = None
     bridge: bool | None = False
     mirroring: mirror.Mirroring | None = None
-    watchdogs: watchdog.Request | None = None
+    watchdogs: Request | None = None
     is_remote: bool = False  # of the node that joins
 
 
@@ -200,7 +203,7 @@ class SetUp(ServerOperation[Built]):
         refusals = list(against_joining(site))
         if refusals or not (request or watchdog.timeout_in(path)):
             return refusals
-        request = request or watchdog.Request()
+        request = request or Request()
         self._watchdogs = watchdog.Watchdogs(request, path, self._nodes, self._steps)
         return list(self._watchdogs.obstacles(context, site))
 

@@ -9,9 +9,9 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.api import cluster_file
-from vmha.heartbeat.api.cluster_file import NAME
 from vmha.heartbeat.api.setup.checklist import Checklist, Result, own_name
+from vmha.heartbeat.apply import cluster_file
+from vmha.heartbeat.apply.cluster_file import NAME
 from vmha.heartbeat.clusterfile import comments, reading
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.operation.context import Context

@@ -25,7 +25,7 @@ from vmha.heartbeat.setup.admission import Admission
 from vmha.heartbeat.setup.controllers import Controller
 from vmha.heartbeat.setup.plan import Site, Step
 from vmha.heartbeat.setup.steps import CLUSTER_S, LOOK_S, Steps
-from vmha.heartbeat.storage.half import LINK_FILE
+from vmha.heartbeat.storage.local_mirror import LINK_FILE
 
 FORGET, FILES, MIRRORS = "forget", "files", "mirrors"
 RESET, ENTER, PCS = "watchdog", "replace", "pcs"

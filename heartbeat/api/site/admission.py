@@ -14,23 +14,24 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.lifecycle import FORCE, FORECAST_S, why_down
+from vmha.heartbeat.api.guest_operation import FORCE, FORECAST_S
 from vmha.heartbeat.apply import host_groups, single
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile import sizes
+from vmha.heartbeat.domain import prerequisites as needs
 from vmha.heartbeat.domain.hosts import Hosts
 from vmha.heartbeat.forecast import effects
 from vmha.heartbeat.forecast.guests import CPU, MEMORY
 from vmha.heartbeat.guests import lifecycle
+from vmha.heartbeat.guests.lifecycle import why_down
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import marks, rendering, replica, scores, start_order
 from vmha.heartbeat.render.model import Replication
 from vmha.heartbeat.render.placement import STICKINESS
-from vmha.heartbeat.setup import guest as needs
 from vmha.heartbeat.site import arrival, identities
 from vmha.heartbeat.site.arrival import Arrival
 from vmha.heartbeat.site.entry import Entry

@@ -14,8 +14,6 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
-from vmha.agents.hypervisor import virsh
-from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.site import admission
 from vmha.heartbeat.api.site.admission import Incoming
@@ -24,20 +22,26 @@ from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.operation.refusal import Refusal, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
-from vmha.heartbeat.records import event, replicas
-from vmha.heartbeat.records.replicas import CONFIG, Pairing, Replica
+from vmha.heartbeat.records import event
+from vmha.heartbeat.records.replicas import Pairing, Replica
 from vmha.heartbeat.render.backup import backed_up
 from vmha.heartbeat.render.recovery import portable
 from vmha.heartbeat.site import arrival, departure, entry, identities, store, takeover
+from vmha.heartbeat.site.choice import other_site
 from vmha.heartbeat.site.owners import Owners
+from vmha.heartbeat.site.report import (
+    ALIVE,
+    LONGEST_S,
+    REPORT,
+    UNPROVEN,
+    GuestReport,
+    Problem,
+    Report,
+)
+from vmha.heartbeat.site.server import start_on_server
 from vmha.heartbeat.text.durations import duration
-from vmha.heartbeat.text.record import Record
-
-LONGEST_S, STARTS_S = 24 * 3600.0, 300.0
-ALIVE, UNPROVEN = "site-alive", "site-unproven"
 
 
 class FailoverPlan(NamedTuple):
@@ -45,51 +49,6 @@ class FailoverPlan(NamedTuple):
 
     paired: Pairing
     guests: list[Incoming]
-
-
-class Problem(NamedTuple):
-    """Why a guest does not run."""
-
-    code: str
-    text: str
-    can_force: bool = False
-
-
-class GuestReport(NamedTuple):
-    """A guest in ``--json``; ``age_s`` is that of its replica, None if unknown."""
-
-    guest: str
-    node: str | None
-    age_s: float | None = None
-    proof: str | None = None
-    problems: tuple[Problem, ...] = ()
-    warnings: tuple[str, ...] = ()
-
-
-class Report(NamedTuple):
-    """The plan or the result; a move reads that of the other site."""
-
-    site: str
-    guests: tuple[GuestReport, ...]
-    refusals: tuple[Problem, ...] = ()
-
-
-REPORT = Record("report of a failover", Report)
-
-
-def other_site(context: Context, site: str, guests: Sequence[str]) -> Pairing:
-    """Return the pairing that is named, or that has these guests."""
-    pairings = replicas.pairings()
-    if not pairings:
-        raise Refused("this node is not paired with a site: see vmha site pair")
-    if site and site not in pairings:
-        raise unknown("other site", site, pairings)
-    chosen = [pairings[site]] if site else list(pairings.values())
-    if len(chosen) > 1:
-        chosen = [p for p in chosen if {*guests} <= {*Owners(context, p).all()}]
-    if len(chosen) != 1:
-        raise BadUsage(f"name the other site with --site: {', '.join(pairings)}")
-    return chosen[0]
 
 
 def failover(
@@ -357,20 +316,3 @@ def _await_start(context: Context, incoming: Incoming) -> None:
         if not lifecycle.wait(context, guest, lifecycle.STARTED, limit_s):
             raise Refused(f"it belongs here now, but is down: see vmha explain {guest}")
         incoming.node = context.state(context.deadline()).where(guest)
-
-
-def start_on_server(context: Context, paired: Pairing, guest: str) -> None:
-    """Start a guest of this single server, under ``departure.alone``.
-
-    It is transient: no autostart and no libvirt-guests can start it unasked.
-    """
-    owners, replica = Owners(context, paired), departure.stored(paired)[0].get(guest)
-    if why := ownership.why_held(owners.cib(), guest):
-        raise Refused(why)
-    if replica is None or not replica.is_promoted:
-        raise Refused("it has not been started from a replica here")
-    if guest not in owners.domains():
-        place, settings = paired.place(replica.uuid), {**replica.entry}
-        if settings.pop("is_stopped", False):  # after a failback it is to run too
-            store.adopt(place, replica._replace(entry=settings))
-        owners.run(virsh.create(SYSTEM, str(place / CONFIG)), STARTS_S)

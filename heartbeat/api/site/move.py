@@ -17,9 +17,8 @@ from vmha.agents.cib import Configuration, stopped
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.lifecycle import FORCE, StopGuest
-from vmha.heartbeat.api.site import admission, failover, send
-from vmha.heartbeat.api.site.failover import GuestReport, Problem, Report
+from vmha.heartbeat.api.guest_operation import FORCE, StopGuest
+from vmha.heartbeat.api.site import admission
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.remote import Nodes
@@ -33,9 +32,26 @@ from vmha.heartbeat.records import event
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import marks, replica
 from vmha.heartbeat.render.model import OtherSite
-from vmha.heartbeat.site import arrival, departure, entry, paths
-from vmha.heartbeat.site.line import destination
+from vmha.heartbeat.site import (
+    arrival,
+    assignment,
+    choice,
+    departure,
+    entry,
+    paths,
+    server,
+)
+from vmha.heartbeat.site.connection import destination
 from vmha.heartbeat.site.owners import RUNNING, Owners
+from vmha.heartbeat.site.report import (
+    ALIVE,
+    LONGEST_S,
+    REPORT,
+    UNPROVEN,
+    GuestReport,
+    Problem,
+    Report,
+)
 from vmha.heartbeat.text.record import Record
 
 
@@ -136,7 +152,7 @@ class SiteMove(Operation[MovePlan, MoveResult]):
         return Plan(
             plan,
             f"Stop {names} here, and start at site {site}?",
-            None if plan.paired.is_single else Terms(failover.LONGEST_S),
+            None if plan.paired.is_single else Terms(LONGEST_S),
             refusals,
             {
                 "site": site,
@@ -148,7 +164,7 @@ class SiteMove(Operation[MovePlan, MoveResult]):
         )
 
     def _chosen(self, context: Context) -> MovePlan:
-        paired = failover.other_site(context, self.site, self.guests)
+        paired = choice.other_site(context, self.site, self.guests)
         owners = Owners(context, paired)
         cib = owners.cib()
         records = owners.all(cib)
@@ -178,7 +194,7 @@ class SiteMove(Operation[MovePlan, MoveResult]):
             raise Refused(f"no guest here {whose} site {paired.site}")
         gone = [guest for guest in names if ownership.is_away(cib, guest)]
         ours = [guest for guest in names if guest not in gone]
-        assigned = send.assignments(context, ours) if ours else {}
+        assigned = assignment.assignments(context, ours) if ours else {}
         order = entry.delays_s(
             entry.FORMAT.of(own.outgoing.entry, guest).guest(guest)
             for guest, own in assigned.items()
@@ -213,10 +229,10 @@ class SiteMove(Operation[MovePlan, MoveResult]):
         )
         own = (problem for guest in report.guests for problem in guest.problems)
         for code, text, can_force in (*report.refusals, *own):
-            if code == failover.UNPROVEN:
+            if code == UNPROVEN:
                 why = f"site {site} cannot ask this one: see vmha site status there"
                 yield Refusal(code, why)
-            elif code != failover.ALIVE:
+            elif code != ALIVE:
                 override = FORCE if can_force else ""
                 yield Refusal(code, f"at site {site}: {text}", override)
 
@@ -266,7 +282,7 @@ class SiteMove(Operation[MovePlan, MoveResult]):
 
 def _send(context: Context, guest: str, verify: bool) -> int:
     try:
-        sent = send.send_now(context, guest, verify)
+        sent = assignment.send_now(context, guest, verify)
     except AgentError as error:
         raise Refused(f"{guest} is not moved: {error}") from error
     if verify and not sent.is_verified:
@@ -312,7 +328,7 @@ def _take_back(context: Context, paired: Pairing, guest: str, has_run: bool) -> 
             raise Refused(f"site {paired.site} owns it now")
         departure.release(context, paired, guest)
         if has_run:
-            failover.start_on_server(context, paired, guest)
+            server.start_on_server(context, paired, guest)
     except AgentError as error:
         context.notice(
             f"{guest} may be down ({error}): run vmha site move {guest} again"
@@ -325,12 +341,12 @@ def _there(context: Context, paired: Pairing, words: Sequence[str]) -> Report:
     command = ["site", "failover", "--json", f"--site={paired.own}", *words]
     nodes, failures = Nodes("", context.environ), []
     for host in dict.fromkeys([*other.hosts, *paired.hosts]):
-        limit = context.deadline(failover.LONGEST_S)
+        limit = context.deadline(LONGEST_S)
         try:
             result = nodes.call(destination(host), command, limit, "", context.progress)
-            answer = failover.REPORT.pairs(result.stdout, host)
+            answer = REPORT.pairs(result.stdout, host)
             if answer.get("site") == paired.site:
-                return failover.REPORT.of(answer, host)
+                return REPORT.of(answer, host)
             errors = answer.get("errors") or [{"message": "it is another site"}]
             failures.append(f"{host}: {errors[0]['message']}")
         except AgentError as error:
@@ -349,7 +365,7 @@ class AbortMove(Operation[list[str], None]):
 
     def plan(self, context: Context) -> Plan[list[str]]:
         """Find the guests that a move holds stopped."""
-        paired = failover.other_site(context, self.site, self.guests)
+        paired = choice.other_site(context, self.site, self.guests)
         cib = Owners(context, paired).cib()
         held = [guest for guest in ownership.guests(cib) if _is_moving(cib, guest)]
         guests, refusals = list(self.guests) or held, []

@@ -15,8 +15,8 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.site import keys, pairing
+from vmha.heartbeat.site.connection import destination
 from vmha.heartbeat.site.keys import Keys
-from vmha.heartbeat.site.line import destination
 from vmha.heartbeat.site.pairing import FACTS, REQUEST, Facts
 
 STEP_S = 120.0

@@ -133,7 +133,7 @@ class ResumeSite(Operation[Steps, Result]):
             g for g, r in records.items() if r.is_ours and ownership.why_held(cib, g)
         ]
         try:
-            standing = takeover.ask(paired, cib)
+            peer_status = takeover.ask(paired, cib)
         except AgentError as error:
             steps = {g: GuestStep(g, peer, NOTHING, str(error)) for g in records}
             for guest, proof in takeover.of_silence(
@@ -145,7 +145,7 @@ class ResumeSite(Operation[Steps, Result]):
             return list(steps.values())
         steps = {guest: GuestStep(guest, peer, AGREE) for guest in records}
         for guest in held:
-            proof, record = takeover.of_answer(standing, peer, guest), records[guest]
+            proof, record = takeover.of_answer(peer_status, peer, guest), records[guest]
             if proof.needs_confirmation:
                 steps[guest] = GuestStep(guest, peer, TAKE, proof.text)
                 if self.off != peer:
@@ -156,7 +156,7 @@ class ResumeSite(Operation[Steps, Result]):
             elif proof.is_proven and ownership.lacks_lease(cib, record):
                 why = f"booth has not granted {record.lease}"
                 steps[guest] = GuestStep(guest, peer, TAKE, why)
-            elif guest in standing.unproven:
+            elif guest in peer_status.unproven:
                 context.notice(f"warning: {proof.text}")
         return list(steps.values())
 

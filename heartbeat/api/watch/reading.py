@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api import status
-from vmha.heartbeat.api.status import Status
+from vmha.heartbeat.api.overview import READ_S, Status, overview_of
 from vmha.heartbeat.api.watch.losses import Forecaster, Loss, Outlook, unless
 from vmha.heartbeat.cluster import live, mirrors
 from vmha.heartbeat.corosync import reading as corosync
@@ -96,7 +95,7 @@ def read(
     context: Context, memory: Memory, forecaster: Forecaster, revision: str
 ) -> Reading:
     """Read the cluster without waiting for a forecast; raises AgentError."""
-    view = context.view(status.READ_S)
+    view = context.view(READ_S)
     outlook: Outlook | None = Outlook(None)  # a cluster that is shut down has none
 
     def margin_of(cib: Cib, wanted: int) -> Margin | None:
@@ -107,7 +106,7 @@ def read(
         outlook = forecaster.outlook(view, cib, wanted)
         return outlook.margin if outlook else None
 
-    overview = status.overview_of(context, view, "", memory, margin_of)
+    overview = overview_of(context, view, "", memory, margin_of)
     book = None if context.is_saved else Ledger().read()
     now = Status(overview, book.last(FAILOVER) if book else None, unproven.nodes())
     fenced = proofs.proven(book.incidents if book else ())

@@ -12,7 +12,7 @@ from vmha.heartbeat.backup.clone import new_guest
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions, File, NewGuest
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.records.copies import Copy
-from vmha.heartbeat.storage import half, images
+from vmha.heartbeat.storage import images, local_mirror
 from vmha.heartbeat.storage.progress import Say
 from vmha.heartbeat.storage.seed import write_seed
 
@@ -26,7 +26,7 @@ def planned(copy: Copy, place: Path, options: CloneOptions, pair: Pair) -> NewGu
     mirror.check_whole(verification.definition(copy, place), copy, place)
     sizes = mirror.contents(copy, place)
     new = pair.planned([*sizes.values()])
-    guest = new_guest.planned(copy, place, options._replace(folder=half.FOLDER))
+    guest = new_guest.planned(copy, place, options._replace(folder=local_mirror.FOLDER))
     files = [File(source, v.backing, "") for source, v in zip(sizes, new.volumes)]
     files += [file for file in guest.files if file.texts]
     return guest._replace(xml=mirror.defined(guest.xml, copy, new), files=(*files,))
@@ -35,7 +35,10 @@ def planned(copy: Copy, place: Path, options: CloneOptions, pair: Pair) -> NewGu
 def make(guest: NewGuest, copy: Copy, pair: Pair, say: Say) -> Mirror:
     """Return the filled mirror, still unfinished; its devices may not be as planned."""
     new = pair.make([*mirror.contents(copy, guest.place).values()])
-    with half.opened(new), verification.checked(guest.place.parent, copy.name, say):
+    with (
+        local_mirror.opened(new),
+        verification.checked(guest.place.parent, copy.name, say),
+    ):
         mirror.fill(new, copy, guest.place, say)
     for seed in (file for file in guest.files if file.texts):
         with tempfile.TemporaryDirectory() as folder:

@@ -30,7 +30,7 @@ from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.records.copies import Copy, ancestors
 from vmha.heartbeat.render.mirror import PARAMETER
-from vmha.heartbeat.storage import half
+from vmha.heartbeat.storage import local_mirror
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -150,7 +150,7 @@ def _join_mirrored(
         if new.is_clone:
             say(f"{name}: renewing host name, host keys and machine id")
             disks = [volume.device for volume in made.volumes[: len(new.copy.disks)]]
-            with half.opened(made):
+            with local_mirror.opened(made):
                 unchanged = sysprep.renew(name, disks, "raw")
         xml = mirror.defined(new.guest.xml, new.copy, made)
         definitions.spread(nodes, pair.names, new.place, xml, Deadline(SPREADS_S))

@@ -28,7 +28,7 @@ from vmha.heartbeat.domain.disks import DRBD_DEVICES, Disk, nvram_device
 from vmha.heartbeat.records.copies import NVRAM, CopiedDisk, Copy
 from vmha.heartbeat.records.restores import Phase, Restore
 from vmha.heartbeat.render.mirror import PARAMETER
-from vmha.heartbeat.storage import half, volumes
+from vmha.heartbeat.storage import local_mirror, volumes
 from vmha.heartbeat.storage.seed import SERIAL
 
 ASIDE = "vmha-before-restore"
@@ -53,20 +53,22 @@ class MirroredRestoring(Restoring):
         own = _current(self._store)
         for part in self._now.parts:  # the record may be older than the mirror
             _volume(self._store, part.path)
-        with super()._stopped(command), half.opened(own):
+        with super()._stopped(command), local_mirror.opened(own):
             yield
 
     def _lost(self) -> Pair | None:
         """Return the mirror if both nodes answer that they have none of its data."""
         name = self._store.parameters[PARAMETER]
-        own = volumes.listing(Deadline(half.STEP_S))
+        own = volumes.listing(Deadline(local_mirror.STEP_S))
         if any(part.mirror == name and not part.is_unfinished for part in own):
             return None
         pair = Pair(self._hosts.nodes, name, self._say)
-        for stock in pair.look().values():
-            is_attached = any(v.disk not in state.NO_DISK for v in stock.state.volumes)
-            is_kept = not all(part.is_unfinished for part in stock.parts)
-            if is_kept or (is_attached and not stock.parts):
+        for inventory in pair.look().values():
+            is_attached = any(
+                v.disk not in state.NO_DISK for v in inventory.state.volumes
+            )
+            is_kept = not all(part.is_unfinished for part in inventory.parts)
+            if is_kept or (is_attached and not inventory.parts):
                 return None
         return pair
 
@@ -77,9 +79,9 @@ class MirroredRestoring(Restoring):
         text = verification.definition(copy, place)
         mirror.check_whole(text, copy, place)
         needed = sum(map(volumes.needed_bytes, mirror.contents(copy, place).values()))
-        for node, stock in pair.look().items():
-            left = sum(part.size_bytes for part in stock.parts)
-            pair.require_room(node, stock, needed - left)
+        for node, inventory in pair.look().items():
+            left = sum(part.size_bytes for part in inventory.parts)
+            pair.require_room(node, inventory, needed - left)
         note = (
             "the mirror is lost: the guest gets a new one, and the definition of the "
             f"backup; a previous one is kept as {path}.{ASIDE}"
@@ -104,12 +106,12 @@ class MirroredRestoring(Restoring):
 
     def _make(self, pair: Pair, copy: Copy, definition: str) -> None:
         place, config = self._store.folder / copy.name, self._store.parameters["config"]
-        usual, seed = half.files(pair.name)
+        usual, seed = local_mirror.files(pair.name)
         for path in sorted({config, usual, seed}):  # or they go with the old mirror
             self._on_both(pair, PUT_ASIDE, path)
         pair.delete()
         new = pair.make([*mirror.contents(copy, place).values()])
-        with half.opened(new):
+        with local_mirror.opened(new):
             mirror.fill(new, copy, place, self._say)
         self._on_both(pair, PUT_BACK, seed)
         if os.path.exists(seed):
@@ -135,7 +137,9 @@ class _Planner(Planner):
 
     def _size_bytes(self, device: str) -> int:
         volume = _volume(self._store, device)
-        return half.size_bytes(volume) if volume else super()._size_bytes(device)
+        return (
+            local_mirror.size_bytes(volume) if volume else super()._size_bytes(device)
+        )
 
     def _nvram(self, now: Document) -> Iterator[Source]:
         device, file = nvram_device(now), self._place / NVRAM

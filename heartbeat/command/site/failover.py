@@ -11,9 +11,10 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from vmha.heartbeat.api.site.failover import FailoverPlan, GuestReport
+    from vmha.heartbeat.api.site.failover import FailoverPlan
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.runner import Plan
+    from vmha.heartbeat.site.report import GuestReport
 
 DESCRIPTION = """\
 Start guests from their replicas at this site, in start order. Each loses what it has
@@ -57,7 +58,8 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Start the guests, and say where each runs."""
-    from vmha.heartbeat.api.site.failover import REPORT, failover, loss
+    from vmha.heartbeat.api.site.failover import failover, loss
+    from vmha.heartbeat.site.report import REPORT
 
     shown: list[str] = []
 

@@ -18,7 +18,7 @@ from vmha.heartbeat.doctor.check import (
 )
 from vmha.heartbeat.doctor.checks.guests import is_moving
 from vmha.heartbeat.doctor.evidence import Evidence, Reading
-from vmha.heartbeat.storage.side import VERIFY_EVERY_S
+from vmha.heartbeat.storage.mirror_status import VERIFY_EVERY_S
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import size
 

@@ -7,7 +7,7 @@ import time
 from vmha.agents.mirror import drbd, resource
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.storage import side, volumes
+from vmha.heartbeat.storage import mirror_status, volumes
 
 
 def tell(deadline: Deadline) -> dict[str, object]:
@@ -21,7 +21,7 @@ def tell(deadline: Deadline) -> dict[str, object]:
 
 
 def _described(name: str, deadline: Deadline) -> dict[str, object]:
-    own = side.look(name)
+    own = mirror_status.look(name)
     if own.problem:
         return {"problem": own.problem}
     mirror = resource.read(name)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.guests import inventory
+from vmha.heartbeat.domain import guest_details
 from vmha.heartbeat.operation.context import Context
 
 STARTS_S, POLL_S = 300.0, 2.0
@@ -55,7 +55,7 @@ def answered(
     while not deadline.expired():
         if expected:
             _answers(context, node, expected)
-        if addresses := inventory.of_running(context, cib, name, node).addresses:
+        if addresses := guest_details.of_running(context, cib, name, node).addresses:
             address = addresses[0]
             if _answers(context, node, address):
                 return Arrival(node, "", address, round(context.now_s() - began_s, 1))

@@ -14,7 +14,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests.census import Definition
+from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests.create.machine import Card, Disk, Machine, mac
 from vmha.heartbeat.guests.create.source import Offer
 from vmha.heartbeat.operation.errors import CannotDo
@@ -95,7 +95,7 @@ def _cards(machine: Machine, networks: Sequence[str]) -> tuple[Card, ...]:
     return tuple(cards)
 
 
-def require_new(machine: Machine, known: Sequence[Definition]) -> None:
+def require_new(machine: Machine, known: Sequence[KnownDefinition]) -> None:
     """Refuse a name, UUID or MAC address that a guest on any node has."""
     macs = {card.mac.lower() for card in machine.cards}
     for other in known:
@@ -109,7 +109,7 @@ def require_new(machine: Machine, known: Sequence[Definition]) -> None:
                 raise CannotDo(f"{who} has the MAC address {address} already")
 
 
-def storage(cib: Configuration, known: Sequence[Definition]) -> str:
+def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
     """Return the one folder of all guests' disks, or the one that all nodes mount."""
     used = {
         os.path.dirname(disk.path)
@@ -131,7 +131,7 @@ def storage(cib: Configuration, known: Sequence[Definition]) -> str:
 
 
 def network(
-    wanted: str, by_node: Mapping[str, set[str]], known: Sequence[Definition]
+    wanted: str, by_node: Mapping[str, set[str]], known: Sequence[KnownDefinition]
 ) -> str:
     """Return KIND=NAME of a network that all nodes have.
 

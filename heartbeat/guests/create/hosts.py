@@ -20,7 +20,7 @@ from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests import census
+from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create.definition import MOST_CPU, Platform
 from vmha.heartbeat.guests.create.machine import BIOS, Q35, SECURE_BOOT, Machine
 from vmha.heartbeat.operation.context import Context
@@ -62,7 +62,7 @@ def ask(context: Context, nodes: Iterable[str], folder: str, iso: str) -> Hosts:
     script = virsh.offers() + _LOOK.format(**paths)
 
     def of_node(node: str) -> Host:
-        parts = map(str.strip, census.run(context, node, script).split("\0"))
+        parts = map(str.strip, inventory.run(context, node, script).split("\0"))
         host, guests, networks, storage, tpm, swtpm, iso_size, *firmware = parts
         try:
             documents = etree.fromstring(host), etree.fromstring(guests)
@@ -71,7 +71,7 @@ def ask(context: Context, nodes: Iterable[str], folder: str, iso: str) -> Hosts:
         names = set(filter(None, networks.splitlines()))
         return Host(*documents, names, storage, tpm, bool(swtpm), iso_size, firmware)
 
-    return census.of_each(context, nodes, of_node)
+    return inventory.of_each(context, nodes, of_node)
 
 
 def require_files(hosts: Hosts, own: str, machine: Machine, folder: str) -> None:

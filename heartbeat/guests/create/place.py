@@ -19,13 +19,13 @@ from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests import census
+from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create import hosts, staging
 from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import BIOS, Files, Machine
 from vmha.heartbeat.guests.create.staging import Staging
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import half, images
+from vmha.heartbeat.storage import images, local_mirror
 from vmha.heartbeat.storage.progress import Watch
 from vmha.heartbeat.text.sizes import size
 
@@ -97,7 +97,7 @@ class Mirrored(Folder):
     """A mirror for what the guest writes, and a folder on each node for the rest."""
 
     def __init__(self, context: Context, name: str) -> None:
-        super().__init__(context, Files(half.FOLDER, name))
+        super().__init__(context, Files(local_mirror.FOLDER, name))
         self.mirror, self._pair = name, Pair(context.nodes, name, context.progress)
         self._undo: Callable[[], None] = self._pair.discard
         self._lacks_iso = False
@@ -141,7 +141,7 @@ class Mirrored(Folder):
         """Delete what an attempt on the other node has staged."""
         left = shlex.quote(f"{self.files.folder}/{staging.PREFIX}.{self.mirror}.")
         script = f"rm -rf -- {left}{'[!.]' * 32}"
-        census.run(self._context, self._pair.link.peer.node, script)
+        inventory.run(self._context, self._pair.link.peer.node, script)
 
     def publish(self, attempt: Staging, machine: Machine, platform: Platform) -> None:
         """Make the mirror, fill it, and give both nodes the files."""
@@ -149,7 +149,7 @@ class Mirrored(Folder):
         variables = staged.nvram if os.path.exists(staged.nvram) else platform.uefi[1]
         mirror = self._pair.make(_sizes(machine, variables))
         self._use(mirror)
-        with half.primary(mirror):
+        with local_mirror.primary(mirror):
             for number in range(len(machine.disks)):
                 image, device = staged.disk(number), self.files.disk(number)
                 if not images.is_blank(image):
@@ -181,8 +181,8 @@ class Mirrored(Folder):
     def copies(self, node: str) -> dict[str, str]:
         """Ask the other node."""
         return {
-            other: published.condition_of(stock.state, is_split=False).value
-            for other, stock in self._pair.look().items()
+            other: published.condition_of(of_node.state, is_split=False).value
+            for other, of_node in self._pair.look().items()
             if other != node
         }
 
@@ -193,7 +193,7 @@ class Mirrored(Folder):
 
 def is_mirrored(cib: Configuration) -> bool:
     """Return whether the cluster's nodes are the two of ``vmha setup --mirror``."""
-    link = half.link()
+    link = local_mirror.link()
     return link is not None and {host.node for host in link} == {*cib.members}
 
 

@@ -20,7 +20,7 @@ from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.guests import census
+from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create.machine import TPM_STATE, Files, Machine
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.storage.images import written
@@ -182,4 +182,4 @@ def require_shared(context: Context, nodes: Iterable[str], attempt: Staging) -> 
 
 def _require(context: Context, nodes: Iterable[str], test: str, problem: str) -> None:
     script = f"{test} || {{ echo {shlex.quote(problem)} >&2; exit 1; }}"
-    census.of_each(context, nodes, lambda node: census.run(context, node, script))
+    inventory.of_each(context, nodes, lambda node: inventory.run(context, node, script))

@@ -14,14 +14,14 @@ from pathlib import Path
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
-from vmha.heartbeat.guests.census import Definition
+from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests.foreign import images
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.storage.images import backing_file
 
 
 def require_none(
-    unconfirmed: Mapping[str, str], cib: Configuration, known: Sequence[Definition]
+    unconfirmed: Mapping[str, str], cib: Configuration, known: Sequence[KnownDefinition]
 ) -> None:
     """Refuse a file that a guest has; ``unconfirmed`` is that of an ``Offer``."""
     if not unconfirmed:
@@ -47,7 +47,7 @@ def require_none(
 
 
 def _paths(
-    cib: Configuration, known: Sequence[Definition]
+    cib: Configuration, known: Sequence[KnownDefinition]
 ) -> Iterator[tuple[str, str]]:
     for name in cib.of_agents(GUEST_AGENTS):
         yield name, (cib.parameters(name) or {}).get("config", "")

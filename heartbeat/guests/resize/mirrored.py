@@ -17,7 +17,7 @@ from vmha.heartbeat.guests.resize.change import HardwareRequest
 from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Edit
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import half, volumes
+from vmha.heartbeat.storage import local_mirror, volumes
 
 SLOWEST_BYTES_S, USUAL_BYTES_S = 10e6, 200e6  # of zeroing
 
@@ -27,19 +27,22 @@ class Room:
 
     def __init__(self, context: Context, name: str) -> None:
         self._pair = Pair(context.nodes, name)
-        self._stocks = self._pair.look()
-        mirror = self._pair.in_sync(self._stocks)
+        self._inventories = self._pair.look()
+        mirror = self._pair.in_sync(self._inventories)
         self._volumes = {volume.device: volume for volume in mirror.volumes}
-        self._needed = dict.fromkeys(self._stocks, 0)
+        self._needed = dict.fromkeys(self._inventories, 0)
 
     @property
     def sizes(self) -> Mapping[str, int]:
         """The bytes of its devices."""
-        return {path: half.size_bytes(volume) for path, volume in self._volumes.items()}
+        return {
+            path: local_mirror.size_bytes(volume)
+            for path, volume in self._volumes.items()
+        }
 
     def added(self, wanted: Sequence[int]) -> Iterator[Edit]:
         """Yield the edits that make new volumes."""
-        for size_bytes, volume in zip(wanted, self._pair.unused(self._stocks)):
+        for size_bytes, volume in zip(wanted, self._pair.unused(self._inventories)):
             yield self._edit(kinds.VOLUME, volume, "", size_bytes)
 
     def grown(self, device: str, size_bytes: int) -> Edit:
@@ -48,10 +51,12 @@ class Room:
         return self._edit(kinds.EXTEND, self._volumes[device], before, size_bytes)
 
     def _edit(self, kind: str, volume: Volume, before: str, size_bytes: int) -> Edit:
-        for node, stock in self._stocks.items():
-            has = sum(p.size_bytes for p in stock.parts if p.number == volume.number)
+        for node, inventory in self._inventories.items():
+            has = sum(
+                p.size_bytes for p in inventory.parts if p.number == volume.number
+            )
             self._needed[node] += max(0, volumes.needed_bytes(size_bytes) - has)
-            self._pair.require_room(node, stock, self._needed[node])
+            self._pair.require_room(node, inventory, self._needed[node])
         name = f"{self._pair.name}/{volume.number}/{volume.minor}"
         return Edit(" and ".join(self._pair.names), kind, name, before, str(size_bytes))
 
@@ -110,4 +115,4 @@ def carry_out(context: Context, step: str, edit: Edit) -> bool:
             pair.prune(volume)
         else:
             pair.prune()
-    return half.size_bytes(volume) >= int(edit.after)
+    return local_mirror.size_bytes(volume) >= int(edit.after)

@@ -4,8 +4,8 @@ import pytest
 from lab.operations.configuration import CASES
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api.apply import Limits
 from vmha.heartbeat.api.remove import remove
+from vmha.heartbeat.apply.change import Limits
 from vmha.heartbeat.operation.runner import Consent
 
 

@@ -12,9 +12,9 @@ from lab.clusters.examples import probed
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api import guest_entry
 from vmha.heartbeat.api.check import own_file
 from vmha.heartbeat.api.setup import private_copy
+from vmha.heartbeat.apply import guest_entry
 from vmha.heartbeat.backup.clone import resource
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.doctor import source
@@ -79,7 +79,7 @@ class Site(Cluster):
     def context(self):
         context, home = FakeContext(self, self), self.folder / self.own
         context.revisions = Revisions(lambda: self, str(home / "files"))
-        self.patch.setattr("vmha.heartbeat.api.apply.FOLDER", str(home / "undo"))
+        self.patch.setattr("vmha.heartbeat.apply.change.FOLDER", str(home / "undo"))
         return context
 
     @property
@@ -161,7 +161,7 @@ def test_a_node_that_was_away_catches_up_and_shows_no_old_or_damaged_file(site):
 
 
 def test_the_history_ends_and_what_is_beyond_it_is_deleted(site, monkeypatch):
-    monkeypatch.setattr("vmha.heartbeat.api.apply.KEPT", 1)
+    monkeypatch.setattr("vmha.heartbeat.apply.file_change.KEPT", 1)
     site.sed("s/large/larger/")
     site.sed("s/larger/largest/")
     site.context.revisions.catch_up(site.live, float("inf"))
@@ -322,7 +322,7 @@ def test_setup_fetches_the_current_file_and_hands_its_own_over(site, monkeypatch
         consent = Consent(is_dry_run=not more)
         return private_copy.run_with(site.context, path, consent, work).result
 
-    monkeypatch.setattr("vmha.heartbeat.api.apply.STDIN", ["stdin"])
+    monkeypatch.setattr("vmha.heartbeat.apply.file_change.STDIN", ["stdin"])
     monkeypatch.setattr(private_copy.Shells, "run", on_a_node)
     site.sed("s/large/larger/")
     current = site.text

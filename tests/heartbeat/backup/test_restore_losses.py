@@ -9,8 +9,8 @@ from lab.operations.backup import NAME, SNAPSHOT, UUID, Protected
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.backup.restore import confirm, restore, revert
-from vmha.heartbeat.api.backup.selection import BackupChoice
 from vmha.heartbeat.backup.restore import plan
+from vmha.heartbeat.backup.selection import BackupChoice
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 from vmha.heartbeat.render.model import Backup

@@ -12,7 +12,7 @@ from lxml import etree
 
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.guests import inventory
+from vmha.heartbeat.domain import guest_details
 from vmha.heartbeat.guests.create.media import Image
 
 MADE = ["db-disk0.qcow2", "db.xml"]
@@ -215,8 +215,8 @@ def test_the_files_stay_if_only_pacemakers_answer_is_lost(site, monkeypatch):
     ("known", "ping", "answers"), [(1, "true", 1), (1, "false", 0), (0, "true", 0)]
 )
 def test_only_the_guests_own_answer_counts(site, monkeypatch, known, ping, answers):
-    details = inventory.GuestDetails(addresses=("192.0.2.7",) * known)
-    monkeypatch.setattr(inventory, "of_running", lambda *_: details)
+    details = guest_details.GuestDetails(addresses=("192.0.2.7",) * known)
+    monkeypatch.setattr(guest_details, "of_running", lambda *_: details)
     shell(site, f"ln -s /bin/{ping} n2/ping")
     made = answer(site, *site.words(), "--address", "192.0.2.7/24", "--wait", "3")
     assert made["sentence"].count("answers at 192.0.2.7") == answers

@@ -10,7 +10,7 @@ from lab.images import foreign
 from lab.operations.create import NODES, Site
 from lxml import etree
 
-from vmha.heartbeat.api import cluster_file
+from vmha.heartbeat.apply import cluster_file
 from vmha.heartbeat.guests.create import staging
 
 STATE = b"the keys"

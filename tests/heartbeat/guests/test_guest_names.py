@@ -12,7 +12,7 @@ from lab.hosts.command import START
 from lab.operations.guests import Cluster
 
 from vmha.heartbeat.cluster.remote import TooOld
-from vmha.heartbeat.guests import inventory
+from vmha.heartbeat.domain import guest_details
 
 
 @pytest.fixture(scope="module")
@@ -46,9 +46,12 @@ def test_completion_offers_what_is_expected_there(vmha, line, offered):
 
 
 def test_snapshots_are_offered_unless_the_shell_would_expand_them(monkeypatch):
-    own = [SimpleNamespace(name=name) for name in ("before", "$(id)", "a b", "*")]
-    answer = {"web1": own}, {}
-    monkeypatch.setattr("vmha.heartbeat.api.snapshot.snapshots", lambda *_: answer)
+    own = [
+        SimpleNamespace(name=name, problem="")
+        for name in ("before", "$(id)", "a b", "*")
+    ]
+    own.append(SimpleNamespace(name="partial", problem="one disk lacks it"))
+    monkeypatch.setattr("vmha.heartbeat.snapshot.listing.of_guest", lambda *_: own)
     said = Cluster().context.vmha("--complete", "snapshot", "revert", "web1", "")
     assert said == (0, "before\n", "")
 
@@ -94,7 +97,7 @@ def test_a_node_is_asked_once_and_its_silence_is_shown_as_unknown():
 
 def test_a_guest_on_a_lost_node_is_neither_running_nor_down(monkeypatch):
     context = Cluster().context
-    monkeypatch.setattr(inventory, "here", lambda *_: {})
+    monkeypatch.setattr(guest_details, "here", lambda *_: {})
     nodes = context.observed.nodes
     nodes["n2"] = nodes["n2"]._replace(is_unclean=True)
     (row,) = json.loads(context.vmha("list", "--json")[1])["guests"]
@@ -106,4 +109,4 @@ def test_the_first_address_is_one_that_others_can_use():
     own = ["fe80::1%4", "2001:db8::5", "192.0.2.5", "127.0.0.1", "\x1b[2J", "192.0.2.5"]
     pairs = [("bb", "172.17.0.1"), *(("AA", text) for text in own)]
     ranked = ("192.0.2.5", "2001:db8::5", "172.17.0.1")
-    assert inventory.reachable(pairs, ["aa"]) == ranked
+    assert guest_details.reachable(pairs, ["aa"]) == ranked

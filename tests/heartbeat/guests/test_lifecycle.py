@@ -12,7 +12,8 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster.live import Cluster
-from vmha.heartbeat.guests import inventory, lifecycle
+from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.nodes import preflight
 from vmha.heartbeat.nodes.balance.fitness import HOST_CPU
 
@@ -114,7 +115,7 @@ def test_a_guest_starts_again_although_the_restart_and_its_guard_have_died(clust
 
 def test_a_broken_definition_and_a_running_backup_are_noticed(cluster_of):
     cluster = cluster_of(A)
-    cluster.details, cluster.is_busy = inventory.GuestDetails("not XML"), True
+    cluster.details, cluster.is_busy = guest_details.GuestDetails("not XML"), True
     assert refusals(cluster, "restart a") == ["definition"]
     assert refusals(cluster, "move a") == ["guest-busy"]
 

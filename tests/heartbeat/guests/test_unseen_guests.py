@@ -11,8 +11,8 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.constraints import locations
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api import diff
-from vmha.heartbeat.api.cluster_file import Draft
+from vmha.heartbeat.apply import comparison
+from vmha.heartbeat.apply.cluster_file import Draft
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.domain import downtime
@@ -71,7 +71,9 @@ def test_a_new_guest_must_not_run_outside_its_group(running, conflicts, doubts):
     web = "  web: {host_group: a, config: /web.xml, cpu: 1, memory_mib: 512}\n"
     live = state.of_file(parse(GROUPS, "-"))
     draft = Draft(GROUPS + web, parse(GROUPS + web, "-"))
-    proposal = diff._configured(context, live, draft, diff.Scope(), deadline())
+    proposal = comparison._configured(
+        context, live, draft, comparison.Scope(), deadline()
+    )
     assert ["runs on m2" in c.sentence for c in proposal.conflicts] == [
         True
     ] * conflicts

@@ -7,12 +7,13 @@ import pytest
 from lab.clusters.commanded import Vmha
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api.backup.selection import named_guests
 from vmha.heartbeat.api.metrics import metrics
+from vmha.heartbeat.backup.selection import named_guests
 from vmha.heartbeat.cluster.lockstep import GuestPair, how_to_vacate
 from vmha.heartbeat.cluster.shutdown import STOPPING, Shutdown
+from vmha.heartbeat.domain import running
 from vmha.heartbeat.drill import takeover
-from vmha.heartbeat.guests import lifecycle, running
+from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.guests.resize.plan import place
 from vmha.heartbeat.history.alerts import lockstep as watching
 from vmha.heartbeat.history.alerts.cluster import State

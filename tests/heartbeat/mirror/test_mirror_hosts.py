@@ -13,7 +13,7 @@ from lab.backups.site import loop_device
 from vmha.agents.protocol import process
 from vmha.heartbeat.backup import mirror as restored
 from vmha.heartbeat.setup import mirror as setup
-from vmha.heartbeat.storage import half, images, volumes
+from vmha.heartbeat.storage import images, local_mirror, volumes
 from vmha.heartbeat.storage.progress import STALLS_S, Watch
 from vmha.heartbeat.storage.work import Stalled
 
@@ -29,7 +29,7 @@ def test_the_initramfs_gets_the_rule_and_the_filter(tmp_path):
     for name, text in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)
-    script = setup.PREPARE.replace("/etc/", "./").replace(half.FOLDER, "images")
+    script = setup.PREPARE.replace("/etc/", "./").replace(local_mirror.FOLDER, "images")
     words = ["sh", "-c", f"PATH=$PWD:$PATH\n{script}cat >record"]
     subprocess.run(words, cwd=tmp_path, input=b"link", check=True)
     initrd = (tmp_path / "initrd").read_text()

@@ -12,7 +12,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.guests.mirror import of_definition
-from vmha.heartbeat.storage import half, images
+from vmha.heartbeat.storage import images, local_mirror
 
 MIB = 1024**2
 
@@ -101,7 +101,7 @@ def test_only_its_own_guest_is_added_on_a_kept_mirror(halves):
 
     context = SimpleNamespace(is_saved=False, nodes=SimpleNamespace(own="n1"))
     finished(halves)
-    Path(half.files("db")[0]).write_text(definition("a", 200).text)
+    Path(local_mirror.files("db")[0]).write_text(definition("a", 200).text)
     halves.nodes["n2"].minors.clear()  # the clone has stopped before the last guest
     assert of_definition(context, definition("a", 200)) == "db"
     with pytest.raises(Refused, match="another UUID"):
@@ -118,10 +118,10 @@ def site(halves, tmp_path, monkeypatch):
         Site.change(site, before, in_sync(after, ["db"]), deadline)
 
     site.change = change
-    site.seen_as["n2"][half.FOLDER] = other = str(halves.nodes["n2"].folder)
+    site.seen_as["n2"][local_mirror.FOLDER] = other = str(halves.nodes["n2"].folder)
 
     def send(_pair, source, path):
-        for copy in (path, path.replace(half.FOLDER, other)):
+        for copy in (path, path.replace(local_mirror.FOLDER, other)):
             Path(copy).write_bytes(Path(source).read_bytes())
 
     monkeypatch.setattr(Pair, "send", send)

@@ -13,7 +13,7 @@ from vmha.heartbeat.api import mirror
 from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.mirror import steps
-from vmha.heartbeat.storage import half
+from vmha.heartbeat.storage import local_mirror
 
 SIZE = "</name><memory unit='MiB'>512</memory><vcpu>1</vcpu>"
 
@@ -31,7 +31,7 @@ class Guest:
         pair.keep()
         self.local = self.site.folder / "data.raw"
         self.local.write_bytes(DISK)
-        self._config = Path(half.files("db")[0])
+        self._config = Path(local_mirror.files("db")[0])
 
     def _change(self, before, after, deadline):
         Site.change(self.site, before, in_sync(after, ["db"]), deadline)

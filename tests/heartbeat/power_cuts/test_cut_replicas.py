@@ -14,12 +14,12 @@ from lab.storage import SURVIVING, mounted
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.site import line, owners, store
+from vmha.heartbeat.site import connection, owners, store
 
 
 @pytest.fixture
 def south(tmp_path, monkeypatch):
-    monkeypatch.setattr(line, "RETRIES", 0)
+    monkeypatch.setattr(connection, "RETRIES", 0)
     return South(tmp_path, monkeypatch)
 
 

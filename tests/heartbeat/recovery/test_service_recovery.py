@@ -10,9 +10,9 @@ from vmha.agents.cib import Configuration
 from vmha.agents.vm import storage
 from vmha.heartbeat.cluster import services
 from vmha.heartbeat.cluster.services import ANSWERS, DOWN, SILENT, UNKNOWN, UP
+from vmha.heartbeat.domain import guest_details
 from vmha.heartbeat.drill.course import STARTED, Course, Stage
 from vmha.heartbeat.drill.services import ServiceWait
-from vmha.heartbeat.guests import inventory
 from vmha.heartbeat.render.recovery import POLICY
 
 MOVE = ["move", GUEST, "--uncovered", "--yes"]
@@ -23,7 +23,7 @@ LONG_S = 420
 def new(tmp_path, monkeypatch):
     cluster = Served(tmp_path, monkeypatch)
     cluster.set(POLICY, "service")
-    monkeypatch.setattr(inventory, "here", lambda *_: {})
+    monkeypatch.setattr(guest_details, "here", lambda *_: {})
     with cluster.server:
         yield cluster
 
@@ -254,8 +254,8 @@ def test_a_jump_of_the_clock_shortens_no_wait(served):
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "::ffff:127.0.0.1"])
 def test_the_node_does_not_answer_for_a_guest(new, monkeypatch, address):
-    details = {GUEST: inventory.GuestDetails(addresses=(address,))}
-    monkeypatch.setattr(inventory, "here", lambda *_: details)
+    details = {GUEST: guest_details.GuestDetails(addresses=(address,))}
+    monkeypatch.setattr(guest_details, "here", lambda *_: details)
     new.set(services.META, f"tcp/{new.port}")
     new.run_for(60)
     seen = services.observations(Configuration(new.cib))[GUEST]

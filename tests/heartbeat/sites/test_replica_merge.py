@@ -10,8 +10,8 @@ from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.records import protection, replicas
 from vmha.heartbeat.site import blocks, departure, store, survey
-from vmha.heartbeat.site import line as lines
-from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site import connection as lines
+from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.stopped import StoppedGuest
 
 
@@ -49,7 +49,7 @@ def test_changes_that_cannot_be_merged_are_reported_and_still_boot(
     last = {"vda": noise(2, 64) + first["vda"][64 * KIB :]}
     with store.held(south.place):  # so there are two deltas
         south.send("first", first, {"vda": b""})
-        with Line(south.north) as line:
+        with SiteConnection(south.north) as line:
             south.stage(line, "last", last, first)
             line.commit({"domain.xml": xml.encode()}, {}, replicas.aged(0))
         south.settle()

@@ -17,9 +17,9 @@ from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
-from vmha.heartbeat.site import line as lines
+from vmha.heartbeat.site import connection as lines
 from vmha.heartbeat.site import nbd, staging, store
-from vmha.heartbeat.site.line import Cycle, Line
+from vmha.heartbeat.site.connection import Cycle, SiteConnection
 from vmha.heartbeat.site.owners import Owners
 
 
@@ -159,9 +159,9 @@ def test_only_a_compared_disk_keeps_what_an_unfinished_cycle_has_brought(
 ):
     old, brought = {"vda": noise(1, 1024)}, {"vda": noise(2, 1024)}
     south.send("old", old)
-    with Line(south.north) as line:
+    with SiteConnection(south.north) as line:
         south.stage(line, "unfinished", brought)
-    with Line(south.north) as line:
+    with SiteConnection(south.north) as line:
         assert line.state(UUID).staged_bytes > MIB
         line.begin(Cycle(UUID, "db1", 1, "new", "old", {"vda": MIB}, compared))
         commit(line, "new")
@@ -172,7 +172,7 @@ def test_only_a_compared_disk_keeps_what_an_unfinished_cycle_has_brought(
 @pytest.mark.long
 def test_a_silent_sender_loses_the_lock_and_cannot_commit_later(south):
     south.faulty("receiver.YIELDS_S = 0")
-    with Line(south.north) as first, Line(south.north) as second:
+    with SiteConnection(south.north) as first, SiteConnection(south.north) as second:
         south.stage(first, "first", {"vda": noise(1, 1024)})
         south.faulty("")
         south.stage(second, "second", OLD)
@@ -186,7 +186,7 @@ def test_a_silent_sender_loses_the_lock_and_cannot_commit_later(south):
 @pytest.mark.long
 def test_a_second_sender_does_not_displace_one_that_works(south):
     south.faulty("receiver.YIELDS_S = 1e6")
-    with Line(south.north) as first, Line(south.north) as second:
+    with SiteConnection(south.north) as first, SiteConnection(south.north) as second:
         south.stage(first, "first", OLD)
         south.faulty("receiver.YIELDS_S = 0.5")
         with pytest.raises(Refused, match="another transfer"):
@@ -201,7 +201,7 @@ def test_a_second_sender_does_not_displace_one_that_works(south):
 )
 def test_a_transfer_cannot_commit_once_a_failover_has_begun(south, step):
     south.send("old", OLD)
-    with Line(south.north) as line:
+    with SiteConnection(south.north) as line:
         south.stage(line, "new", NEW)
         if step == "claim":
             taken = Holding(Ownership("south", 2, "north"), True)
@@ -258,7 +258,7 @@ def test_bad_requests_are_refused_and_change_nothing(south):
         ({"epoch": 0}, "epoch"),
         ({"epoch": "1"}, "wrong type"),
     ):
-        with Line(south.north) as line, pytest.raises(Refused, match=why):
+        with SiteConnection(south.north) as line, pytest.raises(Refused, match=why):
             line.begin(good._replace(**change))
     for request, why in (
         (lambda line: line.ask("start"), "no request"),
@@ -266,7 +266,7 @@ def test_bad_requests_are_refused_and_change_nothing(south):
         (lambda line: line.write("vda", 0, noise(1, 2048)), "no such range"),
         (lambda line: line.commit({"tpm/../x": b""}, {}, replicas.aged(0)), "accepted"),
     ):
-        with Line(south.north) as line:
+        with SiteConnection(south.north) as line:
             line.begin(good)
             with pytest.raises(Refused, match=why):
                 request(line)

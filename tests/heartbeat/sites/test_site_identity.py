@@ -220,4 +220,4 @@ def test_only_a_guest_that_is_seen_at_the_other_site_contests_its_owner(
     north.read = with_history
     assert south.tick() == 0
     assert south.owners.get("db1").is_contested == is_contested
-    assert (running(south), north.owners.standing().active) == (["db1"], ("db1",))
+    assert (running(south), north.owners.peer_status().active) == (["db1"], ("db1",))

@@ -35,7 +35,7 @@ from vmha.heartbeat.history.report.page import page
 from vmha.heartbeat.records import lags, protection, replicas, trials
 from vmha.heartbeat.records.lags import Folders, Inventory, Lag, Sighting, Summary
 from vmha.heartbeat.records.replicas import Age, Image, Replica, aged
-from vmha.heartbeat.site import identities, line, survey
+from vmha.heartbeat.site import connection, identities, survey
 from vmha.heartbeat.site.owners import Owners
 
 GUEST, UUID = min(RUNS_ON), "11111111-2222-3333-4444-555555555555"
@@ -78,7 +78,7 @@ def south(sites, monkeypatch):
 
 
 def cut(monkeypatch):
-    monkeypatch.setattr(line, "words", lambda *_: ["/bin/false"])
+    monkeypatch.setattr(connection, "words", lambda *_: ["/bin/false"])
 
 
 def arrive(place, age_s=180.0, **changes):

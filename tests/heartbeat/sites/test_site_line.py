@@ -7,9 +7,9 @@ import pytest
 
 from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.heartbeat.records.replicas import Age, Pairing
-from vmha.heartbeat.site import line as lines
+from vmha.heartbeat.site import connection as lines
 from vmha.heartbeat.site import wire
-from vmha.heartbeat.site.line import Line
+from vmha.heartbeat.site.connection import SiteConnection
 
 MIB = 1024**2
 NORTH = Pairing("south", "north", "/replicas", ("south1",))
@@ -32,7 +32,7 @@ def test_only_a_site_that_ssh_cannot_reach_is_unreachable(
     monkeypatch, ssh, patience_s, error
 ):
     monkeypatch.setattr(lines, "words", lambda *_: ["sh", "-c", ssh])
-    with Line(NORTH, patience_s=patience_s) as line, pytest.raises(error):
+    with SiteConnection(NORTH, patience_s=patience_s) as line, pytest.raises(error):
         line.ask("standing")
 
 

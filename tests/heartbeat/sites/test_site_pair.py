@@ -9,7 +9,7 @@ from lab.operations.pairing import UUID, Machines, guest_forgotten
 from vmha.heartbeat.cluster import shares
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.records import replicas
-from vmha.heartbeat.site import keys, line, pairing, store
+from vmha.heartbeat.site import connection, keys, pairing, store
 from vmha.heartbeat.site.owners import Owners
 
 
@@ -128,7 +128,7 @@ def test_a_node_whose_pacemaker_is_stopped_is_no_single_server(machines, tmp_pat
 )
 def test_ssh_reads_each_form_of_a_host(host, name, port):
     keys.check("a host", keys.HOST, [host])
-    ssh, *words = line.words(replicas.Pairing("south", "north", "/r"), host, 60)
+    ssh, *words = connection.words(replicas.Pairing("south", "north", "/r"), host, 60)
     settings = subprocess.check_output([ssh, "-G", *words], text=True).splitlines()
     assert {f"hostname {name}", f"port {port}"} <= {*settings}
 
@@ -146,7 +146,7 @@ def test_a_guest_that_was_taken_over_is_not_forgotten_unasked(tmp_path, monkeypa
     store.promote(paired.place(UUID))
     taken = Holding(Ownership("south", 2, "north"), True)
     Owners(context, paired).change(["db1"], lambda *_: taken)
-    monkeypatch.setattr(line, "words", lambda *_: ["false"])
+    monkeypatch.setattr(connection, "words", lambda *_: ["false"])
     context.vmha("site", "forget", "--site", "north", "--yes", "--force")
     context.vmha(*case.words)
     assert context.codes("refusal") == ["shared", "unconfirmed"]

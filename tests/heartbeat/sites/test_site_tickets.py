@@ -201,9 +201,9 @@ def test_a_record_without_a_uuid_gets_that_of_its_resource(configured):
 def test_a_guest_that_was_given_up_may_still_run_on_an_unclean_node(vmha):
     runs(vmha)
     vmha.owners.give_up("db1")
-    assert takeover.of_answer(vmha.owners.standing(), "north", "db1").is_proven
+    assert takeover.of_answer(vmha.owners.peer_status(), "north", "db1").is_proven
     vmha.context.cluster.delete(["//node_state[@uname='n2']"], deadline())
-    assert not takeover.of_answer(vmha.owners.standing(), "north", "db1").is_proven
+    assert not takeover.of_answer(vmha.owners.peer_status(), "north", "db1").is_proven
 
 
 def test_a_guest_of_the_other_site_is_not_added_again(configured, tmp_path):

@@ -33,7 +33,7 @@ def surveyed(folder, monkeypatch):
 
         return nullcontext(SimpleNamespace(ask=ask))
 
-    monkeypatch.setattr(survey, "Line", line)
+    monkeypatch.setattr(survey, "SiteConnection", line)
     monkeypatch.setattr(protection, "LOCKS", str(folder))
     monkeypatch.setattr(identities, "listing", lambda: "true")
     return both

@@ -16,7 +16,7 @@ from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.guests.create.staging import Staging
 from vmha.heartbeat.guests.resize import journal
 from vmha.heartbeat.records import revisions
-from vmha.heartbeat.storage import half, side, volumes
+from vmha.heartbeat.storage import local_mirror, mirror_status, volumes
 from vmha.heartbeat.storage.progress import Watch
 
 
@@ -87,13 +87,19 @@ def test_the_files_of_an_unfinished_guest_are_taken_back(node):
 
 def test_a_mirror_keeps_its_link_its_volumes_and_its_verification(node, monkeypatch):
     monkeypatch.setattr(resource, "FOLDER", f"{node.root}{resource.FOLDER}")
-    monkeypatch.setattr(half, "LINK_FILE", f"{node.root}{half.LINK_FILE}")
-    monkeypatch.setattr(side, "VERIFIED_FILE", f"{node.root}{side.VERIFIED_FILE}")
-    monkeypatch.setattr(side.state, "read", lambda _: side.Side().state)
-    monkeypatch.setattr(half, "size_bytes", lambda _: 0)
+    monkeypatch.setattr(
+        local_mirror, "LINK_FILE", f"{node.root}{local_mirror.LINK_FILE}"
+    )
+    monkeypatch.setattr(
+        mirror_status, "VERIFIED_FILE", f"{node.root}{mirror_status.VERIFIED_FILE}"
+    )
+    monkeypatch.setattr(
+        mirror_status.state, "read", lambda _: mirror_status.MirrorStatus().state
+    )
+    monkeypatch.setattr(local_mirror, "size_bytes", lambda _: 0)
     hosts = Host("node1", "192.0.2.1"), Host("node2", "192.0.2.2")
     disks = volumes.volume("db1", 0, 200), volumes.volume("db1", 1, 201)
-    assert half.link() == hosts
+    assert local_mirror.link() == hosts
     assert resource.read("db1") == resource.Mirror("db1", 7800, disks, *hosts)
     assert resource.secret_of("db1") == "example"
-    assert side.look("db1").verified_s == 1798000000
+    assert mirror_status.look("db1").verified_s == 1798000000

@@ -13,11 +13,11 @@ from lab.backups.site import BLOCK, BLOCKS, RESOURCE, Site, loop_device, run
 from vmha.agents.mirror import drbd, resource, state
 from vmha.agents.mirror.resource import Host, Mirror
 from vmha.heartbeat.cluster.pair import Pair
-from vmha.heartbeat.storage import half, volumes
+from vmha.heartbeat.storage import local_mirror, volumes
 
 SIZE = BLOCK * (BLOCKS + 1)
 OLD, NEW = 200, 203
-LINK = half.Link(Host("n1", "10.0.0.1"), Host("n2", "10.0.0.2"))
+LINK = local_mirror.Link(Host("n1", "10.0.0.1"), Host("n2", "10.0.0.2"))
 PAIR = '<nvpair id="{0}-mirror" name="mirror" value="db1"/>'
 
 
@@ -107,7 +107,9 @@ class MirroredSite(Site):
 
         def look(pair):
             parts = tuple(part for part in listing(0) if part.mirror == pair.name)
-            return dict.fromkeys(self.NODES, half.Stock(parts, free_bytes=2**30))
+            return dict.fromkeys(
+                self.NODES, local_mirror.MirrorInventory(parts, free_bytes=2**30)
+            )
 
         def make(pair, sizes):
             assert sizes == [SIZE] * 3
@@ -124,7 +126,7 @@ class MirroredSite(Site):
         now = state.MirrorState((state.VolumeState("Connected", disk=disk),))
         resource.read, volumes.listing, state.read = read, listing, lambda _: now
         resource.FOLDER = str(self.local(node, "drbd.d"))
-        half.link, half.size_bytes = lambda: LINK, lambda _: SIZE
+        local_mirror.link, local_mirror.size_bytes = lambda: LINK, lambda _: SIZE
         Pair.look, Pair.make, Pair.delete = look, make, delete
         Pair.alone = lambda _: ExitStack()
         Pair.keep = lambda pair: self.change(kept=[*self.state()["kept"], pair.name])

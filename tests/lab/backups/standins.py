@@ -82,7 +82,9 @@ def install(site, node):
     live.Cluster.is_idle = lambda *_: True
     observed.look = lambda *_: _observed(site)
     remote.Nodes.run, remote.Nodes.call = ssh, call
-    if relay := sys.modules.get("vmha.heartbeat.api.backup.relay"):  # not in 2b4736ed
+    relay = sys.modules.get("vmha.heartbeat.domain.relay")  # not in 0566b87a
+    relay = relay or sys.modules.get("vmha.heartbeat.api.backup.relay")
+    if relay:  # not in 2b4736ed
         relay.dependents = lambda *_: []
         downtime = sys.modules.get("vmha.heartbeat.domain.downtime")  # not in 0566b87a
         (downtime or sys.modules["vmha.heartbeat.backup.downtime"]).POLL_S = 0.0

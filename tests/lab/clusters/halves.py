@@ -7,7 +7,7 @@ from vmha.agents.mirror import drbd, marks, resource, state
 from vmha.agents.mirror.resource import Host
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.pair import Pair
-from vmha.heartbeat.storage import half, volumes
+from vmha.heartbeat.storage import local_mirror, volumes
 
 HOSTS = (Host("n1", "192.0.2.1"), Host("n2", "192.0.2.2"))
 NEW = state.VolumeState("Connected", disk="Inconsistent", peer_disk="Inconsistent")
@@ -23,13 +23,15 @@ class Halves:
         for ends in (HOSTS, HOSTS[::-1]):
             own = folder / f"half-{ends[0].node}"
             own.mkdir()
-            half.LINK.save(own / "link", half.Link(*ends))
+            local_mirror.LINK.save(own / "link", local_mirror.Link(*ends))
             node = SimpleNamespace(folder=own, parts={}, used=set(), minors={})
             self.nodes[ends[0].node] = node
         self.enter("n1")
         self.patch(Pair, "_ask", lambda _, *asked: self.ask(*asked))
         self.patch(state, "minors", lambda: self.at.minors)
-        self.patch(half, "size_bytes", lambda v: self.at.parts[v.backing].size_bytes)
+        self.patch(
+            local_mirror, "size_bytes", lambda v: self.at.parts[v.backing].size_bytes
+        )
         self.patch(volumes, "listing", lambda _: [*self.at.parts.values()])
         self.patch(volumes, "free_bytes", lambda _: 1024**3)
         self.patch(volumes, "zero", lambda path, *_: self.at.used.remove(path))
@@ -48,8 +50,8 @@ class Halves:
 
     def enter(self, node):
         self.at = self.nodes[node]
-        self.patch(half, "LINK_FILE", self.at.folder / "link")
-        for module in (half, marks, resource):
+        self.patch(local_mirror, "LINK_FILE", self.at.folder / "link")
+        for module in (local_mirror, marks, resource):
             self.patch(module, "FOLDER", str(self.at.folder))
 
     def pair(self, name="db"):
@@ -61,9 +63,11 @@ class Halves:
             if self.lives < 0:
                 raise Refused("it is dead")
             self.enter(node)
-            reply = half.answered(half.REQUEST.read(half.REQUEST.text(request), node))
+            reply = local_mirror.answered(
+                local_mirror.REQUEST.read(local_mirror.REQUEST.text(request), node)
+            )
             self.enter("n1")
-        return half.REPLY.read(half.REPLY.text(reply), node)
+        return local_mirror.REPLY.read(local_mirror.REPLY.text(reply), node)
 
     def create(self, part, _):
         assert part.path not in self.at.parts

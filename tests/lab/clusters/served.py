@@ -12,10 +12,10 @@ from lxml import etree
 from lab.clusters.context import FakeContext
 from lab.operations.drill import RECORDED, _state
 from vmha.agents.cib import Configuration
-from vmha.heartbeat.api import services as api
 from vmha.heartbeat.cluster import services
-from vmha.heartbeat.guests.running import Guest
+from vmha.heartbeat.domain.running import Guest
 from vmha.heartbeat.operation.tasks import Task, TaskReport
+from vmha.heartbeat.service import look as api
 
 GUEST = "web1"
 

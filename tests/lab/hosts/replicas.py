@@ -19,17 +19,17 @@ SIZE = 32 * MIB
 SITE = '<nvpair id="m2" name="vmha-replica-site" value="south"/></meta_attributes>'
 LINE = """\
 import os, time
-from vmha.heartbeat.site import line
-line.words = lambda *_: {receiver!r}
+from vmha.heartbeat.site import connection
+connection.words = lambda *_: {receiver!r}
 {prelude}
 raise SystemExit"""
 STUCK = """\
-def stuck(self, *words, real=line.Line.begin):
+def stuck(self, *words, real=connection.SiteConnection.begin):
     real(self, *words)
     open({0!r}, "w").close()
     while os.path.exists({0!r}):
         time.sleep(0.02)
-line.Line.begin = stuck
+connection.SiteConnection.begin = stuck
 """
 
 

@@ -29,13 +29,15 @@ RECOVERS_S = 120
 # Two volumes, of which the guest uses the first.
 HALF = """\
 from vmha.agents.mirror.resource import Host
-from vmha.heartbeat.storage import half, volumes
+from vmha.heartbeat.storage import local_mirror, volumes
 from vmha.heartbeat.storage.volumes import LogicalVolume as Part
-half.LINK.save(half.LINK_FILE, half.Link(Host(*{own}), Host(*{peer})))
+link = local_mirror.Link(Host(*{own}), Host(*{peer}))
+local_mirror.LINK.save(local_mirror.LINK_FILE, link)
 parts = [Part(kind, n, "web", 2**24) for n in (0, 1) for kind in ("disk", "meta")]
 both = [volumes.volume("web", n, {minor} + n) for n in (0, 1)]
 for step in {steps}:
-    reply = half.answered(half.Request(step, "web", parts, both, {port}, "lab-secret"))
+    request = local_mirror.Request(step, "web", parts, both, {port}, "lab-secret")
+    reply = local_mirror.answered(request)
     assert not reply.refused, reply
 """
 FILL = f"""

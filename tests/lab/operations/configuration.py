@@ -29,7 +29,7 @@ def _apply(tmp_path, monkeypatch):
     cib, file = tmp_path / "cib.xml", tmp_path / "vmha.yaml"
     cib.write_text(CIB)
     file.write_text(FILE)
-    monkeypatch.setattr("vmha.heartbeat.api.apply.FOLDER", str(tmp_path / "undo"))
+    monkeypatch.setattr("vmha.heartbeat.apply.change.FOLDER", str(tmp_path / "undo"))
     context = FakeContext(Noting({"CIB_file": str(cib)}))
     words = ["apply", str(file), "--yes", "--force"]
     return Case(context, words, lambda: 'id="db"' in cib.read_text(), beside=BESIDE)

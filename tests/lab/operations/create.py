@@ -86,7 +86,7 @@ class Site:
         self.context.state, self.context.quorum = self.state, Quorum(two_node=True)
         monkeypatch.chdir(folder)
         monkeypatch.setattr(staging, "LOCKS", own[-1])
-        monkeypatch.setattr("vmha.heartbeat.api.apply.FOLDER", str(folder / "undo"))
+        monkeypatch.setattr("vmha.heartbeat.apply.change.FOLDER", str(folder / "undo"))
         monkeypatch.setattr(Path, "rename", self._noting(RENAME))
         monkeypatch.setattr(Path, "unlink", self._noting(UNLINK))
 

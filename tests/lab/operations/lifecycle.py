@@ -7,8 +7,8 @@ from lab.clusters.examples import deadline, live
 from lab.operations import Case
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
+from vmha.heartbeat.domain import guest_details, running
 from vmha.heartbeat.forecast import scheduler, state
-from vmha.heartbeat.guests import inventory, running
 from vmha.heartbeat.nodes import preflight
 
 FENCING = '<primitive id="fence" class="stonith" type="fence_vmha_ipmi"/>'
@@ -33,13 +33,13 @@ class Scheduled:
     def __init__(self, monkeypatch, resources, constraints="", **places):
         self.cib = state.with_state(live(2, resources + FENCING, constraints), places)
         self.actions, self.ties, self.is_stuck = [], {}, False
-        self.details, self.is_busy = inventory.GuestDetails(), False
+        self.details, self.is_busy = guest_details.GuestDetails(), False
         self.context = FakeContext(self, self)
         self.context.state, self.context.time_s = self.look, 4e9
         self.transition()
         self.actions.clear()
         monkeypatch.setattr(preflight, "ask", self.rehearse)
-        monkeypatch.setattr(inventory, "ask", self.describe)
+        monkeypatch.setattr(guest_details, "ask", self.describe)
         monkeypatch.setattr(running, "find", lambda *_: self)
 
     def rehearse(self, guests, *_):

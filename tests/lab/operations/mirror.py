@@ -9,7 +9,7 @@ from lab.operations import Case
 from lab.operations.guests import Cluster
 from vmha.agents.mirror.state import MirrorState, VolumeState
 from vmha.heartbeat.mirror import steps
-from vmha.heartbeat.storage.side import Side
+from vmha.heartbeat.storage.mirror_status import MirrorStatus
 from vmha.heartbeat.storage.volumes import DATA, METADATA, LogicalVolume
 
 SIZE = 2**30
@@ -20,7 +20,7 @@ PARTS = tuple(
 
 def side(connection, disks, role="Secondary", kib=0, **more):
     volume = VolumeState(connection, role, "Unknown", *disks.split("/"), False, kib)
-    return Side(MirrorState((volume,)), size_bytes=SIZE, **more)
+    return MirrorStatus(MirrorState((volume,)), size_bytes=SIZE, **more)
 
 
 EQUAL = side("Connected", "UpToDate/UpToDate")

@@ -108,7 +108,7 @@ def two_sites(folder, monkeypatch):
     def ask(paired, _cib):
         if north.is_silent or south.is_silent:
             raise Unreachable(f"site {paired.site} does not answer")
-        return {"north": north, "south": south}[paired.site].owners.standing()
+        return {"north": north, "south": south}[paired.site].owners.peer_status()
 
     monkeypatch.setattr(takeover, "ask", ask)
     monkeypatch.setattr(booth, "CONFIG", str(folder / "booth.conf"))

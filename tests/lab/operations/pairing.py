@@ -32,7 +32,7 @@ class Machines:
         self.words = ["site", "pair", "south", "--yes", "--folder", f"{folder}/here"]
         self.words += ["--remote-folder", f"{folder}/there"]
         monkeypatch.setattr(pair, "Nodes", lambda *_: self)
-        monkeypatch.setattr(pairing, "Line", self.line)
+        monkeypatch.setattr(pairing, "SiteConnection", self.line)
         monkeypatch.setattr(pairing, "together", self.in_turn)
         monkeypatch.setattr(pairing, "STORED_CIB", str(folder / "cib.xml"))
         monkeypatch.setattr(pairing.pacemaker, "is_remote_host", lambda: False)

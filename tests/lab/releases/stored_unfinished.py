@@ -47,15 +47,16 @@ done || true
 MIRROR = """\
 import os, time
 from vmha.agents.mirror import resource
-from vmha.heartbeat.storage import half, side, volumes
+from vmha.heartbeat.storage import local_mirror, mirror_status, volumes
 link = resource.Host("node1", "192.0.2.1"), resource.Host("node2", "192.0.2.2")
-half.LINK.save(half.LINK_FILE, half.Link(*link))
+local_mirror.LINK.save(local_mirror.LINK_FILE, local_mirror.Link(*link))
 os.makedirs(resource.FOLDER, exist_ok=True)
 disks = (volumes.volume("db1", 0, 200), volumes.volume("db1", 1, 201))
 resource.write(resource.Mirror("db1", 7800, disks, *link), "example")
-half.size_bytes = lambda _: 0
-side.state.read = lambda _: side.Side().state
-side.VERIFIED.save(side.VERIFIED_FILE, {side.look("db1").digest: 1798000000.0})
+local_mirror.size_bytes = lambda _: 0
+mirror_status.state.read = lambda _: mirror_status.MirrorStatus().state
+verified = {mirror_status.look("db1").digest: 1798000000.0}
+mirror_status.VERIFIED.save(mirror_status.VERIFIED_FILE, verified)
 """
 PUBLISHED = """\
 import os, pathlib

@@ -9,7 +9,7 @@ from lab.hosts import command, guests
 from lab.storage import Storage
 from lab.waiting import until
 
-from vmha.heartbeat.setup.guest import lacks
+from vmha.heartbeat.domain.prerequisites import lacks
 
 TPM = "<tpm><backend type='emulator' version='2.0'/></tpm></devices>"
 STATES, SHARED = "/var/lib/libvirt/swtpm", "/run/shared"

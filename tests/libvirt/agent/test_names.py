@@ -17,8 +17,8 @@ from lab.waiting import until
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.cluster import site
+from vmha.heartbeat.domain import running
 from vmha.heartbeat.drill import steps
-from vmha.heartbeat.guests import running
 from vmha.heartbeat.guests.resize.calls import LOOK, REQUEST, Request
 from vmha.heartbeat.nodes.balance import counters
 

@@ -18,9 +18,10 @@ from lab.waiting import until
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.remote import Nodes
-from vmha.heartbeat.guests import address, running
+from vmha.heartbeat.domain import running
+from vmha.heartbeat.domain.guest_agent import GuestAgent
+from vmha.heartbeat.guests import address
 from vmha.heartbeat.guests.address import Exchange
-from vmha.heartbeat.guests.guest_agent import GuestAgent
 from vmha.heartbeat.operation.context import Context
 
 BRIDGE, NODE = "lan6", "192.0.2.1"

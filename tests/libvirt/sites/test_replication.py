@@ -23,8 +23,11 @@ from vmha.heartbeat.site.owners import Owners
 
 long = pytest.mark.long
 BLOCK = 4096
-DIES_BEFORE = "line.Line.commit = lambda *_: os._exit(9)"
-DIES_AFTER = "line.Line.commit = lambda *w, c=line.Line.commit: (c(*w), os._exit(9))"
+DIES_BEFORE = "connection.SiteConnection.commit = lambda *_: os._exit(9)"
+DIES_AFTER = (
+    "commit = connection.SiteConnection.commit\n"
+    "connection.SiteConnection.commit = lambda *w: (commit(*w), os._exit(9))"
+)
 SAMPLES_HALF = """\
 from vmha.heartbeat.site import sender
 sender.VERIFIES_S = 600
@@ -208,7 +211,7 @@ def test_the_guest_writes_during_a_cycle_and_all_disks_show_its_beginning(new):
 @long
 def test_a_killed_cycle_leaves_no_job(db):
     db.write("-P 2 0 4k")
-    dies = "line.Line.write = lambda *_: os._exit(9)"
+    dies = "connection.SiteConnection.write = lambda *_: os._exit(9)"
     assert db.report(db.begin(prelude=dies)) == {}
     asks = ("domjobinfo", db.guest.name)  # fails while the job ends
     until(60, lambda: "None" in db.host.virsh(*asks, check=False), "the job stays")
@@ -223,7 +226,7 @@ def test_damage_of_the_replica_is_found_in_turn_or_by_verify(db):
     assert first_half["repaired"] == []
     assert db.send(prelude=SAMPLES_HALF)["repaired"] == ["vda"]
     run(*damage)
-    loses = "line.Line.write = lambda *_: None"
+    loses = "connection.SiteConnection.write = lambda *_: None"
     assert db.report(db.begin("--verify", prelude=loses))["failures"]
     assert db.send("--verify")["is_verified"]
 

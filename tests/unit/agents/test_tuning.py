@@ -13,7 +13,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.doctor import facts
 from vmha.heartbeat.doctor.cib import Resource
 from vmha.heartbeat.doctor.node import guests
-from vmha.heartbeat.setup.guest import obstacles
+from vmha.heartbeat.domain.prerequisites import obstacles
 
 # libvirt's mock: NUMA nodes 0 and 1, processors 0, 2 and 4 online, no huge pages.
 MOCK = "test:///default"

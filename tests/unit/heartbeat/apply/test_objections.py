@@ -14,8 +14,8 @@ from vmha.agents import cib
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api import diff
-from vmha.heartbeat.api.cluster_file import Draft
-from vmha.heartbeat.apply import objections, passwords, proposal
+from vmha.heartbeat.apply import comparison, objections, passwords, proposal
+from vmha.heartbeat.apply.cluster_file import Draft
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.render.marks import MAINTENANCE, POWER
@@ -115,7 +115,7 @@ def test_diff_has_that_objection_on_a_node_but_not_for_a_saved_cib(
     monkeypatch.chdir(tmp_path)
     (tmp_path / "vmha.yaml").write_text(THREE)
     (tmp_path / "saved.xml").write_text(texts[0])
-    shown = diff.diff(context, "vmha.yaml", diff.Scope(), saved, 60)
+    shown = diff.diff(context, "vmha.yaml", comparison.Scope(), saved, 60)
     assert bool(shown.reasons) == is_shown
 
 
@@ -142,6 +142,6 @@ def test_fencing_is_not_replaced_while_an_online_node_cannot_be_asked(
     monkeypatch.setattr(diff, "propose", lambda *_: found)
     context = FakeContext(nodes=SimpleNamespace(own="n2", run=refuse))
     draft = Draft(THREE, parse(THREE, "vmha.yaml"))
-    shown = diff.compared(context, live, draft, diff.Scope(), Deadline(60))
+    shown = comparison.compared(context, live, draft, comparison.Scope(), Deadline(60))
     assert bool(shown.reasons) == objects
     assert ("notice" in context.codes("progress")) != objects

@@ -11,7 +11,7 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import remote, site
-from vmha.heartbeat.guests import running
+from vmha.heartbeat.domain import running
 from vmha.heartbeat.nodes import preflight
 from vmha.heartbeat.nodes.balance import fitness
 from vmha.heartbeat.nodes.balance.decision import Move

@@ -10,10 +10,10 @@ import pytest
 from lab.clusters.context import FakeContext, Killed
 from lab.operations import power, unblock
 
-from vmha.heartbeat.api.backup.relay import Route
 from vmha.heartbeat.cluster.sleepers import WAKING, Rest
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.domain.relay import Route
 from vmha.heartbeat.nodes.power import shutdown
 from vmha.heartbeat.nodes.unblock import ADMIN, STATUS_IS_ON
 

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 from lab.clusters.context import FakeContext
 
-from vmha.heartbeat.api.status import Status
+from vmha.heartbeat.api.overview import Status
 from vmha.heartbeat.cluster.live import parsed
 from vmha.heartbeat.cluster.observed import Fencing, Observed
 from vmha.heartbeat.cluster.services import SILENT, Run, Service

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
+from vmha.heartbeat.domain.guest_agent import Failed, GuestAgent
 from vmha.heartbeat.guests import address
 from vmha.heartbeat.guests.address import Assignment, Exchange
-from vmha.heartbeat.guests.guest_agent import Failed, GuestAgent
 
 OLD, NEW = "10.0.0.5", "10.0.0.9"
 HAS = "1: lo    inet 127.0.0.1/8 scope host lo\\       valid_lft forever preferred_lft"

@@ -14,8 +14,8 @@ from lab.operations.guests import DESCRIPTION, Cluster
 from vmha.agents.hypervisor.virsh import Restart
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.reboot import reboot
-from vmha.heartbeat.guests import running
-from vmha.heartbeat.guests.running import Guest
+from vmha.heartbeat.domain import running
+from vmha.heartbeat.domain.running import Guest
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 
 VIRSH = """\

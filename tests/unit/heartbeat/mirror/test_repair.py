@@ -7,9 +7,12 @@ from unit.heartbeat.doctor.mirror_faults import GUEST, mirror
 
 from vmha.agents.mirror import resource
 from vmha.heartbeat.cluster.observed import NodeState
-from vmha.heartbeat.storage.side import Side
+from vmha.heartbeat.storage.mirror_status import MirrorStatus
 
-OUTDATED, SILENT = side("WFConnection", "Outdated/DUnknown"), Side(problem="no route")
+OUTDATED, SILENT = (
+    side("WFConnection", "Outdated/DUnknown"),
+    MirrorStatus(problem="no route"),
+)
 DISKLESS = side("Connected", "Diskless/Inconsistent")
 KEEP = ("mirror", "keep", "web1", "n1", "--yes")
 
@@ -20,7 +23,7 @@ KEEP = ("mirror", "keep", "web1", "n1", "--yes")
         (EQUAL, EQUAL, "no-choice"),
         (TARGET, SOURCE, "peer-has-data"),
         (OUTDATED, side("WFConnection", "Consistent/DUnknown"), "peer-has-data"),
-        (OUTDATED, Side(), "peer-has-data"),  # on standby
+        (OUTDATED, MirrorStatus(), "peer-has-data"),  # on standby
         (OUTDATED, SILENT, "peer-unknown"),
         (*SPLIT[::-1], "in-use"),
         (SILENT, OUTDATED, "no-copy"),

@@ -9,7 +9,7 @@ from vmha.agents.mirror.resource import Host, Mirror
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.mirror import repair, steps
 from vmha.heartbeat.mirror.steps import Request, answered
-from vmha.heartbeat.storage import half, side, volumes
+from vmha.heartbeat.storage import local_mirror, mirror_status, volumes
 from vmha.heartbeat.storage.volumes import LogicalVolume
 
 HOSTS = Host("n1", "192.0.2.1"), Host("n2", "192.0.2.2")
@@ -26,7 +26,7 @@ def node(tmp_path, monkeypatch):
     monkeypatch.setattr(marks, "FOLDER", str(tmp_path))
     monkeypatch.setattr(resource, "FOLDER", str(tmp_path))
     monkeypatch.setattr(state, "PROC", str(tmp_path / "proc"))
-    monkeypatch.setattr(side, "VERIFIED_FILE", str(tmp_path / "verified"))
+    monkeypatch.setattr(mirror_status, "VERIFIED_FILE", str(tmp_path / "verified"))
     monkeypatch.setattr(drbd, "_run", lambda _, *words: done.append(" ".join(words)))
     monkeypatch.setattr(netlink, "connect", lambda *_: done.append("connect"))
     monkeypatch.setattr(volumes, "listing", lambda _: [])
@@ -72,7 +72,9 @@ def test_drbd_chooses_no_direction_in_a_split_that_it_has_not_seen(
 ):
     node(*[APART.replace("WFConnection", connection)] * 2)
     marks.put("m", marks.SPLIT)
-    copies = repair.Copies("db", "m", dict.fromkeys(("n1", "n2"), side.look("m")))
+    copies = repair.Copies(
+        "db", "m", dict.fromkeys(("n1", "n2"), mirror_status.look("m"))
+    )
     assert repair.keeping(copies, "n1", False).steps[0] == ("n2", step)
 
 
@@ -106,12 +108,12 @@ def test_only_the_lost_disk_is_rebuilt(node):
 def test_both_files_have_one_digest_and_a_new_mirror_is_not_verified(node):
     node(GOOD, GOOD)
     answered(Request(steps.VERIFIED, "m"))
-    first = side.look("m")
+    first = mirror_status.look("m")
     assert first.verified_s
     resource.write(MIRROR._replace(own=MIRROR.peer, peer=MIRROR.own), "secret")
-    assert side.look("m").digest == first.digest
+    assert mirror_status.look("m").digest == first.digest
     resource.write(MIRROR, "another")
-    assert side.look("m").verified_s == 0
+    assert mirror_status.look("m").verified_s == 0
 
 
 @pytest.mark.parametrize(
@@ -121,7 +123,7 @@ def test_the_kept_side_of_a_split_brain_is_usable_without_its_peer(node, step, d
     node(*[f"WFConnection ro:Secondary/Unknown ds:{disk}/DUnknown C r----- oos:8"] * 2)
     marks.put("m", marks.SPLIT)
     assert not answered(Request(step, "m")).refused
-    assert not side.look("m").is_split
+    assert not mirror_status.look("m").is_split
 
 
 PARTS = tuple(LogicalVolume(k, n, "m", 10) for k in ("disk", "meta") for n in (0, 1))
@@ -132,7 +134,7 @@ ADOPT = Request(steps.ADOPT, "m", PARTS, PEER_FILE)
 @pytest.fixture
 def new_node(node, monkeypatch):
     """Return the effects on a node that is set up for mirrors, and runs none."""
-    monkeypatch.setattr(half, "link", lambda: half.Link(*HOSTS))
+    monkeypatch.setattr(local_mirror, "link", lambda: local_mirror.Link(*HOSTS))
     monkeypatch.setattr(volumes, "free_bytes", lambda _: 40)
     return node("Unconfigured", "Unconfigured")
 

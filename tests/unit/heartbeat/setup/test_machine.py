@@ -8,7 +8,8 @@ import subprocess
 import pytest
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.setup import guest, hosts, links
+from vmha.heartbeat.domain import prerequisites
+from vmha.heartbeat.setup import hosts, links
 from vmha.heartbeat.setup.machine import Machine, parse, script
 
 SAID = """
@@ -171,7 +172,7 @@ def test_what_a_node_lacks_for_a_guest_is_said_once() -> None:
     unanswered = ["pools: libvirt is dead", "cpu: libvirt is dead"]
     answer = json.dumps({"missing": missing, "unanswered": unanswered})
     found = ["/srv/web.img is not there", "libvirt is dead"]
-    assert list(guest.lacks(answer)) == found
+    assert list(prerequisites.lacks(answer)) == found
 
 
 def test_the_feature_set_is_taken_from_pacemakerd(tmp_path):

@@ -7,7 +7,7 @@ import pytest
 from vmha.agents.mirror.resource import Host
 from vmha.heartbeat.setup import mirror
 from vmha.heartbeat.setup.plan import Site
-from vmha.heartbeat.storage.half import LINK, Link
+from vmha.heartbeat.storage.local_mirror import LINK, Link
 
 LAN, CABLE = ({"a": f"10.0.{n}.1", "b": f"10.0.{n}.2"} for n in (0, 1))
 FINE = mirror.Server("/dev/sdb", "empty", "1", "512", drbd="8.4.11")

@@ -11,8 +11,11 @@ import shlex
 from functools import partial
 from typing import NamedTuple
 
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.render.model import Guest
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
@@ -87,3 +90,22 @@ def storage(cib: Configuration, paths: Iterable[str]) -> tuple[str, ...]:
         if around:
             found.add(str(mounts[max(around, key=len)]))
     return tuple(sorted(found))
+
+
+CONTAINERS = "lxc:///system"  # they never move live
+
+
+def ask_nodes(
+    context: Context, names: list[str], guest: Guest, deadline: Deadline
+) -> list[str]:
+    """Return why the guest could not run on a node; warn if it cannot move live."""
+    context.progress("asking every node whether it could run the guest")
+    problems, ties = obstacles(context.nodes, names, str(guest.config), deadline)
+    if guest.mirror:  # its devices exist once the cluster has brought it up
+        problems = [problem for problem in problems if "/dev/drbd" not in problem]
+    if guest.hypervisor != CONTAINERS:
+        for tie in ties:
+            context.notice(
+                f"warning: {guest.name} cannot move live, a move restarts it: {tie}"
+            )
+    return problems

@@ -1,4 +1,4 @@
-"""This node's half of the mirrors: the steps that make, grow and delete one.
+"""This node's part of the mirrors: the steps that make, grow and delete one.
 
 ``cluster.pair`` sends them to both nodes, to the other one by ``vmha node-volumes``.
 """
@@ -35,7 +35,7 @@ class Link(NamedTuple):
 
 
 class Request(NamedTuple):
-    """A method of ``Half``, and what it needs of the rest."""
+    """A method of ``LocalMirror``, and what it needs of the rest."""
 
     step: str
     name: str
@@ -46,7 +46,7 @@ class Request(NamedTuple):
     offset: int = 0
 
 
-class Stock(NamedTuple):
+class MirrorInventory(NamedTuple):
     """What a node has of one mirror, and what is free or used for all of them."""
 
     parts: tuple[LogicalVolume, ...] = ()
@@ -67,7 +67,7 @@ class Stock(NamedTuple):
 class Reply(NamedTuple):
     """``is_taken``: another mirror was quicker to use the port or a minor."""
 
-    stock: Stock = Stock()
+    stock: MirrorInventory = MirrorInventory()
     offset: int | None = None
     is_taken: bool = False
     refused: str = ""
@@ -101,7 +101,7 @@ def primary(mirror: Mirror) -> Iterator[None]:
 def answered(request: Request) -> Reply:
     """Carry out a step; a failure is part of the answer."""
     step, deadline = request.step, Deadline(STEP_S)
-    if step.startswith("_") or step not in vars(Half):
+    if step.startswith("_") or step not in vars(LocalMirror):
         return Reply(refused=f"there is no step {step}: {SAME_VERSION}")
     if not resource.NAME.fullmatch(request.name):
         return Reply(refused=f"{request.name!r} cannot be the name of a mirror")
@@ -109,12 +109,12 @@ def answered(request: Request) -> Reply:
     shared = marks.held("@all", STEP, deadline) if step != "zero" else nullcontext("")
     try:
         with marks.held(request.name, STEP, deadline), shared:
-            return getattr(Half(request, deadline), step)() or Reply()
+            return getattr(LocalMirror(request, deadline), step)() or Reply()
     except (AgentError, OSError) as error:
         return Reply(refused=str(error))
 
 
-class Half:
+class LocalMirror:
     """Each public method is a step."""
 
     def __init__(self, request: Request, deadline: Deadline) -> None:
@@ -123,7 +123,7 @@ class Half:
     def look(self) -> Reply:
         """Change nothing."""
         mirror = self._mirror()
-        stock = Stock(
+        inventory = MirrorInventory(
             tuple(self._parts()),
             mirror,
             state.read(mirror) if mirror else MirrorState(()),
@@ -132,7 +132,7 @@ class Half:
             volumes.free_bytes(self._deadline),
             *_used(),
         )
-        return Reply(stock)
+        return Reply(inventory)
 
     def allocate(self) -> None:
         """Make logical volumes."""

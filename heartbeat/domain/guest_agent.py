@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.guests.running import Guest
+    from vmha.heartbeat.domain.running import Guest
     from vmha.heartbeat.operation.context import Context
 
 SHELL = "/bin/sh"

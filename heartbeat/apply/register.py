@@ -4,31 +4,32 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from lxml import etree
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
-from vmha.heartbeat.api import add, cluster_file
-from vmha.heartbeat.api.apply import (
-    Apply,
+from vmha.heartbeat.apply import cluster_file, objections, single
+from vmha.heartbeat.apply.change import (
     ChangePlan,
     ConfigurationChange,
     Limits,
     journal,
     planned,
 )
-from vmha.heartbeat.api.diff import Scope
-from vmha.heartbeat.apply import objections, single
+from vmha.heartbeat.apply.cluster_file import Draft
+from vmha.heartbeat.apply.comparison import Scope
+from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.apply.proposal import Proposal, proposed
 from vmha.heartbeat.apply.undo import steps
+from vmha.heartbeat.clusterfile import editing, writing
 from vmha.heartbeat.forecast.newcomer import harms
 from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.revisions import named
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import Guest, GuestClass
 from vmha.heartbeat.text.times import moment
 
 
@@ -45,7 +46,7 @@ def adding(
     """Return the change, for the file as it is now."""
     mirrors = (guest.mirror,) if guest.mirror else ()
     if has_file(context, path):
-        draft = add.with_guest(cluster_file.editable(context, path), guest)
+        draft = with_guest(cluster_file.editable(context, path), guest)
         scope = Scope(new_mirrors=mirrors)
         return Apply(limits, draft, scope, command="create", is_announced=False)
     if guest.guest_class:
@@ -95,3 +96,19 @@ class SingleChange(ConfigurationChange):
         except AgentError:
             journal(context).drop(kept)
             raise
+
+
+def with_guest(draft: Draft, guest: Guest) -> Draft:
+    """Return the file with a new guest, with the priority and recovery of its class."""
+    classes = draft.file.classes
+    if guest.guest_class not in (None, *classes):
+        known = ", ".join(classes) or "none"
+        text = f"there is no class {guest.guest_class} (known: {known})"
+        raise CannotDo(text, "--class")
+    of_class = classes.get(guest.guest_class or "", GuestClass(0))
+    guest = replace(guest, priority=of_class.priority, recovery=of_class.recovery)
+    entry = writing.guest_entry(guest, classes)
+    try:
+        return draft.changed(editing.with_guest(draft.text, entry))
+    except editing.Unfit as error:
+        raise CannotDo(f"{error}; add {entry}", "--file") from error

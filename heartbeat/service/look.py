@@ -17,7 +17,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import services
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.services import Observation, Service
-from vmha.heartbeat.guests import inventory, running
+from vmha.heartbeat.domain import guest_details, running
 from vmha.heartbeat.operation import claim, tasks
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render import recovery
@@ -99,7 +99,7 @@ class Look:
         on a new node, the last address counts.
         """
         known: dict[str, Sequence[str]] = {}
-        queries: dict[str, dict[str, inventory.GuestQuery]] = {}
+        queries: dict[str, dict[str, guest_details.GuestQuery]] = {}
         for guest, run in self.runs.items():
             with suppress(ValueError):
                 if answers.parse(self.texts[guest]).host:
@@ -110,10 +110,10 @@ class Look:
                 decider = remedy.decider(self.cib, run)
                 sources.insert(0, published.get(decider, Observation()))
             elif note.missed_s or note.observation.run != run.id:
-                query = inventory.query(self.cib, guest, True, with_addresses=True)
+                query = guest_details.query(self.cib, guest, True, with_addresses=True)
                 queries.setdefault(run.node, {})[guest] = query
             known[guest] = [seen.address for seen in sources if seen.address][:1]
-        for guest, details in inventory.ask(self.context, queries, STEP_S).items():
+        for guest, details in guest_details.ask(self.context, queries, STEP_S).items():
             known[guest] = details.addresses or known[guest]
         own = network.own_addresses(self.context.deadline(STEP_S)) if known else ()
         return {guest: network.allowed(found, own) for guest, found in known.items()}

@@ -16,9 +16,8 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.api import cluster_file
-from vmha.heartbeat.api.cluster_file import NAME, Draft
-from vmha.heartbeat.apply import succession
+from vmha.heartbeat.apply import cluster_file, succession
+from vmha.heartbeat.apply.cluster_file import NAME, Draft
 from vmha.heartbeat.apply.difference import differing
 from vmha.heartbeat.apply.proposal import applied, proposed
 from vmha.heartbeat.clusterfile import editing, reading

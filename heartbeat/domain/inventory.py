@@ -18,14 +18,14 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, BadOnThisNode, Refused
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.guests.inventory import query
+from vmha.heartbeat.domain.guest_details import query
 from vmha.heartbeat.operation.context import Context
 
 NODES_S = 300.0
 Reply = TypeVar("Reply")
 
 
-class Definition(NamedTuple):
+class KnownDefinition(NamedTuple):
     """``resource`` is the one that starts a guest from it, "" for none."""
 
     node: str
@@ -68,7 +68,7 @@ def take(
     cib: Configuration,
     nodes: Iterable[str],
     needs_libvirt: bool = True,
-) -> list[Definition]:
+) -> list[KnownDefinition]:
     """Return all definitions but those that cannot be read; raises Refused.
 
     Without ``needs_libvirt``, a libvirt that does not answer adds no definition.
@@ -93,9 +93,9 @@ def take(
             except BadOnThisNode:
                 continue
             if number in resources:
-                definitions.append(Definition(node, resources[number], xml))
+                definitions.append(KnownDefinition(node, resources[number], xml))
                 continue
-            known = Definition(node, "", xml, bool(xml.attribute("id")))
+            known = KnownDefinition(node, "", xml, bool(xml.attribute("id")))
             owners = [
                 name
                 for name, domain in by_domain

@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar, Union
 
-from vmha.heartbeat.api.backup.selection import ANSWERS_S
 from vmha.heartbeat.cluster.remote import RELAYED_S
 from vmha.heartbeat.forecast.dependents import dependents
 from vmha.heartbeat.operation import runner
@@ -19,6 +18,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 
+ANSWERS_S = 60.0
 Result = TypeVar("Result")
 
 

@@ -24,7 +24,7 @@ from vmha.heartbeat.site import blocks, nbd, wire
 from vmha.heartbeat.site.checksums import Part
 from vmha.heartbeat.site.wire import Broken, Commit, Cycle, Message, State
 
-__all__ = ["ALIAS", "Cycle", "Line", "State", "destination"]
+__all__ = ["ALIAS", "Cycle", "SiteConnection", "State", "destination"]
 
 ALIAS = "vmha-site"
 """The name of all hosts of a site in its known_hosts: an address may move."""
@@ -64,7 +64,7 @@ def words(paired: Pairing, host: str, patience_s: float) -> list[str]:
     return [SSH, "-TF", "none", *options, "-lroot", "--", destination(host), "false"]
 
 
-class Line:
+class SiteConnection:
     """Connects at its first use. ``hosts`` are tried before those of the pairing.
 
     ``watch`` is called while the line waits; what it raises ends the cycle.
@@ -87,7 +87,7 @@ class Line:
         self._unconfirmed_bytes = self._closed_bytes = self._before_bytes = 0
         self._window_bytes, self._watched_s = 4 * FRAME_BYTES, 0.0
 
-    def __enter__(self) -> Line:
+    def __enter__(self) -> SiteConnection:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -14,8 +14,8 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.guests import running
-from vmha.heartbeat.guests.guest_agent import GuestAgent
+from vmha.heartbeat.domain import running
+from vmha.heartbeat.domain.guest_agent import GuestAgent
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render.guest_nodes import KEY, by_guest
 from vmha.heartbeat.render.model import GuestNode

@@ -20,8 +20,8 @@ from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.apply.target import Conflict
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.guests.census import NODES_S
-from vmha.heartbeat.guests.inventory import GuestQuery, query
+from vmha.heartbeat.domain.guest_details import GuestQuery, query
+from vmha.heartbeat.domain.inventory import NODES_S
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import Plan
 

@@ -11,16 +11,16 @@ from typing import NamedTuple
 from vmha.agents.mirror import marks, published, resource, state
 from vmha.agents.mirror.state import MirrorState, VolumeState
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.storage import half
+from vmha.heartbeat.storage import local_mirror
 from vmha.heartbeat.text.record import Record
 
 VERIFIED_FILE = "/var/lib/vmha/verified-mirrors.json"
 VERIFIED = Record("verified mirrors", dict[str, float])
-"""By ``Side.digest``, so that a new mirror of the same name inherits nothing."""
+"""By digest, so that a new mirror of the same name inherits nothing."""
 VERIFY_EVERY_S = 30 * 86400.0
 
 
-class Side(NamedTuple):
+class MirrorStatus(NamedTuple):
     """With a ``problem`` nothing else is known.
 
     ``digest`` is of what both resource files must share; that file is of ``defined_s``.
@@ -43,24 +43,24 @@ class Side(NamedTuple):
         return None if self.problem else published.report_of(self.state, self.is_split)
 
 
-def look(name: str) -> Side:
+def look(name: str) -> MirrorStatus:
     """Describe a mirror without touching its disk, which may hang."""
     try:
         mirror, file = resource.read(name), Path(resource.path_of(name))
         # The files differ in the order of the hosts, and in their names.
         lines = [w for w in file.read_bytes().splitlines() if b"# node " not in w]
         digest = hashlib.sha256(b"\n".join(sorted(lines))).hexdigest()
-        return Side(
+        return MirrorStatus(
             state.read(mirror),
             marks.has(name, marks.SPLIT),
             digest,
             file.stat().st_mtime,
             (VERIFIED.cached(VERIFIED_FILE) or {}).get(digest, 0.0),
-            sum(map(half.size_bytes, mirror.volumes)),
+            sum(map(local_mirror.size_bytes, mirror.volumes)),
             sum(_read_bytes(volume.backing) for volume in mirror.volumes),
         )
     except (AgentError, OSError) as error:
-        return Side(problem=str(error))
+        return MirrorStatus(problem=str(error))
 
 
 def _read_bytes(device: str) -> int:

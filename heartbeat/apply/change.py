@@ -1,0 +1,120 @@
+"""One patch of the CIB as an operation, with the journal from which it is undone.
+
+It takes no claim, because it may be the remedy that a maintenance waits for. Pacemaker
+refuses it if the CIB is no longer the planned one.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from dataclasses import dataclass
+from typing import NamedTuple, Optional
+
+from vmha.agents.cib import Configuration
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.apply import cluster_file, starts
+from vmha.heartbeat.apply.proposal import Proposal
+from vmha.heartbeat.apply.undo import FOLDER, Journal
+from vmha.heartbeat.cluster import fence_keys
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Operation, Outcome, Plan
+from vmha.heartbeat.records.revisions import named, naming
+from vmha.heartbeat.text.durations import duration
+
+ChangePlan = Plan[Optional[Proposal]]
+"""It has no proposal if it is refused before one can be made."""
+ChangeOutcome = Outcome[Optional[Proposal], str]
+"""Its result is what went wrong after the change, "" for nothing."""
+
+
+class Limits(NamedTuple):
+    """How long Pacemaker's tools may take, and how long its work is waited for."""
+
+    timeout_s: float
+    wait_s: float | None = None
+
+
+def journal(context: Context) -> Journal:
+    """Return where applies are kept: beside a saved CIB, or on this node."""
+    saved = context.environ.get("CIB_file")
+    return Journal(f"{saved}.undo" if saved else FOLDER)
+
+
+def planned(proposal: Proposal) -> ChangePlan:
+    """Return the plan for a proposal; no flag accepts a conflict as it stands."""
+    refusals = [
+        Refusal(
+            "conflict", c.sentence, facts={"subject": c.subject, "option": c.option}
+        )
+        for c in proposal.conflicts
+    ]
+    is_empty = not (proposal.changes or proposal.reasons or refusals)
+    if not refusals:
+        refusals = [Refusal("objection", text, "--force") for text in proposal.reasons]
+    facts = proposal.as_json()
+    return Plan(proposal, "Make this change?", None, refusals, facts, is_empty)
+
+
+def patch(
+    context: Context, proposal: Proposal, revision: str | None, deadline: Deadline
+) -> None:
+    """Change the configuration, and in the same step the file's current revision."""
+    before, after = proposal.before, proposal.after
+    if revision is None:
+        context.cluster.change(before, after, deadline)
+    elif proposal.changes:
+        context.cluster.change(before, naming(after, revision), deadline)
+    else:
+        cluster_file.switch(context, named(before), revision, deadline)
+
+
+def _spread_keys(context: Context, proposal: Proposal) -> None:
+    """Bring new keys of guest clusters to the hosts now, not with their timers."""
+    if not context.is_root or context.is_saved:
+        return
+    before, after = Configuration(proposal.before), Configuration(proposal.after)
+    keys = fence_keys.configured(after)
+    has_new_hosts = keys and {*after.hosts} - {*before.hosts}
+    if has_new_hosts or keys != fence_keys.configured(before):
+        for problem in fence_keys.spread(after, context.nodes, context.deadline()):
+            context.notice(f"warning: {problem}")
+
+
+@dataclass
+class ConfigurationChange(Operation[Optional[Proposal], str]):
+    """One patch of the CIB, which Pacemaker's own group may make too."""
+
+    needs_root = False
+    accepts_saved = True
+    limits: Limits
+
+    @abstractmethod
+    def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
+        """Patch the CIB, and keep the journal."""
+
+    def look_again(self, context: Context, plan: ChangePlan) -> tuple[()]:
+        """Leave that to Pacemaker: the patch carries the version of the CIB."""
+        return ()
+
+    def execute(self, context: Context, plan: ChangePlan) -> str:
+        """Make the change and wait for Pacemaker; a change that was made stays made."""
+        proposal, (timeout_s, wait_s) = plan.details, self.limits
+        if proposal is None:
+            raise Refused("there is no change to make")
+        self.change(context, proposal, context.deadline(timeout_s))
+        _spread_keys(context, proposal)
+        if wait_s is None:
+            return ""
+        context.progress("waiting until Pacemaker has finished ...")
+        problems = []
+        if not context.cluster.settle(context.deadline(wait_s)):
+            limit = duration(wait_s, exact=True)
+            problems.append(f"Pacemaker has not finished within {limit}")
+        try:
+            now = context.cluster.read(context.deadline(timeout_s))
+            problems += starts.failed(proposal.before, now)
+        except AgentError as error:
+            problems.append(f"its result is unknown: {error}")
+        return "; ".join(problems)
