@@ -69,7 +69,7 @@ class Disk:
     __slots__ = ("is_optional", "is_written", "kind", "path", "target")
 
     def __init__(self, element: Document) -> None:
-        self.kind = element.attribute("type")
+        self.kind = element.attribute("type") or "file"  # libvirt's default
         paths = element.attributes("source", "file") + element.attributes(
             "source", "dev"
         )

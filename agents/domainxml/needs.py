@@ -10,7 +10,7 @@ from __future__ import annotations
 from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.document import Document
 
-_DISKS = "devices/disk[@type='{}']"
+_PATH_ATTRIBUTES = {"file": "file", "block": "dev", "dir": "dir"}  # by a disk's type
 INTERFACES = "/sys/class/net/"
 
 
@@ -68,17 +68,11 @@ def _paths(document: Document) -> list[str]:
     that the guest can start without (startupPolicy).
     """
     found = []
-    for kind, attribute in (("file", "file"), ("block", "dev"), ("dir", "dir")):
-        sources = _DISKS.format(kind)
-        every = document.attributes(f"{sources}/source", attribute)
-        dispensable = [
-            path
-            for policy in ("optional", "requisite")
-            for path in document.attributes(
-                f"{sources}/source[@startupPolicy='{policy}']", attribute
-            )
-        ]
-        found += [path for path in every if path not in dispensable]
+    for kind, attribute in _PATH_ATTRIBUTES.items():
+        for element in document.parts("devices/disk"):
+            disk = devices.Disk(element)
+            if disk.kind == kind and not disk.is_optional:
+                found += element.attributes("source", attribute)
     found += document.attributes("devices/filesystem[@type='mount']/source", "dir")
     found += document.attributes("devices/filesystem[@type='block']/source", "dev")
     found += [document.text_at(f"os/{tag}") for tag in ("loader", "kernel", "initrd")]

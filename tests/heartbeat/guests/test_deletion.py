@@ -116,6 +116,14 @@ def test_one_node_that_reads_an_overlay_protects_its_base(site):
     assert site.files() == ["db.raw", "test.raw", "test.xml"]
 
 
+def test_a_disk_without_a_type_is_a_file_whose_base_stays(site):
+    adopt(site)
+    disk = f"<disk><driver type='qcow2'/><source file='{overlay(site)}'/></disk>"
+    site.adopt("test", disk)
+    assert [*answer(site, *DELETE)["keeps"]] == [str(site.storage / "db.raw")]
+    assert "db.raw" in site.files()
+
+
 def test_a_missing_raw_image_of_another_guest_hinders_nothing(site):
     adopt(site)
     site.adopt("test", drive(site.folder / "unmounted/test.raw"))
