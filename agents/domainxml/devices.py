@@ -52,6 +52,14 @@ def assigned(document: Document) -> list[str]:
     ]
 
 
+def pci_addresses(document: Document) -> list[Document]:
+    """Return the <address> of each PCI device of the host that a guest gets."""
+    return [
+        *document.parts("devices/hostdev[@type='pci']/source/address"),
+        *document.parts("devices/interface[@type='hostdev']/source/*[@type='pci']"),
+    ]
+
+
 def folders(document: Document) -> list[str]:
     """Return the host's folders that a guest mounts; not every libvirt migrates it."""
     return document.attributes("devices/filesystem/source", "dir")
@@ -81,6 +89,21 @@ class Disk:
         self.is_written = not (kept or medium)
         policies = element.attributes("source", "startupPolicy")
         self.is_optional = policies in (["optional"], ["requisite"])
+
+
+def written_volumes(document: Document) -> list[tuple[str, str]]:
+    """Return the pool and the name of each volume that only this guest writes."""
+    return [
+        (source.attribute("pool"), source.attribute("volume"))
+        for element in document.parts("devices/disk[@type='volume']")
+        if Disk(element).is_written
+        for source in element.parts("source")
+    ]
+
+
+def isos(document: Document) -> list[str]:
+    """Return the files in the CD drives."""
+    return document.attributes("devices/disk[@device='cdrom']/source", "file")
 
 
 def disks(document: Document) -> list[Disk]:

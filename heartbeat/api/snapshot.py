@@ -18,8 +18,8 @@ from vmha.heartbeat.backup.selection import configuration, named_guests
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.domain.definition import definition_of, disks_of_others
 from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.lookup import definition_of, disks_of_others
 from vmha.heartbeat.domain.relay import (
     DiskOperation,
     DiskOutcome,

@@ -14,6 +14,7 @@ from lxml import etree
 from vmha.agents.mirror.resource import CACHE, Mirror
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.disks import DRBD_DEVICES
 from vmha.heartbeat.records.copies import NVRAM, Copy
 from vmha.heartbeat.storage import images
@@ -56,19 +57,23 @@ def check_whole(definition: str, copy: Copy, place: Path) -> None:
         raise Refused(f"{copy.name} has a container or a TPM: neither can be mirrored")
     if identity.at(root, "os/nvram") and not (place / NVRAM).exists():
         raise Refused(f"the backup {copy.name} lacks the UEFI variables")
-    mirrored = f"devices/disk[starts-with(source/@dev, '{DRBD_DEVICES}')]/target"
-    for target in identity.at(root, mirrored):
-        if target.get("dev") not in copied:
-            raise Refused(f"the backup {copy.name} lacks disk {target.get('dev')}")
+    for disk in Definition(root).disks:
+        if disk.source("dev").startswith(DRBD_DEVICES) and disk.target not in copied:
+            raise Refused(f"the backup {copy.name} lacks disk {disk.target}")
 
 
 def defined(definition: str, copy: Copy, new: Mirror) -> str:
     """Return a definition with the volumes that ``fill`` writes. Pure."""
     root = identity.parsed(definition)
-    paths = [f"devices/disk[target/@dev='{disk.target}']" for disk in copy.disks]
+    disks = Definition(root).disks
+    users = [
+        [disk.element for disk in disks if disk.target == copied.target]
+        for copied in copy.disks
+    ]
+    users.append(identity.at(root, "os/nvram"))
     former = "source|backingStore|mirror|auth|encryption|driver/metadata_cache"
-    for path, volume in zip([*paths, "os/nvram"], new.volumes):
-        for element in identity.at(root, path):
+    for elements, volume in zip(users, new.volumes):
+        for element in elements:
             for child in identity.at(element, former):
                 identity.remove(child)
             element.text = None

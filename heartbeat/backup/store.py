@@ -73,7 +73,7 @@ class Store:
         """Return the definition; a file needs neither the agents nor libvirt."""
         if path := self.parameters.get("config"):
             return document.parse(read_text(path, Deadline(DEFINITION_S)), path)
-        from vmha.heartbeat.domain.definition import definition_of
+        from vmha.heartbeat.domain.lookup import definition_of
 
         return definition_of(self.guest, self.parameters)
 

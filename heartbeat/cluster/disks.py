@@ -99,14 +99,9 @@ def _locked(xml: str, uri: str, deadline: Deadline) -> list[str]:
 
     parsed = document.parse(xml, "the guest's definition")
     paths = [firmware.nvram_path(parsed), firmware.tpm_path(parsed)]
-    for element in parsed.parts("devices/disk"):
-        disk = devices.Disk(element)
-        if disk.is_written:
-            paths.append(disk.path)
-            pools = element.attributes("source", "pool")
-            for pool, name in zip(pools, element.attributes("source", "volume")):
-                words = virsh.volume_path(uri, pool, name)
-                paths.append(_output(words, deadline).strip())
+    paths += [disk.path for disk in devices.disks(parsed) if disk.is_written]
+    for pool, name in devices.written_volumes(parsed):
+        paths.append(_output(virsh.volume_path(uri, pool, name), deadline).strip())
     return [path for path in paths if path.startswith("/")]
 
 

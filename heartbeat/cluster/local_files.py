@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterable
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
-from vmha.agents.domainxml import document
+from vmha.agents.domainxml import devices, document
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.remote import Nodes
@@ -118,8 +118,7 @@ def copy_definitions(
     images = []
     for path in local:
         text = nodes.run(source, f"cat {shlex.quote(path)}", Deadline(ANSWERS_S))
-        drives = "devices/disk[@device='cdrom']/source"
-        images += document.parse(text, path).attributes(drives, "file")
+        images += devices.isos(document.parse(text, path))
     images = [image for image in images if not is_below(image, shared)]
     copy(nodes, source, target, [*images, *local])
     if domains:

@@ -10,7 +10,8 @@ What the nodes know of it:
 
 What it has:
 
-- ``definition``  the definition with which it starts next
+- ``definition``  its disks, interfaces and file systems; pure
+- ``lookup``      the definition with which it starts next
 - ``disks``       which of its disks are copied; pure
 - ``container``   the folders of a container, in the place of images
 - ``snapshot``    what a snapshot is, and which guests can have one; pure

@@ -1,112 +1,161 @@
-"""The disks of a guest that may run on another node or nowhere, from its definition."""
+"""A guest's definition, with its disks, interfaces and file systems. Pure.
+
+All capabilities find these devices here, so that each reads them as libvirt does. An
+edit of a device's ``element`` changes the tree that the definition was made from, and
+keeps its layout. Source of the format: libvirt's domain XML.
+"""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Mapping
-from contextlib import suppress
-from typing import Callable
-
 from lxml import etree
 
-from vmha.agents.cib import GUEST_AGENTS, Configuration
-from vmha.agents.domainxml import devices, document
-from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import name_for, read_text
-from vmha.heartbeat.domain import disks
-from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.render.backup import backed_up
+from vmha.agents.domainxml import devices
+from vmha.agents.domainxml.document import Document
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from vmha.agents.hypervisor.volumes import Place
-
-ANSWERS_S = 20.0
-_VOLUMES = "devices/disk[@type='volume']/source"
-
-OtherDisks = Callable[[], Mapping[str, str]]
-"""Returns what ``disks_of_others`` does; that takes a while."""
+MEDIA = ("cdrom", "floppy")
 
 
-def disks_of_others(cib: Configuration, guest: str) -> dict[str, str]:
-    """Return the real paths of all that other guests have, each with its guest.
+class Disk(devices.Disk):
+    """A disk, or a drive with or without a medium."""
 
-    These are disks, folders and definitions, and the backups of all guests.
-    """
-    paths = {
-        os.path.join(backup.folder, name_for(name)): f"the backups of {name}"
-        for name, backup in backed_up(cib).items()
-    }
-    for other in {*cib.of_agents(GUEST_AGENTS)} - {guest}:
-        parameters = cib.parameters(other) or {}
-        paths[parameters.get("config", "")] = other
-        with suppress(AgentError):  # its definition may be lost as well
-            definition = definition_of(other, parameters)
-            paths |= {disk.source: other for disk in disks.chosen(definition)[0]}
-            shared = definition.parts("devices/disk[shareable]")
-            paths |= {devices.Disk(disk).path: other for disk in shared}
-            paths |= {folder.source: other for folder in folders.mounted(definition)}
-    return {os.path.realpath(path): whose for path, whose in paths.items() if path}
+    __slots__ = ("element",)
+
+    def __init__(self, element: etree._Element) -> None:
+        super().__init__(Document(element, "", "a disk"))
+        self.element = element
+
+    @property
+    def device(self) -> str:
+        """How the guest sees it: disk, cdrom, floppy or lun."""
+        return str(self.element.get("device", "disk"))
+
+    @property
+    def is_medium(self) -> bool:
+        """Whether it is a drive for removable media."""
+        return self.device in MEDIA
+
+    @property
+    def is_read_only(self) -> bool:
+        """Whether the definition says so; libvirt makes every CD drive read-only."""
+        return self.element.find("readonly") is not None
+
+    @property
+    def is_shareable(self) -> bool:
+        """Whether other guests may write to it too."""
+        return self.element.find("shareable") is not None
+
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether libvirt encrypts it, or an image below it."""
+        return self.has(".//encryption")
+
+    @property
+    def has_source(self) -> bool:
+        """Whether it has a <source>; that of an empty drive may name nothing."""
+        return self.has("source")
+
+    @property
+    def bus(self) -> str:
+        """Such as virtio or sata; "" if libvirt chooses it."""
+        return _attribute(self.element, "target", "bus")
+
+    @property
+    def serial(self) -> str:
+        """The serial number that the guest sees, "" for none."""
+        return str(self.element.xpath("string(serial)"))
+
+    def has(self, path: str) -> bool:
+        """Return whether it has an element at an ElementPath."""
+        return self.element.find(path) is not None
+
+    def source(self, name: str) -> str:
+        """Return an attribute of its <source>, "" if it has none."""
+        return _attribute(self.element, "source", name)
+
+    def driver(self, name: str) -> str:
+        """Return an attribute of its <driver>, "" if it has none."""
+        return _attribute(self.element, "driver", name)
+
+    def layers(self) -> list[etree._Element]:
+        """Return its <source>, and those of the backing files that are declared."""
+        return self.element.findall(".//source")
 
 
-def definition_of(guest: str, parameters: Mapping[str, str]) -> document.Document:
-    """Return the definition with which the guest starts next time; raises AgentError.
+class Interface:
+    """A network interface; ``kind`` is libvirt's type, such as bridge or network."""
 
-    ``parameters`` are those of the guest's resource, which name its definition. Its
-    volumes are ``resolved``.
-    """
-    path = parameters.get("config", "")
-    text = read_text(path, Deadline(ANSWERS_S)) if path else _defined(parameters)
-    uri = parameters.get("hypervisor") or SYSTEM
-    return resolved(document.parse(text, path or guest), uri)
+    def __init__(self, element: etree._Element) -> None:
+        self.element = element
+        self.kind = str(element.get("type", ""))
 
+    @property
+    def mac(self) -> str:
+        """Its hardware address in lower case; "" if libvirt chooses one."""
+        return _attribute(self.element, "mac", "address").lower()
 
-def resolved(definition: document.Document, uri: str) -> document.Document:
-    """Return the definition with files and devices in the place of pools' volumes.
+    @property
+    def model(self) -> str:
+        """Such as virtio or e1000e; "" if libvirt chooses it."""
+        return _attribute(self.element, "model", "type")
 
-    A volume without a path on this node stays as it is: its pool is missing, is not
-    mounted, or is reached by QEMU itself. Raises AgentError if libvirt does not answer.
-    """
-    if not definition.parts(_VOLUMES):
-        return definition
-    # Only vmha-agents has these; a server that only receives replicas may lack it.
-    from vmha.agents.hypervisor import volumes
-    from vmha.agents.hypervisor.connection import connect
-
-    root, deadline = etree.fromstring(definition.xml()), Deadline(ANSWERS_S)
-    connection = connect(uri, deadline)
-    try:
-        for source in root.findall(_VOLUMES):
-            names = (str(source.get(word, "")) for word in ("pool", "volume"))
-            if source.get("mode") != "direct":  # that is QEMU's own iSCSI client
-                _put(source, volumes.place(connection, deadline, *names))
-    finally:
-        connection.close(Deadline(1.0))
-    return document.parse(etree.tostring(root, encoding="unicode"), definition.source)
+    def source(self, name: str) -> str:
+        """Return an attribute of its <source>, "" if it has none."""
+        return _attribute(self.element, "source", name)
 
 
-def _put(source: etree._Element, place: Place | None) -> None:
-    disk = source.getparent()
-    if place is None or disk is None:
-        return
-    etree.strip_attributes(source, "pool", "volume", "mode")
-    disk.set("type", "block" if place.is_device else "file")
-    source.set("dev" if place.is_device else "file", place.path)
+class Filesystem:
+    """A directory or image that the guest mounts; ``kind`` is libvirt's type."""
+
+    def __init__(self, element: etree._Element) -> None:
+        self.element = element
+        self.kind = str(element.get("type", "mount"))
+
+    @property
+    def target(self) -> str:
+        """Where a container mounts it, or the tag by which a virtual machine does."""
+        return _attribute(self.element, "target", "dir")
+
+    @property
+    def is_read_only(self) -> bool:
+        """Whether the guest cannot write to it."""
+        return self.element.find("readonly") is not None
+
+    def source(self, name: str) -> str:
+        """Return an attribute of its <source>, "" if it has none."""
+        return _attribute(self.element, "source", name)
 
 
-def _defined(parameters: Mapping[str, str]) -> str:
-    """Return the definition that this node's libvirt has."""
-    from vmha.agents.hypervisor import definitions
-    from vmha.agents.hypervisor.connection import connect
+class Definition:
+    """A ``<domain>``. Its devices are listed anew each time, in their order."""
 
-    deadline = Deadline(ANSWERS_S)
-    name = parameters.get("domain", "")
-    connection = connect(parameters.get("hypervisor") or SYSTEM, deadline)
-    try:
-        if defined := definitions.find(connection, deadline, name, ""):
-            return definitions.persistent_xml(connection, deadline, defined[0].domain)
-    finally:
-        connection.close(Deadline(1.0))
-    raise Refused(f"libvirt on this node has no definition of {name or 'the guest'}")
+    def __init__(self, root: etree._Element) -> None:
+        self.root = root
+
+    @classmethod
+    def of(cls, document: Document) -> Definition:
+        """Return the definition in a document, which no edit changes."""
+        return cls(document.copied())
+
+    @property
+    def disks(self) -> list[Disk]:
+        """All disks and drives."""
+        return [Disk(element) for element in self.root.iterfind("devices/disk")]
+
+    @property
+    def interfaces(self) -> list[Interface]:
+        """All network interfaces."""
+        return [Interface(one) for one in self.root.iterfind("devices/interface")]
+
+    @property
+    def filesystems(self) -> list[Filesystem]:
+        """All file systems."""
+        return [Filesystem(one) for one in self.root.iterfind("devices/filesystem")]
+
+    def disk(self, target: str) -> Disk | None:
+        """Return the disk that has this name in the guest; libvirt allows only one."""
+        return next((disk for disk in self.disks if disk.target == target), None)
+
+
+def _attribute(device: etree._Element, tag: str, name: str) -> str:
+    child = device.find(tag)
+    return "" if child is None else str(child.get(name, ""))

@@ -17,9 +17,9 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.domainxml import document
+from vmha.heartbeat.domain.definition import MEDIA
 
 MAC = "52:54:00"  # QEMU's
-MEDIA = ("cdrom", "floppy")
 CHARACTERS = ("serial", "parallel", "console", "channel")
 # These need no place on the host, or libvirt makes it anew for each guest.
 _OWN_PLACE = ("pty", "null", "vc", "spicevmc", "spiceport", "qemu-vdagent", "dbus")

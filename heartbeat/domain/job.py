@@ -15,8 +15,8 @@ from typing import Callable, NamedTuple
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.domain import access, disks, state
-from vmha.heartbeat.domain.definition import resolved
 from vmha.heartbeat.domain.errors import GaveWay
+from vmha.heartbeat.domain.lookup import resolved
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Say, Watch
 from vmha.heartbeat.storage.work import Stalled, Work

@@ -12,13 +12,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
-from vmha.agents.domainxml import devices, firmware
+from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.guest_details import query
 from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests import mirror, node_files, usage
@@ -199,17 +200,20 @@ def _whole_inventory(context: Context, cib: Configuration) -> list[KnownDefiniti
 
 def _files(xml: Document) -> Iterator[tuple[str, str]]:
     """Yield what a guest keeps data in, with the reason why it stays, or ""."""
-    for element in xml.parts("devices/disk[source]"):
-        disk = devices.Disk(element)
+    definition = Definition.of(xml)
+    for disk in definition.disks:
+        if not disk.has_source:
+            continue
         if disk.kind != "file":
             yield disk.path or f"disk {disk.target}", f"it is a {disk.kind} disk"
-        elif disk.is_written or element.child("serial") == seed.SERIAL:
+        elif disk.is_written or disk.serial == seed.SERIAL:
             yield disk.path, ""
         elif disk.path:
             yield disk.path, "it is a medium, read-only or shareable"
     for key in ("dir", "file", "dev"):
-        for path in xml.attributes("devices/filesystem/source", key):
-            yield path, "it is a file system, not a disk"
+        for filesystem in definition.filesystems:
+            if path := filesystem.source(key):
+                yield path, "it is a file system, not a disk"
     if nvram := firmware.nvram_path(xml):
         yield nvram, ""
     if firmware.has_own_tpm(xml):
@@ -276,7 +280,12 @@ def _why_kept(
     if user:
         return f"{user} uses it too"
     for other in others:  # QEMU reaches GlusterFS and NFS also without a mount
-        remote = other.xml.attributes("devices/disk//source[@protocol]", "name")
+        remote = [
+            str(source.get("name", ""))
+            for disk in Definition.of(other.xml).disks
+            for source in disk.layers()
+            if source.get("protocol") and source.get("name")
+        ]
         if os.path.basename(path) in map(os.path.basename, remote):
             return f"{other.name} has a network disk of that name"
     is_tpm = os.path.dirname(os.path.normpath(path)) == firmware.TPM_FOLDER

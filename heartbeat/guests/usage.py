@@ -12,12 +12,12 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from vmha.agents.domainxml import devices, firmware
-from vmha.agents.domainxml.document import Document
+from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.definition import Definition, Disk
 from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests import node_files
 from vmha.heartbeat.operation.context import Context
@@ -140,9 +140,9 @@ def _of_node(
         named = [firmware.nvram_path(guest.xml), firmware.tpm_path(guest.xml)]
         for key in ("file", "dev", "path", "template"):
             named += guest.xml.attributes(".//*", key)
-        for disk in guest.xml.parts("devices/disk[source]"):
+        for disk in Definition.of(guest.xml).disks:
             named.append(path := _path(context, node, disk))
-            image_format = "".join(disk.attributes("driver", "type"))
+            image_format = disk.driver("type")
             if path and image_format not in WITHOUT_BASE:
                 images.append(_Image(guest, path, image_format, _has_whole_chain(disk)))
         paths.update(dict.fromkeys(filter(os.path.isabs, named), _name(guest)))
@@ -175,22 +175,24 @@ def _chains(context: Context, node: str, images: Sequence[_Image]) -> list[str]:
     return [answers.get((image.path, image.format), "") for image in images]
 
 
-def _has_whole_chain(disk: Document) -> bool:
+def _has_whole_chain(disk: Disk) -> bool:
     """Return whether a definition lists all backing files, as a running guest's does.
 
     An empty <backingStore/> ends the list (libvirt's domain XML, "Hard drives").
     """
-    return any(not store.has("source") for store in disk.parts(".//backingStore"))
+    stores = disk.element.iter("backingStore")
+    return any(store.find("source") is None for store in stores)
 
 
-def _path(context: Context, node: str, disk: Document) -> str:
-    pools, volumes = (disk.attributes("source", key) for key in ("pool", "volume"))
-    if pools and volumes:
-        script = shlex.join(virsh.volume_path(SYSTEM, pools[0], volumes[0]))
+def _path(context: Context, node: str, disk: Disk) -> str:
+    """Return where a disk is, "" for an empty drive."""
+    pool, volume = disk.source("pool"), disk.source("volume")
+    if pool and volume:
+        script = shlex.join(virsh.volume_path(SYSTEM, pool, volume))
         return inventory.run(context, node, script).strip()
-    if protocols := disk.attributes("source", "protocol"):
-        return f"{protocols[0]}:{''.join(disk.attributes('source', 'name'))}"
-    return devices.Disk(disk).path
+    if protocol := disk.source("protocol"):
+        return f"{protocol}:{disk.source('name')}"
+    return disk.path
 
 
 def _parts(chain: str) -> Iterator[str]:

@@ -23,10 +23,11 @@ from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.domain import disks
-from vmha.heartbeat.domain.definition import definition_of
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.disks import nvram_device
 from vmha.heartbeat.domain.firmware import FirmwareSteps
 from vmha.heartbeat.domain.hosts import Hosts, of_cluster
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.replicas import CONFIG, FILES, Pairing, Replica
@@ -119,9 +120,9 @@ def _against_own(
 ) -> Iterator[str]:
     for target, (path, _) in now.items():
         if had.get(target) != path:
-            disk = f"devices/disk/target[@dev='{target}']/.."
+            disk = Definition.of(own).disk(target)
             text = f"its disk {target} is now {path}"
-            if own.parts(f"{disk}//encryption"):
+            if disk and disk.is_encrypted:
                 text += ", and no longer encrypted"
             yield text
     for target in sorted({*had} - {*now}):

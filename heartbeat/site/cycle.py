@@ -14,6 +14,7 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.job import CheckedWatch
 from vmha.heartbeat.records.replicas import Age
 from vmha.heartbeat.site.checksums import Part
@@ -113,7 +114,7 @@ def require_whole(left_out: Sequence[str]) -> None:
 
 def require_plain(definition: Document) -> None:
     """Raise Refused if a replica would show what libvirt encrypts."""
-    if definition.parts("devices/disk//encryption"):
+    if any(disk.is_encrypted for disk in Definition.of(definition).disks):
         raise Refused("libvirt encrypts its disk, and a replica would be plain")
 
 

@@ -19,6 +19,7 @@ from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.definition import MEDIA, Definition
 from vmha.heartbeat.domain.identity import Renewed, at, remove
 from vmha.heartbeat.site import host_ends, vocabulary
 from vmha.heartbeat.site.vocabulary import TEXT, WORD
@@ -63,17 +64,17 @@ def at_home(own: str, local: str, replicated: Mapping[str, str]) -> str:
     of ``own`` that travels. Without a difference the text is returned as it is.
     """
     root, other = identity.parsed(own), identity.parsed(local)
-    has = {_target(disk): disk for disk in root.iterfind("devices/disk")}
-    needs = {_target(disk): disk for disk in other.iterfind("devices/disk[source]")}
+    has = {disk.target: disk.element for disk in Definition(root).disks}
+    needs = {d.target: d.element for d in Definition(other).disks if d.has_source}
     same = {name for name in needs if _path(needs[name]) == replicated.get(name)}
     gone = [has[name] for name in replicated if name not in same]
     if clash := sorted({*needs} & {*has} - {*replicated}):
         raise Refused(f"its new disk {clash[0]} has the name of another one here")
     new = [disk for name, disk in needs.items() if name not in same]
-    addresses = [_address(card) for card in root.iterfind("devices/interface")]
+    addresses = [card.mac for card in Definition(root).interfaces]
     if all(addresses):  # otherwise libvirt has chosen some, and none can be recognized
-        cards = other.iterfind("devices/interface")
-        new += [card for card in cards if _address(card) not in addresses]
+        cards = Definition(other).interfaces
+        new += [card.element for card in cards if card.mac not in addresses]
     for device in gone:
         remove(device)
     for device in map(copy.deepcopy, new):
@@ -115,7 +116,7 @@ def _require_boot_file(path: str) -> None:
 
 
 def _without_disks(root: etree._Element, images: Images) -> Iterator[str]:
-    disks = root.findall("devices/disk")
+    disks = _disks(root)
     if unused := sorted({*images} - {*map(_target, disks)}):
         raise Refused(f"the replica's definition lacks its disk {unused[0]}")
     for disk in disks:
@@ -123,7 +124,7 @@ def _without_disks(root: etree._Element, images: Images) -> Iterator[str]:
             continue
         if not re.fullmatch(WORD, name):
             name = repr(name[:40])
-        if disk.get("device") not in identity.MEDIA:
+        if disk.get("device") not in MEDIA:
             remove(disk)
             yield f"disk {name}"
         elif at(disk, "source[@file or @dev or @name or @volume or @dir]"):
@@ -177,7 +178,7 @@ def _value(sent: etree._Element, path: str, name: str) -> str | None:
 
 
 def _add_images(root: etree._Element, images: Images) -> Iterator[str]:
-    for disk in root.iterfind("devices/disk"):
+    for disk in _disks(root):
         path, kind = images.get(_target(disk), ("", "raw"))
         is_device = re.match("/dev/(?!shm/)", path)
         disk.set("type", "block" if is_device else "file")
@@ -239,5 +240,5 @@ def _path(disk: etree._Element) -> str:
     return str(disk.xpath("string(source/@file | source/@dev)"))
 
 
-def _address(card: etree._Element) -> str:
-    return str(card.xpath("string(mac/@address)")).lower()
+def _disks(root: etree._Element) -> list[etree._Element]:
+    return [disk.element for disk in Definition(root).disks]

@@ -25,8 +25,8 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import locks
 from vmha.heartbeat.domain import access, identity, state
-from vmha.heartbeat.domain.definition import definition_of
 from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.records.copies import NVRAM, TPM

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.identity import at, remove, strip
 from vmha.heartbeat.site.vocabulary import OWN_END, PORTS
 
@@ -64,8 +65,8 @@ def detach(sent: etree._Element, networks: Mapping[str, str], logs: str) -> list
         variables.text = None
     for processor in at(sent, "cpu[@check='full']"):
         processor.set("check", "partial")  # "full" is for a guest that arrives running
-    for card in sent.iterfind("devices/interface"):
-        _connect(card, networks)
+    for card in Definition(sent).interfaces:
+        _connect(card.element, networks)
     return [*_ports(sent, logs), *_backends(sent)]
 
 

@@ -23,8 +23,8 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.domain.definition import definition_of
 from vmha.heartbeat.domain.hosts import ANSWERS_S, Hosts
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.records.replicas import Pairing, Replica
 

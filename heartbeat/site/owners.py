@@ -25,7 +25,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import answers, locks, ownership, transition
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, PeerStatus
-from vmha.heartbeat.domain.definition import definition_of
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing

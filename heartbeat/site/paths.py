@@ -10,8 +10,11 @@ import json
 import os
 from collections.abc import Collection
 
+from lxml import etree
+
 from vmha.agents.domainxml.document import Document
 from vmha.heartbeat.domain import disks
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.site import blocks
 
 
@@ -20,16 +23,18 @@ def against(definition: Document, disk: disks.Disk) -> str:
 
     Raises AgentError if its backing chain cannot be read.
     """
-    element = f"devices/disk/target[@dev='{disk.target}']/.."
+    defined = Definition.of(definition).disk(disk.target)
     if not disk.source:
         return f"disk {disk.target} has no path on this node"
-    if definition.parts(f"{element}//encryption"):
+    if defined is None:
+        return ""
+    if defined.is_encrypted:
         return f"libvirt encrypts disk {disk.target}"
-    if definition.parts(f"{element}//slices"):
+    if defined.has(".//slices"):
         return f"the definition gives disk {disk.target} a slice of its image"
-    if definition.parts(f"{element}//dataStore"):
+    if defined.has(".//dataStore"):
         return f"the definition gives disk {disk.target} a data file"
-    links = definition.parts(f"{element}//backingStore")
+    links = defined.element.findall(".//backingStore")
     if links and not _follows_headers(disk, links):
         return f"the definition gives disk {disk.target} a backing chain of its own"
     return ""
@@ -49,18 +54,18 @@ def writable(definition: Document, among: Collection[str] = ()) -> list[disks.Di
     ]
 
 
-def _follows_headers(disk: disks.Disk, links: list[Document]) -> bool:
+def _follows_headers(disk: disks.Disk, links: list[etree._Element]) -> bool:
     """An empty <backingStore/> ends a chain; without one, libvirt reads on."""
     words = ["info", "-U", "--backing-chain", "--output=json", "-f", disk.kind]
     below = json.loads(blocks.qemu_img([*words, disk.source], lambda: None))[1:]
-    named = [link for link in links if link.has("source")]
+    named = [link for link in links if link.find("source") is not None]
     is_ended = len(named) < len(links)
     if len(named) > len(below) or (is_ended and len(named) < len(below)):
         return False
     for link, image in zip(named, below):
-        path = link.attributes("source", "file") or link.attributes("source", "dev")
-        if not path or os.path.realpath(path[0]) != os.path.realpath(image["filename"]):
+        path = str(link.xpath("string(source/@file | source/@dev)"))
+        if not path or os.path.realpath(path) != os.path.realpath(image["filename"]):
             return False
-        if link.attributes("format", "type") not in ([], [image["format"]]):
+        if link.xpath("string(format/@type)") not in ("", image["format"]):
             return False
     return True

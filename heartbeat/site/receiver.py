@@ -16,7 +16,7 @@ from typing import Any
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import ownership
-from vmha.heartbeat.domain.definition import definition_of
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.records.replicas import Pairing, Replica

@@ -27,6 +27,7 @@ from vmha.agents.vm.presence.record import PAUSED, STOPS, Record, RecordStore
 from vmha.heartbeat.cluster import checkpoints, precedence
 from vmha.heartbeat.cluster.checkpoints import REPLICA
 from vmha.heartbeat.domain import disks, export
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.domain.freeze import Safeguard
 from vmha.heartbeat.domain.job import ANSWERS_S, NEEDED, Job, Scratch
@@ -144,11 +145,11 @@ def with_running_disks(stored: str, running: document.Document) -> str:
     sent = {disk.target for disk in disks.chosen(running)[0]}
     (devices,) = root.findall("devices")
     for target in sorted(defined ^ sent):
-        path = f"disk/target[@dev='{target}']/.."
-        for disk in devices.findall(path):
-            devices.remove(disk)
-        if target in sent:
-            plugged = etree.fromstring(running.parts(f"devices/{path}")[0].xml())
+        if unplugged := Definition(root).disk(target):
+            devices.remove(unplugged.element)
+        if target in sent and (disk := Definition.of(running).disk(target)):
+            plugged = disk.element
+            plugged.tail = None
             etree.strip_elements(plugged, "address", "alias")  # its slot may be taken
             devices.append(plugged)
     return etree.tostring(root, encoding="unicode")

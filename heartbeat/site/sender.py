@@ -19,8 +19,8 @@ from vmha.agents.mirror import resource
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.domain.definition import definition_of
 from vmha.heartbeat.domain.errors import GaveWay
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.render import backup, recovery, replica

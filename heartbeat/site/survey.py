@@ -27,7 +27,8 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.domain.definition import definition_of
+from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.records import copies, lags, protection, replicas, trials
 from vmha.heartbeat.records.lags import Folders, Inventory, Notes, Sighting, Summary
 from vmha.heartbeat.records.replicas import Pairing, Replica
@@ -242,9 +243,9 @@ def _with_drill(summary: Summary, path: Path) -> Summary:
 
 def _lacks(local: document.Document, networks: Callable[[], set[str]]) -> Iterator[str]:
     """Yield the networks of a definition that this node lacks."""
-    for source in local.parts("devices/interface/source"):
-        virtual = source.attribute("network")
-        name = virtual or source.attribute("bridge") or source.attribute("dev")
+    for card in Definition.of(local).interfaces:
+        virtual = card.source("network")
+        name = virtual or card.source("bridge") or card.source("dev")
         if name and name not in (networks() if virtual else os.listdir(INTERFACES)):
             yield name
 

@@ -9,7 +9,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.domain.definition import OtherDisks, definition_of, disks_of_others
+from vmha.heartbeat.domain.lookup import OtherDisks, definition_of, disks_of_others
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.snapshot import container, stored
 

@@ -27,9 +27,9 @@ from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.cluster import clock, precedence
 from vmha.heartbeat.domain import disks, snapshot
 from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.domain.definition import OtherDisks, definition_of, resolved
 from vmha.heartbeat.domain.errors import NotHere
 from vmha.heartbeat.domain.freeze import Safeguard, Standstill
+from vmha.heartbeat.domain.lookup import OtherDisks, definition_of, resolved
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.snapshot import container, stored
 from vmha.heartbeat.text.durations import duration

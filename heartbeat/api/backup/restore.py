@@ -24,9 +24,9 @@ from vmha.heartbeat.backup.restore.restoring import Restoring
 from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.domain import hosts
-from vmha.heartbeat.domain.definition import disks_of_others
 from vmha.heartbeat.domain.disks import DRBD_DEVICES
 from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.domain.relay import DiskOperation, DiskOutcome, Route, other_node
 from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.users import GuestFiles

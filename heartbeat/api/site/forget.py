@@ -16,7 +16,7 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal

@@ -21,6 +21,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.domain import identity
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.domain.container.folders import ROOT, Folder, outer
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.identity import Identity, Renewed, at, remove
 from vmha.heartbeat.storage.seed import DHCP, Network, host_name
 
@@ -38,7 +39,7 @@ def defined(
     """Return the new definition; ``paths`` replace the original's folders."""
     root = identity.parsed(definition)
     lacks = [*_folders(root, paths), *_network(root, is_connected, network)]
-    mounts = at(root, "devices/filesystem")
+    mounts = [mount.element for mount in Definition(root).filesystems]
     for mount in mounts:  # a virtual machine's copy gets none
         remove(mount)
     renewed = identity.renewed(identity.written(root), who)
@@ -49,14 +50,17 @@ def defined(
 
 def _folders(root: etree._Element, paths: Mapping[Folder, str]) -> Iterator[str]:
     """Change the mounts, and yield those to which only the original may write."""
-    for mount in at(root, "devices/filesystem[not(@type='ram' or @type='bind')]"):
-        (source,) = at(mount, "source")
+    definition = Definition(root)
+    for mount in definition.filesystems:
+        if mount.kind in ("ram", "bind"):
+            continue
+        (source,) = at(mount.element, "source")
         if inside := outer(str(source.get("dir", "")), [*paths]):
             source.set("dir", str(Path(paths[inside[0]], inside[1])))
-        elif mount.find("readonly") is None:
-            remove(mount)
-            yield f"the folder {at(mount, 'target')[0].get('dir')}"
-    if not at(root, f"devices/filesystem/target[@dir='{ROOT}']"):
+        elif not mount.is_read_only:
+            remove(mount.element)
+            yield f"the folder {mount.target}"
+    if not any(mount.target == ROOT for mount in definition.filesystems):
         raise Refused(
             "the original has no root folder of its own, so a second container would "
             "write to the same files"
@@ -67,18 +71,18 @@ def _network(
     root: etree._Element, is_connected: bool, network: Network | None
 ) -> Iterator[str]:
     """Yield what is taken away: libvirt cannot unplug the card of a container."""
-    cards = at(root, "devices/interface")
+    cards = [card.element for card in Definition(root).interfaces]
     if network and (network.dns or not (cards and is_connected)):
         raise Refused(
             "for a container --address needs a network card and --connected, and "
             "--dns is not supported"
         )
-    had_own = at(root, "devices/interface | devices/hostdev[@type='net']")
+    had_own = cards or at(root, "devices/hostdev[@type='net']")
     shared = at(root, "*[local-name()='namespace']")
     if (had_own or shared or not is_connected) and not at(root, "features/privnet"):
         features = at(root, "features") or [etree.SubElement(root, "features")]
         etree.SubElement(features[0], "privnet")  # without cards it has the node's
-    addresses = at(root, "devices/interface//ip | devices/interface//route")
+    addresses = [one for card in cards for one in card.iter("ip", "route")]
     for element in (*shared, *(addresses if is_connected else cards)):
         remove(element)
     if shared:

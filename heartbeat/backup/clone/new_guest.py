@@ -24,7 +24,8 @@ from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.domain import disks, identity
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.domain.container.folders import Folder
-from vmha.heartbeat.domain.definition import resolved
+from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.domain.lookup import resolved
 from vmha.heartbeat.records.copies import NVRAM
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.images import NEW
@@ -154,10 +155,9 @@ def _found(copy: Copy, original: Document, uri: str) -> list[CopiedDisk]:
 
 def _left_behind(original: Document, own: Container[str], nvram: str) -> Iterator[str]:
     """Yield the keys and the state of the original that the new guest does not get."""
-    for disk in original.parts("devices/disk"):
-        for target in disk.attributes("target", "dev"):
-            if target in own and disk.parts(".//encryption"):
-                yield f"the encryption of disk {target}"
+    for disk in Definition.of(original).disks:
+        if disk.target in own and disk.is_encrypted:
+            yield f"the encryption of disk {disk.target}"
     if firmware.nvram_path(original) and not nvram:
         yield "its UEFI variables"
     if firmware.has_emulated_tpm(original):

@@ -14,6 +14,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.seed import (
     SERIAL,
@@ -51,10 +52,11 @@ def seed(who: identity.Identity, network: Network) -> dict[str, str]:
 def with_seed(definition: str, path: str) -> str:
     """Return the definition with this seed ("" for none), without the original's."""
     root = identity.parsed(definition)
-    for former in identity.at(root, f"devices/disk[serial='{SERIAL}']"):
-        identity.remove(former)
+    for disk in Definition(root).disks:
+        if disk.serial == SERIAL:
+            identity.remove(disk.element)
     if path:
-        if not identity.at(root, "devices/interface"):
+        if not Definition(root).interfaces:
             raise Refused("the original has no network card: leave --address out")
         (devices,) = identity.at(root, "devices")
         attach(devices, path)

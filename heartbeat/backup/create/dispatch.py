@@ -10,7 +10,7 @@ from vmha.heartbeat.backup.create import node
 from vmha.heartbeat.backup.selection import configuration
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.domain.relay import Route, other_node
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import CREATED, Copy

@@ -32,9 +32,9 @@ from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.create.pruning import prune
 from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.cluster import precedence
-from vmha.heartbeat.domain.definition import OtherDisks
 from vmha.heartbeat.domain.errors import NotHere
 from vmha.heartbeat.domain.freeze import Safeguard, Standstill
+from vmha.heartbeat.domain.lookup import OtherDisks
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records
 

@@ -20,7 +20,7 @@ from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.domain import disks, snapshot
 from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.domain.definition import definition_of
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.records.copies import NVRAM, TPM, Copy
 from vmha.heartbeat.records.restores import Kind, Part, Restore, Step
 from vmha.heartbeat.storage import images

@@ -24,6 +24,7 @@ from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.domain import identity
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.disks import DRBD_DEVICES, Disk, nvram_device
 from vmha.heartbeat.records.copies import NVRAM, CopiedDisk, Copy
 from vmha.heartbeat.records.restores import Phase, Restore
@@ -180,10 +181,12 @@ def _volume(store: Store, path: str) -> Volume | None:
 def _without_lost_media(definition: str) -> str:
     """Eject what was lost with the nodes; libvirt would refuse to start the guest."""
     root = identity.parsed(definition)
-    for source in identity.at(root, "devices/disk[@device='cdrom']/source[@file]"):
-        if not os.path.exists(str(source.get("file"))):
-            identity.remove(source)
-    for source in identity.at(root, f"devices/disk[serial='{SERIAL}']/source[@file]"):
-        if not os.path.exists(str(source.get("file"))):
-            identity.remove(next(source.iterancestors()))
+    for disk in Definition(root).disks:
+        path = disk.source("file")
+        if not path or os.path.exists(path):
+            continue
+        if disk.device == "cdrom":
+            identity.remove(disk.element.findall("source")[0])
+        elif disk.serial == SERIAL:
+            identity.remove(disk.element)
     return identity.written(root)

@@ -25,7 +25,8 @@ from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.container import folders
-from vmha.heartbeat.domain.definition import OtherDisks, definition_of, resolved
+from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.domain.lookup import OtherDisks, definition_of, resolved
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
 from vmha.heartbeat.records.restores import Kind, Part
@@ -209,18 +210,16 @@ class Planner:
         return was != (disk.source, disk.kind) and os.path.exists(disk.source)
 
     def _disk(self, copied: CopiedDisk, disk: Disk, now: Document) -> Source:
-        element = f"devices/disk/target[@dev='{disk.target}']/.."
+        defined = Definition.of(now).disk(disk.target)
         # A backing store would show through where the guest had zeros.
-        if now.parts(f"{element}//encryption") or now.parts(
-            f"{element}/backingStore/source"
-        ):
+        if defined and (defined.is_encrypted or defined.has("backingStore/source")):
             raise Refused(
                 f"the definition of disk {disk.target} has <encryption> or "
                 f"<backingStore>, and a restored image has neither: {BESIDE}"
             )
         if is_device(disk.source) and disk.kind == RAW:
             return self._device(copied, disk.source)
-        is_block = is_device(disk.source) or now.parts(f"{element}/source[@dev]")
+        is_block = is_device(disk.source) or (defined and defined.source("dev"))
         if is_block or not disk.source:
             raise Refused(
                 f"disk {disk.target} ({disk.source or 'on the network'}) is no file or "

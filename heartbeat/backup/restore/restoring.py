@@ -40,8 +40,8 @@ from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.domain.container import folders, trees
-from vmha.heartbeat.domain.definition import OtherDisks, definition_of
 from vmha.heartbeat.domain.firmware import FirmwareSteps
+from vmha.heartbeat.domain.lookup import OtherDisks, definition_of
 from vmha.heartbeat.records.restores import (
     FILE,
     Kind,

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from vmha.agents.cib import guest_clusters
 from vmha.agents.domainxml import comparison, document, identity, needs, panic
-from vmha.agents.domainxml.devices import Disk, disks, display_ports
+from vmha.agents.domainxml.devices import disks, display_ports
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
 from vmha.agents.domainxml.firmware import with_kept_tpm
@@ -38,6 +38,7 @@ from vmha.heartbeat.cluster.disks import mounts, of_definition
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.doctor.cib import Cib, Resource
 from vmha.heartbeat.doctor.node import drives
+from vmha.heartbeat.domain.definition import Definition
 
 STAT = "/usr/bin/stat"
 MOUNTS = "/proc/mounts"
@@ -202,12 +203,10 @@ def passing_errors(parsed: Document) -> list[str]:
     Without a policy for reads, that for writes counts for both (libvirt's domain XML).
     """
     found = []
-    for element in parsed.parts("devices/disk"):
-        disk = Disk(element)
-        writes = element.attributes("driver", "error_policy")
-        reads = element.attributes("driver", "rerror_policy") or writes
-        is_paused = {*writes, *reads} == {"stop"}
-        if element.has("source") and disk.is_written and not is_paused:
+    for disk in Definition.of(parsed).disks:
+        policies = {disk.driver("error_policy"), disk.driver("rerror_policy")}
+        is_paused = policies - {""} == {"stop"}
+        if disk.has_source and disk.is_written and not is_paused:
             found.append(disk.target)
     return found
 

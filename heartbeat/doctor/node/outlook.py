@@ -24,6 +24,7 @@ from vmha.agents.protocol.errors import (
 from vmha.heartbeat.doctor import filling
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.node import certificates, guests, passthrough, space
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.records.outlook import (
     CERTIFICATES,
     DEVICES,
@@ -122,13 +123,10 @@ def _paths(
     pools: dict[tuple[str, str], dict[str, str]] = {}
     uris = {g.id: g.parameters.get("hypervisor") or SYSTEM for g in cib.guests}
     for guest, definition in definitions.items():
-        for path in _written(definition):
+        for path in filter(None, _written(Definition.of(definition))):
             users.setdefault(path, set()).add(guest)
-        for disk in definition.parts("devices/disk[@type='volume']"):
-            if devices.Disk(disk).is_written:
-                for source in disk.parts("source"):
-                    key = uris[guest], source.attribute("pool")
-                    pools.setdefault(key, {})[guest] = source.attribute("volume")
+        for pool, volume in devices.written_volumes(definition):
+            pools.setdefault((uris[guest], pool), {})[guest] = volume
     unknown = []
     for (uri, pool), volumes in pools.items():
         try:
@@ -139,15 +137,14 @@ def _paths(
     return {path: users[path] for path in users if path.startswith("/")}, unknown
 
 
-def _written(definition: Document) -> Iterator[str]:
-    for disk in definition.parts("devices/disk"):
-        is_medium = disk.attribute("device") in ("cdrom", "floppy")
-        if not is_medium and not disk.has("readonly"):  # a shareable disk grows too
-            yield from disk.attributes("source", "file")
-    for filesystem in definition.parts("devices/filesystem"):
-        if not filesystem.has("readonly"):
-            yield from filesystem.attributes("source", "dir")
-            yield from filesystem.attributes("source", "file")
+def _written(definition: Definition) -> Iterator[str]:
+    for disk in definition.disks:
+        if not disk.is_medium and not disk.is_read_only:  # a shareable disk grows too
+            yield disk.source("file")
+    for filesystem in definition.filesystems:
+        if not filesystem.is_read_only:
+            yield filesystem.source("dir")
+            yield filesystem.source("file")
 
 
 def _in_pool(uri: str, pool: str, volumes: list[str], deadline: Deadline) -> str:

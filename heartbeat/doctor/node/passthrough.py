@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.document import Document
 from vmha.heartbeat.records.outlook import HostDevice
 
@@ -17,10 +18,7 @@ BUSES = "/sys/bus"
 
 def of(guest: str, definition: Document) -> Iterator[HostDevice]:
     """Yield those that its start needs; raises ValueError for a bad address."""
-    for address in (
-        *definition.parts("devices/hostdev[@type='pci']/source/address"),
-        *definition.parts("devices/interface[@type='hostdev']/source/*[@type='pci']"),
-    ):
+    for address in devices.pci_addresses(definition):
         numbers = _numbers(address, "domain", "bus", "slot", "function")
         name = "{:04x}:{:02x}:{:02x}.{:x}".format(*numbers)
         folder = Path(BUSES, "pci/devices", name)

@@ -14,6 +14,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests.create.machine import Card, Disk, Machine, mac
 from vmha.heartbeat.guests.create.source import Offer
@@ -104,9 +105,9 @@ def require_new(machine: Machine, known: Sequence[KnownDefinition]) -> None:
             raise CannotDo(f"{who} has that name already: choose another one", "NAME")
         if other.uuid == machine.uuid.lower():
             raise CannotDo(f"{who} has the UUID {other.uuid} already")
-        for address in other.xml.attributes("devices/interface/mac", "address"):
-            if address.lower() in macs:
-                raise CannotDo(f"{who} has the MAC address {address} already")
+        for card in Definition.of(other.xml).interfaces:
+            if card.mac and card.mac in macs:
+                raise CannotDo(f"{who} has the MAC address {card.mac} already")
 
 
 def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
@@ -151,13 +152,11 @@ def network(
         text = f"there is no network {wanted} on {listed(lacking or by_node)}: {remedy}"
         raise CannotDo(text, "--network")
     used = {
-        f"{kind}={name}"
+        f"{card.kind}={card.source(card.kind)}"
         for guest in known
-        for kind in KINDS
-        for name in guest.xml.attributes(
-            f"devices/interface[@type='{kind}']/source", kind
-        )
         if guest.resource
+        for card in Definition.of(guest.xml).interfaces
+        if card.kind in KINDS and card.source(card.kind)
     }
     bridges = {name for name in outer if name.startswith("bridge=")}
     for candidates in (used, bridges, outer):

@@ -155,7 +155,7 @@ def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
         _add(element, "target", dev=prefix + _letters(used[prefix]), bus=bus)
         used[prefix] += 1
         if boots:
-            _add(element, "boot", order=len(devices.findall("disk/boot")) + 1)
+            _add(element, "boot", order=len(devices.findall("*/boot")) + 1)
         return element
 
     driver = {"type": "qcow2", "cache": "none", "discard": "unmap"}

@@ -19,6 +19,7 @@ from lxml import etree
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.process import PATH
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.guests.create.machine import BIOS, PC, Q35, Files, Machine
 from vmha.heartbeat.guests.foreign.guest import printable
 from vmha.heartbeat.guests.foreign.images import Image
@@ -79,7 +80,8 @@ def convert(
 
 def fitted(machine: Machine, result: etree._Element) -> Machine:
     """Return the machine with the devices of virt-v2v's definition."""
-    is_virtio = bool(result.xpath("devices/disk/target[@bus='virtio']"))
+    converted = Definition(result)
+    is_virtio = any(disk.bus == "virtio" for disk in converted.disks)
     # On the old chipset, virtio also serves drivers from before virtio 1.0.
     is_old = machine.firmware == BIOS and bool(
         result.xpath(
@@ -87,7 +89,8 @@ def fitted(machine: Machine, result: etree._Element) -> Machine:
         )
     )
     bus = "virtio" if is_virtio else "ide" if is_old else "sata"
-    model = str(result.xpath("string(devices/interface/model/@type)")).split("-")[0]
+    models = [card.model for card in converted.interfaces if card.model]
+    model = models[0].split("-")[0] if models else ""
     if result.xpath("metadata//@id[contains(., '//microsoft.com/')]"):
         machine = machine._replace(is_windows=True, clock="localtime")
     return machine._replace(

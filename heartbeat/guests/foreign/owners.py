@@ -14,6 +14,7 @@ from pathlib import Path
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests.foreign import images
 from vmha.heartbeat.operation.errors import CannotDo
@@ -33,9 +34,11 @@ def require_none(
     }
     # Only libvirt knows the folder of a pool, so the name of a volume must do.
     volumes = {
-        volume: guest.resource or guest.name
+        source.get("volume"): guest.resource or guest.name
         for guest in known
-        for volume in guest.xml.attributes("devices/disk//source", "volume")
+        for disk in Definition.of(guest.xml).disks
+        for source in disk.layers()
+        if source.get("volume")
     }
     for path, option in unconfirmed.items():
         if owner := owners.get(_identity(path)) or volumes.get(os.path.basename(path)):

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.guests.resize import layout, slots
 from vmha.heartbeat.operation.refusal import Refusal
 
@@ -20,7 +21,6 @@ KINDS = (BRIDGE, NETWORK)
 MODELS = ("virtio", "e1000e")
 """Those that fit into a PCI slot as well as into a PCI Express port."""
 OWN_MAC = "52:54:00"  # QEMU's
-_CARDS = "devices/interface"
 _OWN_DEVICES = ("vnet", "macvtap")  # libvirt numbers these at each start
 NONE_IN_COMMON = "The nodes have no network in common"
 
@@ -59,14 +59,8 @@ class Networks(NamedTuple):
 
 def read(root: etree._Element) -> tuple[Card, ...]:
     """Return the cards of a guest, in their order."""
-    found = enumerate(root.iterfind(_CARDS))
-    return tuple(Card(mac(one), _xml(one), at) for at, one in found)
-
-
-def mac(card: etree._Element) -> str:
-    """Return the hardware address of a card, "" if there is none."""
-    found = card.find("mac")
-    return str(found.get("address") or "").lower() if found is not None else ""
+    found = enumerate(Definition(root).interfaces)
+    return tuple(Card(one.mac, _xml(one.element), at) for at, one in found)
 
 
 def _xml(card: etree._Element) -> str:
@@ -97,13 +91,14 @@ def put(
     devices = root.find("devices")
     if devices is None:
         return
-    for one in root.findall(_CARDS):
-        if mac(one) in removed:
-            layout.remove(one)
+    definition = Definition(root)
+    for one in definition.interfaces:
+        if one.mac in removed:
+            layout.remove(one.element)
     for card in sorted(added, key=lambda card: card.at):
-        there = root.findall(_CARDS)
-        if card.mac in map(mac, there):
+        if any(one.mac == card.mac for one in definition.interfaces):
             continue
+        there = [one.element for one in definition.interfaces]
         if card.at < len(there):
             at = devices.index(there[card.at])
         else:

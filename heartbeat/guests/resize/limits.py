@@ -13,7 +13,8 @@ from collections.abc import Iterator, Mapping
 from lxml import etree
 
 from vmha.agents.domainxml.document import text_of
-from vmha.heartbeat.guests.resize import cards, layout
+from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.guests.resize import layout
 from vmha.heartbeat.render.model import Limits as Wanted
 
 Limits = Mapping[str, Mapping[str, int]]
@@ -25,7 +26,6 @@ PERIOD_US = 100_000
 ENDLESS_US = 10**12  # libvirt says 17592186044415 for no limit
 KBYTE_S = 125  # in one Mbit/s, as libvirt counts a bandwidth
 MIB = 1024 * 1024
-_MEDIA = ("cdrom", "floppy")
 _WAYS = ("inbound", "outbound")
 
 
@@ -95,13 +95,12 @@ def put(root: etree._Element, limits: Limits) -> None:
 def _places(root: etree._Element) -> dict[str, etree._Element]:
     """Return the disks and cards that can have limits."""
     found = {}
-    for disk in root.iterfind("devices/disk[source]"):
-        target = disk.find("target")
-        if target is not None and disk.get("device") not in _MEDIA:
-            name = str(target.get("dev"))
-            found[f"{DISK} {name}"] = disk
-    for number, card in enumerate(root.iterfind("devices/interface")):
-        found[f"{CARD} {cards.mac(card) or number}"] = card
+    definition = Definition(root)
+    for disk in definition.disks:
+        if disk.has_source and disk.target and not disk.is_medium:
+            found[f"{DISK} {disk.target}"] = disk.element
+    for number, card in enumerate(definition.interfaces):
+        found[f"{CARD} {card.mac or number}"] = card.element
     return found
 
 

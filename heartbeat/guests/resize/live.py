@@ -10,6 +10,7 @@ from vmha.agents.hypervisor import domains, resizing, suitability, volumes
 from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import checkpoints
+from vmha.heartbeat.domain.definition import MEDIA, Definition
 from vmha.heartbeat.guests.resize import cards, definition, limits, slots
 from vmha.heartbeat.guests.resize.change import Disk, Running
 from vmha.heartbeat.guests.resize.definition import KIB, Hardware, module
@@ -35,7 +36,6 @@ ONLINE = (
     "Linux uses new memory only after "
     "echo online > /sys/devices/system/memory/auto_online_blocks"
 )
-MEDIA = ("cdrom", "floppy")
 
 
 class Live:
@@ -234,14 +234,13 @@ class Live:
 def disks(root: etree._Element) -> Mapping[str, etree._Element]:
     """Return the disks that have a source, by their names in the guest."""
     found = {}
-    for one in root.iterfind("devices/disk"):
-        target = one.find("target")
-        source = one.find("source")
-        if target is None or source is None:
+    for disk in Definition(root).disks:
+        source = disk.element.find("source")
+        if not disk.target or source is None:
             continue
         # libvirt shows an empty drive with <source index="3"/>, as after an eject.
         if set(source.keys()) - {"index", "startupPolicy"}:
-            found[str(target.get("dev"))] = one
+            found[disk.target] = disk.element
     return found
 
 

@@ -22,7 +22,7 @@ from vmha.heartbeat.backup.clone import container
 from vmha.heartbeat.domain import identity
 from vmha.heartbeat.domain.container import folders, freezer, mirror, trees
 from vmha.heartbeat.domain.container.folders import Folder
-from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.storage.progress import Watch
 from vmha.heartbeat.storage.seed import Network

@@ -23,7 +23,7 @@ from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.corosync import reading as corosync
 from vmha.heartbeat.doctor.node import drives
-from vmha.heartbeat.domain.definition import disks_of_others
+from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.guests.fencing import decision, hold

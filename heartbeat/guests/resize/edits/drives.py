@@ -9,6 +9,7 @@ from collections.abc import Mapping
 
 from lxml import etree
 
+from vmha.heartbeat.domain.definition import Definition, Disk
 from vmha.heartbeat.guests.create.definition import ON_MIRROR
 from vmha.heartbeat.guests.resize import layout, slots
 from vmha.heartbeat.guests.resize.edits.edit import Drive
@@ -21,12 +22,7 @@ _ERRORS = {"error_policy": "stop", "rerror_policy": "stop"}
 
 def elements(root: etree._Element) -> dict[str, etree._Element]:
     """Return all drives, also empty ones, by their names."""
-    disks = root.iterfind("devices/disk")
-    return {_attribute(disk, "target", "dev"): disk for disk in disks}
-
-
-def _attribute(disk: etree._Element, tag: str, name: str) -> str:
-    return next((str(child.get(name, "")) for child in disk.iterfind(tag)), "")
+    return {disk.target: disk.element for disk in Definition(root).disks}
 
 
 def read(root: etree._Element) -> dict[str, Drive]:
@@ -34,18 +30,17 @@ def read(root: etree._Element) -> dict[str, Drive]:
     return {name: of(disk) for name, disk in elements(root).items()}
 
 
-def of(disk: etree._Element) -> Drive:
+def of(element: etree._Element) -> Drive:
     """Describe one <disk>."""
-    device = str(disk.get("device", "disk"))
-    is_kept = any(disk.find(tag) is not None for tag in ("readonly", "shareable"))
+    disk = Disk(element)
     sources = ("file", "dev", "dir", "volume", "protocol")
     return Drive(
-        device,
-        _attribute(disk, "source", "file"),
-        _attribute(disk, "driver", "type") or "raw",
-        device == "disk" and not is_kept,
-        any(_attribute(disk, "source", name) for name in sources),
-        _attribute(disk, "source", "dev"),
+        disk.device,
+        disk.source("file"),
+        disk.driver("type") or "raw",
+        disk.device == "disk" and disk.is_written,
+        any(disk.source(name) for name in sources),
+        disk.source("dev"),
     )
 
 
@@ -81,7 +76,8 @@ def made(
 def add(root: etree._Element, xml: str) -> None:
     """Put a disk behind the others, so that the guest boots from the same one."""
     devices = root.findall("devices")[0]
-    last = max(map(devices.index, devices.findall("disk")), default=-1)
+    disks = Definition(root).disks
+    last = devices.index(disks[-1].element) if disks else -1
     layout.insert(devices, last + 1, etree.fromstring(xml))
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from vmha.heartbeat.domain.definition import definition_of
 from vmha.heartbeat.domain.disks import chosen
+from vmha.heartbeat.domain.lookup import definition_of
 
 libvirt = pytest.importorskip("libvirt")
 
