@@ -112,6 +112,21 @@ def is_away(cib: Configuration, guest: str) -> bool:
     return bool(record and not record.is_ours and not record.is_claimed)
 
 
+def taken_over(cib: Configuration) -> dict[str, str]:
+    """Return the other site for each resource that it is known to own.
+
+    A guest that this site has only given up may have no owner yet.
+    """
+    sites = {}
+    for guest in guests(cib):
+        record = readable(cib, guest)
+        if record is None or guest not in cib.primitives:
+            continue
+        if is_away(cib, guest) and not record.is_unilateral:
+            sites[guest] = record.peer
+    return sites
+
+
 def left_to(cib: Configuration, peer: str) -> dict[str, Ownership]:
     """Return the records of the guests that this site takes for those of ``peer``."""
     records = {}

@@ -140,6 +140,8 @@ def answer(accounts: Sequence[Account], target: float, days: float) -> tuple[str
 def _end(outage: Outage) -> str:
     from vmha.heartbeat.history.incident import SERVICE
 
+    if outage.site:
+        return f"site {outage.site} had it"
     if outage.answered:
         return "the guest answered"
     if outage.ended_s is None or outage.cause == SERVICE:

@@ -31,7 +31,8 @@ class Line(NamedTuple):
     ``incident`` happened; ``guests`` are all there were from then on; in ``watched``
     the node was in a cluster with quorum; its lines up to ``deleted_s`` were deleted.
     ``served`` are the guests that name a service from then on, and ``probes`` is what
-    the node has seen of these services.
+    the node has seen of these services. A line with ``guests`` also names the owner of
+    those that are ``away``, and the replicated guests that are ``held`` stopped here.
     """
 
     written_s: float
@@ -42,6 +43,8 @@ class Line(NamedTuple):
     deleted_s: float | None = None
     served: tuple[str, ...] | None = None
     probes: Probes | None = None
+    away: Mapping[str, str] | None = None
+    held: tuple[str, ...] | None = None
 
 
 FORMAT = Record("ledger", Line)
@@ -54,7 +57,9 @@ class Book(NamedTuple):
     ``unreadable`` names the lines that are not counted. Up to ``missing_s`` lines are
     missing; it is infinite if a whole file cannot be read. ``served`` has the spans in
     which a guest named a service; it answered while ``probed``, except in its ``gaps``.
-    ``reported_s`` is when the last line with an incident was written.
+    ``reported_s`` is when the last line with an incident was written. ``away`` has the
+    spans in which a guest belonged to another site, by site and guest. ``held`` has
+    those in which a replicated guest belonged to no other site, and could not start.
     """
 
     incidents: tuple[Incident, ...] = ()
@@ -66,6 +71,8 @@ class Book(NamedTuple):
     probed: tuple[Span, ...] = ()
     gaps: tuple[Gap, ...] = ()
     reported_s: float = 0.0
+    away: Mapping[str, Mapping[str, tuple[Span, ...]]] = {}
+    held: Mapping[str, tuple[Span, ...]] = {}
 
     @property
     def outages(self) -> dict[str, list[Outage]]:
@@ -94,7 +101,8 @@ def read(lines: Iterable[Line]) -> Book:
     for line in ordered:
         if line.incident is not None:
             incidents.add(line.incident)
-    guests = [(one.written_s, one.guests) for one in ordered if one.guests is not None]
+    lists = [line for line in ordered if line.guests is not None]
+    guests = [(one.written_s, one.guests or ()) for one in lists]
     served = [(one.written_s, one.served) for one in ordered if one.served is not None]
     return Book(
         tuple(incidents.left()),
@@ -105,7 +113,24 @@ def read(lines: Iterable[Line]) -> Book:
         probed=tuple(joined(line.probes.span for line in ordered if line.probes)),
         gaps=_gaps(ordered),
         reported_s=max((one.written_s for one in ordered if one.incident), default=0.0),
+        away=away(ordered),
+        held=_existing([(one.written_s, one.held or ()) for one in lists]),
     )
+
+
+def away(lines: Iterable[Line]) -> dict[str, dict[str, tuple[Span, ...]]]:
+    """Return for each other site when it owned which guest."""
+    lists = [(one.written_s, one.away or {}) for one in lines if one.guests is not None]
+    lists.sort(key=lambda pair: pair[0])
+    sites = {site for _, owners in lists for site in owners.values()}
+    found = {}
+    for site in sites:
+        owned = []
+        for written_s, owners in lists:
+            guests = tuple(guest for guest in owners if owners[guest] == site)
+            owned.append((written_s, guests))
+        found[site] = _existing(owned)
+    return found
 
 
 def _gaps(lines: Iterable[Line]) -> tuple[Gap, ...]:

@@ -46,7 +46,8 @@ class Outage(NamedTuple):
     """A guest did not work from ``began_s`` to ``ended_s``, None while it still lasts.
 
     It begins with the last proof of life, not with the detection. ``answered`` tells
-    that its end is an answer from inside the guest, not only a running emulator.
+    that its end is an answer from inside the guest, not only a running emulator. With
+    a ``site``, it ended when this cluster knew that this other site owns the guest.
     """
 
     guest: str
@@ -55,6 +56,7 @@ class Outage(NamedTuple):
     cause: str = UNKNOWN
     answered: bool = False
     error_s: float = 0.0
+    site: str = ""
 
     @property
     def is_planned(self) -> bool:

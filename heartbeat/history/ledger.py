@@ -20,7 +20,8 @@ from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
 from vmha.heartbeat.history import entries, silences
 from vmha.heartbeat.history.entries import Book, Line
 from vmha.heartbeat.history.probes import Probes
-from vmha.heartbeat.records.event import AGENT, ALIVE, Event
+from vmha.heartbeat.history.spans import Span
+from vmha.heartbeat.records.event import AGENT, ALIVE, AWAY, RETURNED, Event
 from vmha.heartbeat.text.record import Record
 
 FOLDER = "/var/lib/vmha/ledger"
@@ -67,12 +68,23 @@ class Ledger:
         return book if is_whole else book._replace(missing_s=math.inf)
 
     def signs(self, since_s: float) -> list[Event]:
-        """Return when nodes were known to run; a power cut leaves no other time."""
-        ends = [(one.by, one.watched[1]) for one in self._parsed()[0] if one.watched]
+        """Return what no log has: when nodes ran, and when guests left the site.
+
+        A power cut leaves no other time. A guest that is still away may have left
+        before ``since_s``.
+        """
+        lines = self._parsed()[0]
+        ends = [(one.by, one.watched[1]) for one in lines if one.watched]
         notes = self.remembered()
         if isinstance(last_s := notes.get("last_s"), float):
             ends.append((str(notes.get("own")), last_s))
-        return [Event(s, ALIVE, by, by, AGENT) for by, s in set(ends) if s >= since_s]
+        signs = [Event(s, ALIVE, by, by, AGENT) for by, s in set(ends) if s >= since_s]
+        for site, guests in entries.away(lines).items():
+            for guest, spans in guests.items():
+                for span in spans:
+                    if span[1] >= since_s:
+                        signs += _of_absence(guest, site, span)
+        return signs
 
     def _parsed(self) -> tuple[list[Line], tuple[BadRecord, ...], bool]:
         """Return the lines, what cannot be read, and whether every file was read."""
@@ -215,6 +227,15 @@ class Ledger:
         path = os.path.join(self._folder, COPIED)
         with open(path, "a", encoding="ascii"):
             os.utime(path, (now_s, now_s))
+
+
+def _of_absence(guest: str, site: str, span: Span) -> list[Event]:
+    """Return the events for a time in which another site owned a guest."""
+    left_s, back_s = span
+    events = [Event(left_s, AWAY, guest, "", AGENT, text=site)]
+    if back_s < math.inf:
+        events.append(Event(back_s, RETURNED, guest, "", AGENT, text=site))
+    return events
 
 
 def _going_on(probes: Probes) -> Probes:

@@ -2,7 +2,8 @@
 
 Pure. Called by ``finding``. An outage begins with the last proof of life: the last
 successful monitor, the end of the emulator, or the last sign of the guest's node. It
-ends when the agent in the guest answers, else when its emulator runs.
+ends when the agent in the guest answers, else when its emulator runs, or when another
+site is known to own the guest.
 """
 
 from __future__ import annotations
@@ -83,6 +84,7 @@ class Life:
         self._is_booting = False  # only then does its agent's answer end an outage
         self._handover: Event | None = None  # it has left, and not arrived yet
         self._executed_on = ""
+        self._away: Event | None = None  # another site owns it
         self.downs: list[Down] = []
         self.starts: list[Event] = []  # without an outage before
         self.moves: list[Move] = []
@@ -97,6 +99,8 @@ class Life:
 
     def lose(self, loss: Loss) -> None:
         """Its node may have been lost."""
+        if self._away is not None:
+            return
         if not self._is_down:
             if loss.concerns(self._node) or self._is_of_target(loss):
                 self._lose(loss)
@@ -130,8 +134,27 @@ class Life:
             kinds.COMMAND: self._expect_stop,
             kinds.SERVICE_RESTART: self._expect_stop,
         }
-        if event.kind in steps and not self._is_from_the_dead(event):
+        if event.kind == kinds.AWAY:
+            self._away = event
+        elif event.kind == kinds.RETURNED:
+            self._away = None
+        elif event.kind in steps and not self._is_from_the_dead(event):
             steps[event.kind](event)
+        self._follow_owner(event)
+
+    def _follow_owner(self, event: Event) -> None:
+        """End the outage of a guest that is away, also of one that stops only then."""
+        away = self._away
+        if away is None:
+            return
+        if event.kind in (kinds.START, kinds.EXECUTES) and event.began_s > away.at_s:
+            self._away = None
+        elif self._is_down:
+            down = self.downs[-1]
+            ended_s = max(event.at_s, down.outage.began_s)
+            outage = down.outage._replace(ended_s=ended_s, site=away.text)
+            self.downs[-1] = down._replace(outage=outage)
+            self._node = ""
 
     def _is_from_the_dead(self, event: Event) -> bool:
         """Return whether a node reports this that was cut off, and fenced later."""
@@ -194,6 +217,8 @@ class Life:
 
     def _lose_before(self, start: Event) -> None:
         """Add the outage that only the start on another node shows."""
+        if self._away is not None:
+            return  # it comes from the other site, not from a lost node
         self._forget_blind_stop(start)
         loss = self._lost_before(start)
         if loss is not None:

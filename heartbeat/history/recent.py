@@ -48,7 +48,7 @@ def look(
 def recorded(
     since_s: float, environ: Mapping[str, str], deadline: Deadline
 ) -> Gathered:
-    """Return the nodes' events with the ledger's signs of life; raises AgentError."""
+    """Return the nodes' events with those of the ledger; raises AgentError."""
     from vmha.heartbeat.history.ledger import Ledger
     from vmha.heartbeat.records.gathering import gather
 

@@ -42,9 +42,9 @@ class Observation(NamedTuple):
     """The cluster as this node sees it.
 
     ``digest`` changes with every operation of a resource and every coming and going of
-    a node, ``configured`` with every change of the configuration. Another site owns
-    the guests that are ``away``, and keeps their account. The ``served`` ones name a
-    service.
+    a node, ``configured`` with every change of the configuration. ``away`` names the
+    site that owns a guest, and keeps its account. The ``served`` ones name a service.
+    The ``held`` ones are replicated, not away, and kept from starting.
     """
 
     own: str
@@ -54,8 +54,9 @@ class Observation(NamedTuple):
     guests: tuple[str, ...]
     digest: str
     configured: str
-    away: tuple[str, ...] = ()
+    away: Mapping[str, str] = {}
     served: tuple[str, ...] = ()
+    held: tuple[str, ...] = ()
 
 
 def see(cib: Configuration, own: str) -> Observation:
@@ -69,9 +70,11 @@ def see(cib: Configuration, own: str) -> Observation:
     operations = root.iterfind("status/node_state//lrm_rsc_op")
     marks = [_marks(one, "uname", "join", "crmd") for one in states]
     marks += [_marks(one, "id", "call-id", "rc-code") for one in operations]
-    away = tuple(g for g in ownership.guests(cib) if ownership.is_away(cib, g))
+    away = ownership.taken_over(cib)
+    held = tuple(sorted(g for g in ownership.guests(cib) if _is_held(cib, g, away)))
     served = tuple(sorted(services.declared(cib)))
     marks += away
+    marks += [f"held {guest}" for guest in held]
     marks += [f"served {guest}" for guest in served]
     return Observation(
         own,
@@ -83,7 +86,16 @@ def see(cib: Configuration, own: str) -> Observation:
         f"{root.get('admin_epoch')}.{root.get('epoch')}",
         away,
         served,
+        held,
     )
+
+
+def _is_held(cib: Configuration, guest: str, away: Mapping[str, str]) -> bool:
+    """Such a guest may have stopped at the other site, so that no log here has that."""
+    if guest in away or guest not in cib.primitives:
+        return False
+    is_disabled = cib.meta(guest).get("target-role", "").lower() == "stopped"
+    return is_disabled or bool(ownership.why_held(cib, guest))
 
 
 def _marks(element: object, *names: str) -> str:
@@ -165,6 +177,8 @@ def _write_down(
     ask: Ask,
 ) -> None:
     known = ledger.as_written()
+    # First, because the time of that line ends the outage of a guest that is away.
+    ledger.write(_changed_lists(known, seen, now_s))
     going_on = [one.at_s for one in known.incidents if not one.is_over]
     copied_s = ledger.copied_s() or now_s - FIRST_S
     since_s = min([now_s, copied_s, *going_on]) - MARGIN_S
@@ -188,13 +202,20 @@ def _write_down(
     new += entries.news(before, after, is_complete)
     # The last line counts, also against one from a clock that was ahead.
     written_s = max(now_s, known.reported_s + LATER_S)
-    lines = [Line(written_s, seen.own, incident=one) for one in new]
+    ledger.write([Line(written_s, seen.own, incident=one) for one in new])
+
+
+def _changed_lists(known: Book, seen: Observation, now_s: float) -> list[Line]:
+    """Return the lines for the lists of guests that the ledger has otherwise."""
+    lines = []
     own = tuple(guest for guest in seen.guests if guest not in seen.away)
-    if own != current(known):
-        lines.append(Line(now_s, seen.own, guests=own))
+    away = {g: site for site, spans in known.away.items() for g in _listed(spans)}
+    if (own, seen.away, seen.held) != (current(known), away, _listed(known.held)):
+        line = Line(now_s, seen.own, guests=own)
+        lines.append(line._replace(away=seen.away or None, held=seen.held or None))
     if seen.served != _listed(known.served):
         lines.append(Line(now_s, seen.own, served=seen.served))
-    ledger.write(lines)
+    return lines
 
 
 def _postdated(

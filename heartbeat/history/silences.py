@@ -87,7 +87,7 @@ def _longer(outages: Iterable[Outage], unanswered: _Unanswered) -> dict[Outage, 
         until_s = min(unanswered.until_s(ran_s), next_s)
         if outage.is_planned and min(until_s, unanswered.now_s) > ran_s + BOOT_S:
             until_s = ran_s + BOOT_S
-        if until_s > ran_s:
+        if until_s > ran_s and not outage.site:
             longer[outage] = unanswered.ended(outage, until_s)
         next_s = outage.began_s
     return longer

@@ -1,9 +1,9 @@
 """Seconds of outage of each guest in a period, by cause, against what is allowed. Pure.
 
 Each second counts once: as an unplanned outage, else as a planned one, else as unknown
-if no node watched, lines are missing, or its service was not observed. Only the rest is
-up. A guest's period begins when the ledger first had it, or may have had it. What is
-planned is shown and not counted against the target.
+if no node watched, lines are missing, its service was not observed, or it is replicated
+and could not start. Only the rest is up. A guest's period begins when the ledger first
+had it, or may have had it. What is planned is shown and not counted against the target.
 """
 
 from __future__ import annotations
@@ -93,13 +93,21 @@ def accounts(
         if own:
             own = joined([*own, *missing])
             its = outages.get(guest, ())
-            unknown = joined([*unwatched, *unobserved.get(guest, ())])
+            held = [_until_start(span, its) for span in found.held.get(guest, ())]
+            unknown = joined([*unwatched, *unobserved.get(guest, ()), *held])
             down, unknown_s = _counted(its, own, unknown)
             counts = Counter(one.cause for one in its if within(own, one.span))
             length = length_s(own)
             allowed = allowed_s(target, days)
             made.append(Account(guest, length, down, unknown_s, allowed, counts))
     return made
+
+
+def _until_start(held: Span, outages: Iterable[Outage]) -> Span:
+    """The ledger notes a minute late that a guest may start; an outage is exact."""
+    began_s, ended_s = held
+    ends = [one.span[1] for one in outages if one.span[1] > began_s]
+    return began_s, min([ended_s, *ends])
 
 
 def _unobserved(found: Book) -> dict[str, list[Span]]:

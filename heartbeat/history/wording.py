@@ -56,14 +56,15 @@ def lasting(seconds: float, error_s: float = 0.0) -> str:
 
 def down(outages: Sequence[Outage], whose: str = "") -> str:
     """Say how long guests were down, and which still are; ``whose`` as in "its"."""
-    ended = [one for one in outages if one.ended_s is not None]
-    still = [one for one in outages if one.ended_s is None]
-    parts = [
-        f"{_guests(few, whose)} {how}"
-        for few, how in ((ended, _for(ended)), (still, _for(still)))
-        if few
-    ]
-    return ", ".join(parts)
+    return ", ".join(f"{_guests(few, whose)} {_for(few)}" for few in _by_end(outages))
+
+
+def _by_end(outages: Sequence[Outage]) -> list[list[Outage]]:
+    """Group outages: guests that run again, those of each other site, the rest."""
+    groups: dict[tuple[bool, str], list[Outage]] = {}
+    for outage in outages:
+        groups.setdefault((outage.ended_s is None, outage.site), []).append(outage)
+    return [groups[key] for key in sorted(groups)]
 
 
 def _guests(outages: Sequence[Outage], whose: str) -> str:
@@ -75,12 +76,14 @@ def _guests(outages: Sequence[Outage], whose: str) -> str:
 
 
 def _for(outages: Sequence[Outage]) -> str:
-    """Return "were down for" with the times of guests that run again, or all do not."""
+    """Return "were down for" with the times, or what else ended one of ``_by_end``."""
+    if outages[0].site:
+        return f"went to site {outages[0].site}"  # only that site knows when they ran
     is_one = len(outages) == 1
     if any(one.ended_s is None for one in outages):
         return "is still down" if is_one else "are still down"
     times = [(one.lasted_s(0.0), one.error_s) for one in outages]
-    return f"{'was' if is_one else 'were'} down for {_times(times)}" if times else ""
+    return f"{'was' if is_one else 'were'} down for {_times(times)}"
 
 
 def _times(times: Sequence[tuple[float, float]]) -> str:
@@ -99,12 +102,13 @@ def fate(outages: Sequence[Outage], node: str, why: Event | None = None) -> str:
             kinds.START: "{} failed to start",
             kinds.QUORUM: "{} {was} stopped for lack of quorum",
         }.get(why.kind, words)
-    restarted = "stopped" if outages[0].ended_s is None else "restarted"
+    runs_again = outages[0].ended_s is not None and not outages[0].site
+    restarted = "restarted" if runs_again else "stopped"
     who = words.format(named(o.guest for o in outages), was=was, restarted=restarted)
     what = f"{who} on {node}{by(why)}"
-    if len({one.ended_s is None for one in outages}) == 1:
+    if len(_by_end(outages)) == 1:
         how = _for(outages)
-        is_said = "{was}" in words and how.startswith("w")
+        is_said = "{was}" in words and how.startswith(("was ", "were "))
         return f"{what} and {how.partition(' ')[2] if is_said else how}"
     return f"{what}; {down(outages)}"
 

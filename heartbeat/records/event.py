@@ -65,6 +65,9 @@ REPLICA = "replica"
 """The same for its replica at a second site."""
 LOCKSTEP = "lockstep"
 """The same for its secondary."""
+AWAY, RETURNED = "away", "returned"
+"""The other site ``text`` is known to own a guest; it no longer is. These come from the
+ledger and the CIB."""
 REBOOT = "reboot"
 """An administrator has restarted a guest in place, within "took". ``text`` is ANSWERED
 if the agent inside the guest has answered at the end."""

@@ -16,12 +16,13 @@ from vmha.agents.cib import GUEST_AGENTS, Configuration, guest_nodes
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.cluster import connections, remote, sleepers
+from vmha.heartbeat.cluster import connections, ownership, remote, sleepers
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.records import clocks, node, remote_hosts, state
 from vmha.heartbeat.records.clocks import Comparison
 from vmha.heartbeat.records.event import (
     AGENT,
+    AWAY,
     CLUSTER,
     FENCED,
     FOUND,
@@ -73,6 +74,10 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     """
     place = node.here(deadline)
     cib = Configuration(place.cib)
+    away = [
+        Event(time.time(), AWAY, guest, place.own, CLUSTER, text=site)
+        for guest, site in ownership.taken_over(cib).items()
+    ]
     names = connections.hosts(cib)
     rests = sleepers.read(cib)
     asleep = [n for n in names if n in rests and rests[n].state == sleepers.ASLEEP]
@@ -93,7 +98,7 @@ def gather(since_s: float, environ: Mapping[str, str], deadline: Deadline) -> Ga
     known = [e for name in unasked for e in state.operations(place.cib, name)]
     now_s = time.time()  # a silent node's clock cannot be compared, and may be ahead
     known = [e for e in known if since_s < e.at_s < now_s + BEHIND_S]
-    events = [*by_one_clock(told, place.own), *known]
+    events = [*by_one_clock(told, place.own), *known, *away]
     inside = guest_nodes.of(place.cib)
     events = [e for e in events if not (e.subject in inside and e.kind in MEMBERSHIP)]
     events = [e for e in events if not is_of_instance(e, cib)]

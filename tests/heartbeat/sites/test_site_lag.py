@@ -268,7 +268,7 @@ def test_a_guest_at_the_other_site_owes_no_backup_and_no_uptime_here():
     home, away = north(), north(Ownership("south", 2, "south"))
     assert [len(protection.of(cib, {})) for cib in (home, away)] == [1, 0]
     before, after = recorder.see(home, "n1"), recorder.see(away, "n1")
-    assert (before.away, after.away) == ((), (GUEST,))
+    assert (before.away, after.away) == ({}, {GUEST: "south"})
     assert before.digest != after.digest
     lost = Incident(90.0, FAILOVER, "n1", "", (), (Outage(GUEST, 90.0, 905.0, HOST),))
     book = Book((lost,), ((0.0, 1000.0),), {GUEST: ((0.0, 100.0), (900.0, 1000.0))})
