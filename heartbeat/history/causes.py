@@ -24,6 +24,8 @@ from vmha.heartbeat.records.event import Event
 
 TAKEN_OUT_S = 3600.0
 """How long after an administrator's order a guest leaves because of it."""
+NOTED_S = 120.0
+"""How long after a stop the sites' timer may note the lost lease that has caused it."""
 NOT_RUNNING, FAILED_PROMOTED = "7", "9"
 ENDS = {"crashed": CRASH, "shutdown": ADMIN, "destroyed": ADMIN}
 PAUSES = {
@@ -74,6 +76,18 @@ def order(orders: Sequence[Event], node: str, at_s: float) -> Event | None:
         if own.kind == last.kind and own.text and own.result == last.result:
             last = own
     return last if last and last.result in _REASONS else None
+
+
+def lost_lease(of_guest: Sequence[Event], stop: Event) -> Event | None:
+    """Return the loss of a lease that explains a stop: no start lies between them."""
+    for loss in (one for one in of_guest if one.kind == kinds.TICKET):
+        if not -NOTED_S < stop.at_s - loss.at_s < TAKEN_OUT_S:
+            continue
+        first_s, last_s = sorted((loss.at_s, stop.at_s))
+        starts = (one for one in of_guest if one.kind == kinds.START)
+        if not any(first_s < start.began_s < last_s for start in starts):
+            return loss
+    return None
 
 
 def of_order(event: Event | None) -> str:

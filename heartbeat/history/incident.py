@@ -20,6 +20,7 @@ ADMIN, MAINTENANCE, UNKNOWN = "admin", "maintenance", "unknown"
 PANIC = "panic"  # of its kernel; a crash is the death of its emulator
 SERVICE = "service"  # it ran, and what it serves did not answer
 POWER = "power"  # it was shut down because the UPS was on battery
+TICKET = "ticket"  # its site lost booth's lease, so Pacemaker stopped it
 MIGRATION = "migration"  # it failed or was refused, so Pacemaker restarted the guest
 """Causes of an outage; a bounded set, because metrics use them as labels."""
 PLANNED = (ADMIN, DRILL, MAINTENANCE)

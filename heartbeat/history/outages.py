@@ -19,6 +19,7 @@ from vmha.heartbeat.history.incident import (
     POWER,
     SERVICE,
     STORAGE,
+    TICKET,
     UNKNOWN,
     Outage,
 )
@@ -69,8 +70,15 @@ class Move(NamedTuple):
 class Life:
     """One guest, followed through its events; ``downs`` is the result."""
 
-    def __init__(self, guest: str, losses: Sequence[Loss], orders: list[Event]) -> None:
+    def __init__(
+        self,
+        guest: str,
+        events: Sequence[Event],
+        losses: Sequence[Loss],
+        orders: list[Event],
+    ) -> None:
         self._guest = guest
+        self._events = events  # the cause of a stop may be recorded after it
         self._losses = losses
         self._orders = orders  # of administrators and of NodeHealth, about nodes
         self._node = ""  # where it runs; "" while that is not known
@@ -328,6 +336,8 @@ class Life:
         for why, cause in ((self._unmoved, MIGRATION), (self._command, ADMIN)):
             if why is not None and stop.began_s - why.at_s < FOLLOWS_S:
                 return why, POWER if why.text == kinds.UPS else cause
+        if lease := causes.lost_lease(self._events, stop):
+            return lease, TICKET
         order = causes.order(self._orders, stop.node, stop.at_s)
         return order or stop, causes.of_order(order)
 
@@ -476,7 +486,7 @@ def follow(
     guest: str, events: Sequence[Event], losses: Sequence[Loss], orders: list[Event]
 ) -> Life:
     """Follow a guest through its events and the losses of nodes, in their order."""
-    life = Life(guest, losses, orders)
+    life = Life(guest, events, losses, orders)
     waiting = [loss for loss in losses if loss.ends_guests]
     for event in events:
         while waiting and waiting[0].struck_on(event.node) <= event.at_s:

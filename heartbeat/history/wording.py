@@ -17,6 +17,7 @@ from vmha.heartbeat.history.incident import (
     PANIC,
     SERVICE,
     STORAGE,
+    TICKET,
     Outage,
 )
 from vmha.heartbeat.records import event as kinds
@@ -34,6 +35,7 @@ _FATES = {
     STORAGE: "{} had no storage",
     ADMIN: "{} {was} stopped",
     MAINTENANCE: "{} {was} stopped for maintenance",
+    TICKET: "{} {was} stopped for a lost ticket",
     MIGRATION: "{} {was} {restarted} after a failed migration",
 }
 _COMMANDS = {kinds.REBOOT: "reboot", kinds.BALANCE: "balance"}
@@ -162,6 +164,7 @@ def reason(why: Event | None) -> str:
         kinds.START: f"Its start failed on {why.node}{told}.",
         kinds.SERVICE_RESTART: f"Its service was silent{told}.",
         kinds.COMMAND: f"vmha {text} {did} it.",
+        kinds.TICKET: f"This site had lost booth's ticket {text}.",
         kinds.QUORUM: f"{node} had lost quorum.",
         kinds.MIGRATE_TO: f"Its migration from {why.node} failed{told}. Pacemaker "
         "restarts a guest whose migration fails.",

@@ -65,6 +65,8 @@ REPLICA = "replica"
 """The same for its replica at a second site."""
 LOCKSTEP = "lockstep"
 """The same for its secondary."""
+TICKET = "ticket"
+"""The site has lost the lease ``text``, without which Pacemaker stops this guest."""
 AWAY, RETURNED = "away", "returned"
 """The other site ``text`` is known to own a guest; it no longer is. These come from the
 ledger and the CIB."""

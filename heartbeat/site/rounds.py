@@ -14,6 +14,7 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, PeerStatus
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records import event
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import replica
 from vmha.heartbeat.site import agreement, booth, leases, takeover
@@ -33,7 +34,10 @@ def drop_stale_tickets(context: Context, paired: Pairing, cib: Configuration) ->
     stale = {guest for guest, r in records.items() if r.is_ours and r.lease}
     if stale and booth.holds(context, cib, paired.own):
         stale = set()
-    if lacks_quorum(cib):
+    if not lacks_quorum(cib):
+        for guest in sorted(stale):
+            _record_lost_lease(context, cib, guest, records[guest].lease)
+    else:
         state = context.state(context.deadline())
         here = {
             n.name for n in state.nodes.values() if n.is_online and not n.is_unclean
@@ -47,6 +51,18 @@ def drop_stale_tickets(context: Context, paired: Pairing, cib: Configuration) ->
         paths = [f"/cib/{tickets.STATES}[@id='{name}']" for name in sorted(names)]
         with transition.at_once(transition.Urgent.OWNERSHIP):
             context.cluster.delete(paths, context.deadline())
+
+
+def _record_lost_lease(
+    context: Context, cib: Configuration, guest: str, lease: str
+) -> None:
+    """Tell history why a guest stops: its stop looks like an administrator's."""
+    if guest not in cib.primitives or tickets.TICKET + guest not in tickets.granted(
+        cib
+    ):
+        return
+    if cib.meta(guest).get("target-role", "").lower() != "stopped":
+        context.record(event.TICKET, guest, text=lease)
 
 
 def agree(context: Context, paired: Pairing) -> None:

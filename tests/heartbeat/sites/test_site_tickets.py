@@ -11,14 +11,16 @@ from lxml import etree
 from vmha.agents.cib import excerpt
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import ownership as agent
-from vmha.heartbeat.cluster.ownership import Ownership
+from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.forecast import scheduler, state
 from vmha.heartbeat.guests.resize.plan import place
+from vmha.heartbeat.history.finding import incidents
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records.event import STOP, Event
 from vmha.heartbeat.records.replicas import Pairing
-from vmha.heartbeat.site import takeover
+from vmha.heartbeat.site import booth, rounds, takeover
 from vmha.heartbeat.site.owners import Owners
 
 DEVICE = "agent: fence_vmha_ipmi, username: a, password_file: /etc/b m"
@@ -117,6 +119,33 @@ def test_a_guest_that_waits_is_down_and_one_that_is_away_is_not(vmha):
         place("db1", view, may_be_stopped=True)
     with pytest.raises(Refused, match="are the replica"):
         Downtime(vmha.context, "db1").check_free("backup")
+
+
+@pytest.mark.parametrize(
+    ("has_lease", "is_disabled", "cause"),
+    [(False, False, "ticket"), (True, False, "admin"), (False, True, "admin")],
+)
+def test_a_stop_for_a_lost_lease_is_an_outage(
+    vmha, monkeypatch, has_lease, is_disabled, cause
+):
+    leased = Ownership("north", 1, "south", lease="vmha-lease-north")
+    vmha.owners.amend(["db1"], lambda _: Holding(leased, True))
+    if is_disabled:
+        words = ["crm_resource", "-r", "db1", "--meta", "-p", "target-role"]
+        run([*words, "-v", "Stopped"], 60, environ=vmha.context.environ)
+    events = [Event(100.0, STOP, "db1", "n1", "agent")]
+
+    def record(_context, kind, subject, **facts):  # the timer is later than Pacemaker
+        events.append(Event(110.0, kind, subject, "n2", "agent", **facts))
+
+    monkeypatch.setattr(Context, "record", record)
+    monkeypatch.setattr(booth, "holds", lambda *_: has_lease)
+    paired = Pairing("south", "north", "/nowhere")
+    for _ in range(2):
+        rounds.drop_stale_tickets(vmha.context, paired, vmha.owners.cib())
+    (incident,) = incidents(events, ["db1"], 200.0)
+    assert [outage.cause for outage in incident.outages] == [cause]
+    assert len(events) <= 2, "each round of the timer records it again"
 
 
 def test_a_remote_host_sees_the_ticket(vmha):
