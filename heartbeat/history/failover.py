@@ -260,12 +260,11 @@ def _of_guests(
         for one in _of_first_run(own):
             back.setdefault(one.kind, {}).setdefault(guest, one)
     found = []
-    starts = list(back.get(kinds.START, {}).values())
+    starts = sorted(back.get(kinds.START, {}).values(), key=lambda one: one.subject)
     if starts:
         first = min(starts, key=lambda one: one.began_s)
-        nodes = wording.named(sorted({one.node for one in starts}), "node")
-        guests = wording.named(sorted(one.subject for one in starts))
-        text = f"{guests} ordered to start on {nodes}"
+        guests = wording.named(one.subject for one in starts)
+        text = f"{guests} ordered to start on {wording.places(starts)}"
         stage = Stage(first.began_s, text, "pacemaker", first.error_s, kinds.START)
         found.append(stage)
     runs = back.get(kinds.EXECUTES, {})

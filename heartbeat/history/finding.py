@@ -188,7 +188,7 @@ def _of_moves(moves: Sequence[Move]) -> Incident:
         arrivals[0].began_s,
         MOVE,
         guests[0] if len(guests) == 1 else source,
-        f"{wording.named(guests)} moved live{origin} to {wording.named(nodes, 'node')}"
+        f"{wording.named(guests)} moved live{origin} to {wording.places(arrivals)}"
         f"{wording.by(moves[0].order)}",
         tuple(
             Stage(one.at_s, f"{one.subject} runs on {one.node}", "", one.error_s)
@@ -222,7 +222,7 @@ def _of_unchecked(starts: Sequence[Event]) -> Incident:
     nodes = tuple(dict.fromkeys(one.node for one in starts))
     silent = wording.named(one.text for one in starts)
     sentence = (
-        f"{wording.named(guests)} started on {wording.named(nodes, 'node')} without "
+        f"{wording.named(guests)} started on {wording.places(starts)} without "
         f"the check for a second copy: {silent} did not answer"
     )
     at_s = starts[0].at_s

@@ -46,7 +46,27 @@ def named(names: Iterable[str], noun: str = "guest") -> str:
     known = list(dict.fromkeys(names))
     if len(known) > MOST_NAMED:
         return f"{len(known)} {noun}s"
-    return " and ".join([", ".join(known[:-1]), known[-1]] if known[1:] else known)
+    return _listed(known)
+
+
+def _listed(words: Sequence[str]) -> str:
+    if len(words) < 2:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} and {words[-1]}"
+
+
+def places(events: Sequence[Event]) -> str:
+    """Return the nodes of events, for a sentence that has ``named`` their guests.
+
+    Two lists are read as pairs. So a node is repeated for each of its guests.
+    """
+    guests = {one.subject for one in events}
+    nodes = [one.node for one in events]
+    if len(set(nodes)) == 1 or len(guests) > MOST_NAMED:
+        return named(sorted(nodes), "node")
+    if len(guests) in (1, len(events)):
+        return _listed(nodes) if len(nodes) <= MOST_NAMED else named(nodes, "node")
+    return f"{len(set(nodes))} nodes"
 
 
 def lasting(seconds: float, error_s: float = 0.0) -> str:
@@ -84,13 +104,18 @@ def _for(outages: Sequence[Outage]) -> str:
     is_one = len(outages) == 1
     if any(one.ended_s is None for one in outages):
         return "is still down" if is_one else "are still down"
+    return f"{'was' if is_one else 'were'} down for {_times(outages)}"
+
+
+def _times(outages: Sequence[Outage]) -> str:
+    """Return one time for all, or one for each named guest, else their range."""
     times = [(one.lasted_s(0.0), one.error_s) for one in outages]
-    return f"{'was' if is_one else 'were'} down for {_times(times)}"
-
-
-def _times(times: Sequence[tuple[float, float]]) -> str:
-    if len(times) <= MOST_NAMED:
-        return named([lasting(*one) for one in times], "time")
+    texts = [lasting(*one) for one in times]
+    guests = {one.guest for one in outages}
+    if len(set(texts)) == 1:
+        return texts[0]
+    if len(texts) <= MOST_NAMED and len(guests) in (1, len(texts)):
+        return _listed(texts)
     return f"{lasting(*min(times))} to {lasting(*max(times))}"
 
 
