@@ -298,6 +298,7 @@ def news(
     new: list[Incident] = []
     if is_complete:  # first, or it would also take back a new one of the same seconds
         new += map(taken_back, unconfirmed(known, found))
+        new += map(taken_back, _one_sided(known, found))
     for one in found:
         before = next((other for other in known if is_same(other, one)), None)
         if before is None or (
@@ -305,6 +306,25 @@ def news(
         ):
             new.append(one)
     return new
+
+
+def _one_sided(known: Sequence[Incident], found: Sequence[Incident]) -> list[Incident]:
+    """Return the losses of single nodes that are now part of a loss of several.
+
+    During a partition, each side writes down that the other one has failed.
+    """
+    wholes = [one for one in found if one.kind == FAILOVER and not one.subject]
+    parts = []
+    for part in known:
+        if part.kind != FAILOVER or part.outages or not part.is_over:
+            continue
+        is_covered = any(
+            part.subject in whole.nodes and abs(part.at_s - whole.at_s) <= SAME_S
+            for whole in wholes
+        )
+        if is_covered and not any(is_same(part, one) for one in found):
+            parts.append(part)
+    return parts
 
 
 def taken_back(incident: Incident) -> Incident:

@@ -70,6 +70,40 @@ def of(loss: Loss, downs: Sequence[Down], events: Sequence[Event]) -> Incident:
     )
 
 
+def of_partition(
+    losses: Sequence[Loss], downs: Sequence[Down], events: Sequence[Event]
+) -> Incident:
+    """Return nodes that lost each other and rejoined; no one of them is the subject."""
+    outages = []
+    stages = []
+    for loss in losses:
+        its = [down for down in downs if down.loss == loss]
+        outages += [down.outage._replace(cause=NETWORK) for down in its]
+        stages += _stages(loss, its, events)
+    outages.sort(key=lambda one: (one.guest, one.began_s))
+    parted = sorted({loss.node for loss in losses})
+    first = losses[0]
+    back_s = max(loss.back_s or loss.began_s for loss in losses)
+    sentence = (
+        f"{wording.named(parted, 'node')} lost contact with each other for "
+        f"{wording.lasting(back_s - first.began_s, first.error_s)}"
+    )
+    if outages:
+        sentence += f"; {wording.down(outages)}"
+    return Incident(
+        first.began_s,
+        FAILOVER,
+        "",
+        sentence,
+        tuple(sorted(stages, key=lambda stage: stage.at_s)),
+        tuple(outages),
+        "Network. Both sides ran on and rejoined. No node was switched off.",
+        all(one.ended_s is not None for one in outages),
+        tuple(one.guest for one in outages),
+        tuple(sorted({*parted, *(down.to for down in downs if down.to)})),
+    )
+
+
 def _of_blackout(
     loss: Loss, whole: Blackout, downs: Sequence[Down], events: Sequence[Event]
 ) -> Incident:

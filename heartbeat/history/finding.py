@@ -67,10 +67,12 @@ def incidents(
     downs = [down for life in lives for down in life.downs]
     of_guests = [event for guest in own for event in own[guest]]
     found = []
-    for loss in lost:
-        its = [down for down in downs if down.loss == loss]
-        about = [e for e in known if e.subject not in own]
-        found.append(failover.of(loss, its, sorted([*about, *of_guests])))
+    for group in losses.by_partition(lost):
+        its = [down for down in downs if down.loss in group]
+        if len(group) > 1:
+            found.append(failover.of_partition(group, its, known))
+        else:
+            found.append(failover.of(group[0], its, known))
     found += map(_of_shutdown, _shutdowns(downs))
     alone = [down for down in downs if down.loss is None and not _shut_down_by(down)]
     found += [_of_downs(few) for few in _together(alone, _of_down, TOGETHER_S)]

@@ -1,7 +1,8 @@
 """Lost nodes: who was lost, since when, who saw it, and how it was fenced.
 
 Pure. Called by ``finding``. A node that was cut off believes that the others are lost.
-Its view does not count if it was fenced, or if more nodes say the opposite.
+Its view does not count if it was fenced, or if more nodes say the opposite. Where both
+views count, and both sides rejoin, the losses are one partition.
 """
 
 from __future__ import annotations
@@ -190,6 +191,31 @@ def find(events: Sequence[Event]) -> list[Loss]:
     return sorted(
         (_complete(one, events) for one in found), key=lambda one: one.began_s
     )
+
+
+def by_partition(losses: Sequence[Loss]) -> list[list[Loss]]:
+    """Group the losses of nodes that have lost each other; any other stays alone."""
+    groups: list[list[Loss]] = []
+    for loss in losses:
+        own, others = [loss], []
+        for group in groups:
+            if any(_are_mutual(loss, one) for one in group):
+                own += group
+            else:
+                others.append(group)
+        groups = [*others, sorted(own, key=lambda one: (one.began_s, one.node))]
+    return groups
+
+
+def _are_mutual(one: Loss, other: Loss) -> bool:
+    """Return whether two nodes missed each other at the same time, and both ran on."""
+    if one.node not in other.seers or other.node not in one.seers:
+        return False
+    if one.back_s is None or other.back_s is None:
+        return False
+    if any(loss.ends_guests or not loss.is_failure for loss in (one, other)):
+        return False
+    return max(one.began_s, other.began_s) < min(one.back_s, other.back_s)
 
 
 def _probed(loss: Loss, probe: Event) -> Loss:
