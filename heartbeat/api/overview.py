@@ -7,12 +7,15 @@ be quick: no other node is asked, and the margin is a remembered forecast.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
+from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import mirrors
+from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
 from vmha.heartbeat.doctor import given_up, margin, overview, problems, sizes, tiebreak
 from vmha.heartbeat.doctor.cib import Cib
-from vmha.heartbeat.doctor.overview import Overview
+from vmha.heartbeat.doctor.overview import OpenWork, Overview
 from vmha.heartbeat.doctor.placement import ObservedPlacement
 from vmha.heartbeat.doctor.problems import Problem
 from vmha.heartbeat.doctor.unproven import Memory
@@ -23,6 +26,7 @@ from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import lags, protection, unproven
+from vmha.heartbeat.render.marks import MAINTENANCE, RESIZE
 
 READ_S = 120.0  # a minute each for the CIB and the state of a large cluster
 FORECAST_S = 60.0
@@ -125,6 +129,7 @@ def overview_of(
         replicas=lags.of(cib.configuration, lags.read()) if is_live else (),
         outgrown=outgrown,
         deleted=deleted,
+        unfinished=(*_open_maintenance(view), *_open_resize(view)),
         withheld=given_up.withheld(view.cib, state, context.deadline(RETRIES_S)),
         mirrors=mirrored,
         now_s=context.now_s(),
@@ -134,3 +139,33 @@ def overview_of(
             n: state.where(n) for n in state.nodes if state.nodes[n].is_remote
         },
     )
+
+
+def _open_maintenance(view: ClusterView) -> Iterator[OpenWork]:
+    if not _has_node_attribute(view, MAINTENANCE):
+        return
+    from vmha.heartbeat.nodes.maintenance import record
+
+    with suppress(BadRecord):  # vmha maintain names it
+        for begun in record.records(view.document):
+            remedy = "vmha maintain --resume, or vmha maintain --undo"
+            yield OpenWork("maintenance", begun.node, remedy)
+        for node in record.sleepers(view.document):
+            if view.node_states.get(node) not in OFF_ON_PURPOSE:
+                yield OpenWork("power change", node, f"vmha power wake {node}")
+
+
+def _open_resize(view: ClusterView) -> Iterator[OpenWork]:
+    if not _has_node_attribute(view, RESIZE):
+        return
+    from vmha.heartbeat.guests.resize import journal
+
+    with suppress(BadRecord):  # vmha resize names it
+        if change := journal.kept(view.document):
+            yield OpenWork("resize", change.guest, f"vmha resize {change.guest} --undo")
+
+
+def _has_node_attribute(view: ClusterView, name: str) -> bool:
+    """Spare a cluster without such a journal the import of its reader."""
+    path = f"configuration/nodes/node/instance_attributes/nvpair[@name='{name}']"
+    return view.document.find(path) is not None

@@ -98,6 +98,17 @@ class DeviceRow(NamedTuple):
     answer: str
 
 
+class OpenWork(NamedTuple):
+    """An operation with a journal in the CIB. It still runs, or it was killed.
+
+    ``subject`` is its node or guest. ``remedy`` names the command that ends it.
+    """
+
+    operation: str
+    subject: str
+    remedy: str
+
+
 class Overview(NamedTuple):
     """All of it; ``margin`` is None where it could not be computed.
 
@@ -141,6 +152,7 @@ class Overview(NamedTuple):
     withheld: given_up.Reasons = ()  # failed, and a retry would disturb others
     deleted: tuple[str, ...] = ()  # guests of the cluster's file that the CIB lacks
     services: tuple[Service, ...] = ()
+    unfinished: tuple[OpenWork, ...] = ()
 
     @property
     def silent(self) -> list[Service]:
@@ -195,6 +207,7 @@ class Overview(NamedTuple):
         pairs = [pair.as_json() for pair in self.lockstep]
         served = [{"guest": one.guest, **one.as_json()} for one in self.services]
         inside = [node._asdict() for node in self.guest_nodes]
+        unfinished = [work._asdict() for work in self.unfinished]
         return {
             "well": self.is_well,
             "cluster": self.cluster,
@@ -216,6 +229,7 @@ class Overview(NamedTuple):
             **({"replicas": replicas} if replicas else {}),
             **({"lockstep": pairs} if pairs else {}),
             **({"services": served} if served else {}),
+            **({"unfinished": unfinished} if unfinished else {}),
             "unproven": [one.as_json() for one in self.unproven],
             "margin": margin and {**margin._asdict(), "holds": margin.holds},
             "fencings": [event._asdict() for event in self.fencings],

@@ -279,7 +279,9 @@ class Restore(_RestoreOperation):
                     context.notice(f"warning: {note}")
         refusals = self._in_use(context, "--force")
         is_checked = bool(self._node(context, route))
-        if has_force and is_checked and not (self._is_forced or refusals):
+        # A forced restore that was killed may have given the former one up already.
+        has_reason = self._is_forced or refusals or self._machine.is_held()
+        if has_force and is_checked and not has_reason:
             raise BadUsage(
                 f"{guest} has no interrupted restore that --force could give up; for a "
                 "new guest add --as NAME",

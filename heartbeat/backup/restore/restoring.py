@@ -140,7 +140,7 @@ class Restoring:
             left = []
             if is_forced and self.is_stuck():
                 plan = self.plan(copy, is_forced)
-                self._downtime.take_over(f"backup restore {self._store.guest}")
+                self._downtime.take_over(f"{self._command_for(copy)} --force")
                 with failing("the interrupted restore cannot be given up"):
                     left = abandon.give_up(self._record, plan)
             before = self._settled()
@@ -254,7 +254,7 @@ class Restoring:
         self._now = self._record.write(restore._replace(was_mixed=was_mixed))
         with failing("the guest was not changed"):
             prepare(plan, self._store.folder, copy.name, self._say)
-        with self._stopped(self._command()):
+        with self._stopped(self._command_for(copy)):
             self._check_parts()
             if plan.lost:
                 online, limit = self._hosts.online, Deadline(SPREADS_S)
@@ -269,7 +269,7 @@ class Restoring:
             if any(one.kind is Kind.DEVICE for one in self._now.parts):
                 stack.enter_context(held(folder, copy))
                 verification.check_chain(folder, copy, self._say)
-            with self._stopped(self._command()):
+            with self._stopped(self._command(copy)):
                 self._check_parts()
                 self._exchange()
 
@@ -288,6 +288,8 @@ class Restoring:
         except (OSError, AgentError) as error:
             if self._now.may_have_run:
                 raise Refused(f"{_MIXED}: {_reason(error)}") from error
+            with suppress(AgentError):  # the disks matter more than this advice
+                self._downtime.take_over(f"backup revert {self._store.guest}")
             self._take_back()
             raise Refused(f"the guest was not changed: {_reason(error)}") from error
 
@@ -346,8 +348,14 @@ class Restoring:
         with self._downtime.stopped(self._is_whole, command):
             yield
 
-    def _command(self) -> str:
-        return f"backup restore {self._store.guest} --at {self._now.copy}"
+    def _command(self, copy: str) -> str:
+        return f"backup restore {self._store.guest} --at {copy}"
+
+    def _command_for(self, copy: Copy) -> str:
+        """Return the command that also works while no exchange is recorded yet."""
+        if self._store.owner.owns(copy):
+            return self._command(copy.name)
+        return f"{self._command(copy.name)} --foreign"
 
     def _is_whole(self) -> bool:
         """Return whether the guest's disks belong together, by the record."""
@@ -371,6 +379,9 @@ class Restoring:
     def _clean(self) -> None:
         """Delete the files that nobody needs any more, and then the record."""
         with failing("files of the restore are left"):
+            if self._now.was_mixed and _is_taken_back(self._now):
+                # Nothing is left to revert, and only a restore makes the disks whole.
+                self._downtime.take_over(f"backup restore {self._store.guest}")
             for part in self._now.parts:
                 if part.kind.is_renamed:
                     trees.remove(part.new)
