@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, number
 from vmha.agents.protocol.errors import Refused
 
 
@@ -16,35 +16,78 @@ def with_meta(
 ) -> etree._Element:
     """Return a CIB in which a guest has these values; "" deletes one.
 
-    Sets with a rule stay as they are. Raises Refused if the guest is gone.
+    Sets with a rule stay as they are. So does what the guest shares with another
+    resource. Raises Refused if the guest is gone.
     """
     made = copy.deepcopy(cib)
     primitive = Configuration(made).primitives.get(guest)
     if primitive is None:
         raise Refused(f"{guest} has been removed meanwhile")
     for name, value in values.items():
-        pairs = primitive.xpath("meta_attributes[not(rule)]/nvpair[@name=$n]", n=name)
-        for pair in pairs:
-            if value:
-                pair.set("value", value)
-            else:
-                pair.getparent().remove(pair)
-        if value and not pairs:
-            attributes = _private_set(made, primitive)
-            ident = unused_id(made, f"{guest}-meta_attributes-{name}")
-            etree.SubElement(attributes, "nvpair", id=ident, name=name, value=value)
+        set_meta(made, primitive, name, value)
     return made
 
 
-def _private_set(cib: etree._Element, primitive: etree._Element) -> etree._Element:
+def set_meta(
+    cib: etree._Element, resource: etree._Element, name: str, value: str
+) -> None:
+    """Change one value of a resource in this CIB, and of no other; "" deletes it.
+
+    A value that is shared by id-ref stays. A set with a higher score overrules it.
+    """
+    known, references = Configuration(cib), _references(cib)
+    private, shared_scores = [], []
+    for attributes in filter(is_plain, known.sets(resource, "meta_attributes")):
+        is_private = attributes.get("id") not in references
+        pairs = [
+            pair
+            for pair in attributes.iterfind(f"nvpair[@name='{name}'][@id]")
+            if is_private and pair.get("id") not in references
+        ]
+        private += [(attributes, pair) for pair in pairs]
+        if not pairs and name in dict(known.nvpairs(attributes)):
+            shared_scores.append(_score(attributes))
+    least_score = max(shared_scores) + 1 if shared_scores else None
+    is_set = False
+    for attributes, pair in private:
+        if value and _counts(attributes, least_score):
+            pair.set("value", value)
+            is_set = True
+        else:
+            attributes.remove(pair)
+    if value and not is_set:
+        attributes = _private_set(cib, resource, least_score)
+        ident = unused_id(cib, f"{resource.get('id')}-meta_attributes-{name}")
+        etree.SubElement(attributes, "nvpair", id=ident, name=name, value=value)
+
+
+def _private_set(
+    cib: etree._Element, resource: etree._Element, least_score: int | None
+) -> etree._Element:
     """Return a set that no other resource uses, and that borrows no value."""
-    shared = {use.get("id-ref") for use in cib.iter("meta_attributes")}
-    for attributes in primitive.iterfind("meta_attributes[@id]"):
+    references = _references(cib)
+    for attributes in resource.iterfind("meta_attributes[@id]"):
         borrows = attributes.find("nvpair[@id-ref]") is not None
-        if is_plain(attributes) and not borrows and attributes.get("id") not in shared:
+        is_private = not borrows and attributes.get("id") not in references
+        if is_private and is_plain(attributes) and _counts(attributes, least_score):
             return attributes
-    ident = unused_id(cib, f"{primitive.get('id')}-meta_attributes")
-    return etree.SubElement(primitive, "meta_attributes", id=ident)
+    ident = unused_id(cib, f"{resource.get('id')}-meta_attributes")
+    attributes = etree.SubElement(resource, "meta_attributes", id=ident)
+    if least_score is not None:
+        attributes.set("score", str(least_score))
+    return attributes
+
+
+def _references(cib: etree._Element) -> set[str]:
+    return {use.get("id-ref", "") for use in cib.iterfind("configuration//*[@id-ref]")}
+
+
+def _score(attributes: etree._Element) -> int:
+    return number(attributes.get("score") or "0")
+
+
+def _counts(attributes: etree._Element, least_score: int | None) -> bool:
+    return least_score is None or _score(attributes) >= least_score
 
 
 def ruled_sets(primitive: etree._Element, name: str) -> list[str]:

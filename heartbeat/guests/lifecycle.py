@@ -19,7 +19,7 @@ from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import failcounts, lockstep, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
-from vmha.heartbeat.domain.meta import is_plain, unused_id
+from vmha.heartbeat.domain.meta import set_meta
 from vmha.heartbeat.forecast.effects import Step
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.guests.fencing import hold
@@ -89,18 +89,11 @@ def with_role(cib: etree._Element, guest: str, role: str) -> etree._Element:
     if why := why_held(known, guest):
         raise Refused(why)
     primitive = known.primitives[guest]
-    sets = [s for s in primitive.iterfind("meta_attributes[@id]") if is_plain(s)]
     clones = known.outer(guest) if known.is_lockstep(guest) else ()
-    outer = [s for clone in clones for s in clone.iterfind("meta_attributes")]
-    for attributes in (*sets, *filter(is_plain, outer)):
-        for pair in attributes.findall(f"nvpair[@name='{ROLE}']"):
-            attributes.remove(pair)
+    for resource in (primitive, *clones):
+        set_meta(made, resource, ROLE, "")
     if role == STOPPED or is_disabled(known, guest):
-        if not sets:
-            ident = unused_id(made, f"{guest}-meta_attributes")
-            sets = [etree.SubElement(primitive, "meta_attributes", id=ident)]
-        ident = unused_id(made, f"{guest}-meta_attributes-{ROLE}")
-        etree.SubElement(sets[0], "nvpair", id=ident, name=ROLE, value=role)
+        set_meta(made, primitive, ROLE, role)
     return made
 
 

@@ -1,6 +1,7 @@
 """Start, stop, restart and move, judged by Pacemaker's own scheduler."""
 
 import json
+import re
 from functools import partial
 
 import pytest
@@ -169,3 +170,35 @@ def test_neither_apply_nor_undo_starts_a_stopped_guest(tmp_path):
     vmha.edit("priority: 8", "priority: 9")
     assert vmha.on_file("apply", "--yes", "--force") == 0, vmha.said
     assert lifecycle.is_disabled(Configuration(vmha.configured()), "web2")
+
+
+SHARINGS = {
+    "a set": '<meta_attributes id-ref="a-meta"/>',
+    "a value": '<meta_attributes id="m"><nvpair id-ref="a-target_role"/>'
+    "</meta_attributes>",
+}
+
+
+def sharer(sets):
+    return re.sub("<meta_attributes.*</meta_attributes>", sets, B)
+
+
+@pytest.mark.parametrize("sets", SHARINGS.values(), ids=SHARINGS)
+@pytest.mark.parametrize("name", ["a", "b"])
+@pytest.mark.parametrize(
+    ("role", "verbs"), [("Started", ["stop", "start"]), ("Stopped", ["start", "stop"])]
+)
+def test_a_guest_that_shares_its_role_is_not_affected(
+    cluster_of, sets, name, role, verbs
+):
+    cluster = cluster_of(guest("a", target_role=role) + sharer(sets))
+    for verb in verbs * 2:
+        assert refusals(cluster, f"{verb} {name}") == []
+    assert cluster.actions == [(verb, name) for verb in verbs * 2]
+    assert len(cluster.cib.xpath("//primitive/meta_attributes")) <= 3
+
+
+def test_a_stop_writes_no_role_into_a_shared_set(cluster_of):
+    cluster = cluster_of(A + sharer(SHARINGS["a set"]))
+    assert refusals(cluster, "stop a") == []
+    assert cluster.actions == [("stop", "a")]

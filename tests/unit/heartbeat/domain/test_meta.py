@@ -44,6 +44,22 @@ def test_a_guest_that_shares_a_set_is_not_stopped_too():
     assert "target-role" not in held.meta("web")
 
 
+@pytest.mark.parametrize(
+    "sets",
+    [
+        '<meta_attributes id-ref="m"/>',
+        '<meta_attributes id="w"><nvpair id-ref="m-target-role"/></meta_attributes>',
+    ],
+)
+@pytest.mark.parametrize(("guest", "other"), [("db", "web"), ("web", "db")])
+def test_a_guest_that_shares_its_role_is_not_stopped_too(sets, guest, other):
+    web = GUEST.replace('"db"', '"web"').format(sets)
+    cib = live(2, GUEST.format(SET.format("m", "")) + web)
+    held = Configuration(with_meta(cib, guest, {"target-role": "Stopped"}))
+    assert held.meta(guest)["target-role"] == "Stopped"
+    assert held.meta(other)["target-role"] == "Started"
+
+
 def test_a_guest_whose_role_has_a_rule_is_not_held():
     cib = live(2, GUEST.format(SET.format("by-day", '<rule id="r"/>')))
     context = FakeContext(SimpleNamespace(read=lambda _: cib))
