@@ -25,7 +25,7 @@ from vmha.heartbeat.cluster import connections, lockstep, ownership
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.forecast.guests import AGENTS
-from vmha.heartbeat.guests import deletion, mirror
+from vmha.heartbeat.guests import deletion, deletion_journal, mirror
 from vmha.heartbeat.guests.deletion import Deletion
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
@@ -44,7 +44,7 @@ STOPS_S, PROBES_S = 1800.0, 30.0
 class DeletionPlan(NamedTuple):
     """The removal of the resource, and the files that go after it.
 
-    There is no ``removal`` for a mirror whose guest was removed earlier.
+    There is no ``removal`` for files or a mirror whose guest was removed earlier.
     """
 
     removal: ConfigurationChange | None
@@ -111,7 +111,7 @@ class Remove(Operation[Optional[Proposal], str]):
 
 @dataclass
 class Delete(Operation[DeletionPlan, str]):
-    """The resource goes first, so a killed command leaves what a removal leaves."""
+    """The resource goes first, and a record lets a killed command be repeated."""
 
     name = "remove --delete-disks"
     limits: Limits
@@ -124,7 +124,10 @@ class Delete(Operation[DeletionPlan, str]):
         _await_probes(context, limits, self.guest)
         view, removal = context.view(), None
         is_guest = self.guest in view.guests
-        if is_guest or not mirror.of_guest(context, view.cib, self.guest):
+        journal = deletion_journal.read(self.guest)  # no newer one may be replaced
+        if self.guest in view.cib.primitives:
+            journal = None
+        if is_guest or not (journal or mirror.of_guest(context, view.cib, self.guest)):
             removal = _removal(context, limits, self.path, self.guest, False)
             if not is_guest:
                 raise unknown("guest", self.guest, view.guests)
@@ -132,7 +135,10 @@ class Delete(Operation[DeletionPlan, str]):
         files = Deletion(self.guest, frozenset(), (), {})
         if not refusals:
             context.progress("asking every node which files the guests use")
-            files = deletion.planned(context, view.cib, self.guest)
+            if journal:
+                files = deletion.remaining(context, view.cib, self.guest, journal)
+            else:
+                files = deletion.planned(context, view.cib, self.guest)
             left = _left_by_restore(view.cib, self.guest)
             files = files._replace(kept={**files.kept, **left})
         change: ChangePlan = removal.plan(context) if removal else Plan(None, "", None)
@@ -162,8 +168,13 @@ class Delete(Operation[DeletionPlan, str]):
     def execute(self, context: Context, plan: Plan[DeletionPlan]) -> str:
         """Remove the resource, wait for the stop, and delete."""
         removal, change, files = plan.details
-        if removal and (problem := removal.execute(context, change)):
-            return f"{problem}, so no file was deleted"
+        if removal:
+            deletion.record(context, context.view().cib, files)
+            if problem := removal.execute(context, change):
+                return f"{problem}, so no file was deleted"
+        elif files.is_repeat:  # the guest may still be stopping
+            context.progress("waiting until Pacemaker has finished ...")
+            context.cluster.settle(context.deadline(self.limits.wait_s or STOPS_S))
         try:
             cib = context.view().cib
             if why := stopped.why_unproven(cib, self.guest):

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile.guesses import listed
@@ -22,7 +22,8 @@ from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.guest_details import query
 from vmha.heartbeat.domain.inventory import KnownDefinition
-from vmha.heartbeat.guests import mirror, node_files, usage
+from vmha.heartbeat.guests import deletion_journal, mirror, node_files, usage
+from vmha.heartbeat.guests.deletion_journal import DeletionJournal
 from vmha.heartbeat.guests.node_files import NodeFile, is_one_file
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render.mirror import configured
@@ -39,7 +40,7 @@ class Deletion(NamedTuple):
     ``identities`` has the guest's UUID, and its name only if its definition has none.
     ``mirrored`` are the volumes and files that go with its ``mirror``. ``per_node`` are
     the paths of which each node may have its own copy. ``files`` are those that go, as
-    each node sees them.
+    each node sees them. ``is_repeat``: an earlier command has removed the resource.
     """
 
     guest: str
@@ -50,6 +51,7 @@ class Deletion(NamedTuple):
     mirrored: tuple[str, ...] = ()
     per_node: frozenset[str] = frozenset()
     files: tuple[NodeFile, ...] = ()
+    is_repeat: bool = False
 
     @property
     def everything(self) -> list[str]:
@@ -95,6 +97,50 @@ def planned(context: Context, cib: Configuration, guest: str) -> Deletion:
     return _without_unread(plan, config, {entry.node for entry in own})
 
 
+def remaining(
+    context: Context, cib: Configuration, guest: str, journal: DeletionJournal
+) -> Deletion:
+    """Return what an earlier command has left of its plan; it changes nothing."""
+    known = _whole_inventory(context, cib)
+    plan = Deletion(
+        guest,
+        frozenset(journal.identities),
+        tuple(dict.fromkeys(file.path for file in journal.files)),
+        kept={},
+        per_node=frozenset(journal.per_node),
+        is_repeat=True,
+    )
+    if journal.mirror == guest:
+        plan = plan._replace(mirror=mirror.of_guest(context, cib, guest))
+    elif journal.mirror:
+        how = f"if it is left, run vmha remove {journal.mirror} --delete-disks"
+        plan = plan._replace(kept={f"the mirror {journal.mirror}": how})
+    plan = plan._replace(mirrored=_of_mirror(context, cib, known, plan))
+    plan = _sifted(context, cib, known, plan)
+    changed = {file.path for file in plan.files if not journal.has(file)}
+    why = "it is not the file of the first plan, or was written since"
+    kept = dict.fromkeys(sorted(changed - set(plan.mirrored)), why)
+    return plan._replace(
+        paths=tuple(path for path in plan.paths if path not in changed),
+        kept={**plan.kept, **kept},
+        files=tuple(file for file in plan.files if file.path not in changed),
+    )
+
+
+def record(
+    context: Context, cib: Configuration, deletion: Deletion, is_stopped: bool = False
+) -> None:
+    """Let any node repeat the command when the resource is gone."""
+    journal = DeletionJournal(
+        tuple(sorted(deletion.identities)),
+        tuple(sorted(deletion.per_node)),
+        deletion.files,
+        deletion.mirror,
+        is_stopped,
+    )
+    deletion_journal.write(context, connections.hosts(cib), deletion.guest, journal)
+
+
 def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
     """Delete the files of a removed guest, once no node runs it or locks them."""
     known = _whole_inventory(context, cib)
@@ -110,6 +156,7 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
     }
     for node, own in paths.items():  # in turn: the test takes the lock itself
         node_files.each(context, node, _UNLOCKED, own)
+    record(context, cib, deletion._replace(files=tuple(files)), is_stopped=True)
     if deletion.mirror:
         pair = Pair(context.nodes, deletion.mirror)
         with pair.alone():  # a vmha create may have ended since the inventory
@@ -120,6 +167,12 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
             pair.delete()
     for node, own in paths.items():
         node_files.each(context, node, 'rm -rf --one-file-system -- "$p"', own)
+    try:
+        deletion_journal.erase(context, connections.hosts(cib), deletion.guest)
+    except AgentError as error:
+        context.notice(
+            f"warning: the list of its files stays ({error}): run this again"
+        )
 
 
 def _identities(guest: str, known: Sequence[KnownDefinition]) -> frozenset[str]:
@@ -154,9 +207,9 @@ def _still_as_planned(plan: Deletion, now: Deletion) -> list[NodeFile]:
     for path, why in now.kept.items():
         if path in plan.paths and why != _NOWHERE:
             raise Refused(f"{path} must stay, because {why}")
-    shown = {(file.node, file.path, file.inode) for file in plan.files}
+    shown = {file.identity for file in plan.files}
     for file in now.files:
-        if (file.node, file.path, file.inode) not in shown:
+        if file.identity not in shown:
             raise Refused(f"{file.path} on {file.node} is not the file of the plan")
     for path in plan.paths:  # libvirt itself deletes firmware files at a stop
         if path not in now.paths and path not in plan.per_node:
@@ -264,7 +317,8 @@ def _users(
     """Return the paths of a plan that something else needs, under whatever name."""
     nodes = connections.hosts(cib)
     needed = usage.of_guests(context, nodes, others)
-    everywhere = usage.of_replicas(context, plan.guest)
+    # Since its first plan, the guest may have come back and moved to the other site.
+    everywhere = usage.of_replicas(context, "" if plan.is_repeat else plan.guest)
     for resource in {entry.resource for entry in others if entry.resource}:
         if config := query(cib, resource, False).config:
             everywhere[config] = resource

@@ -15,7 +15,8 @@ from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.operation.context import Context
 
 # An NFS client would otherwise answer with the size and time that it has seen last.
-_STAT = """answer=$(LC_ALL=C stat {} --cached=never -c '%d %i %s %Y %F' -- "$p" 2>&1) ||
+_STAT = """answer=$(LC_ALL=C stat {} --cached=never -c '%d %i %s %Y %.9W %F' \\
+-- "$p" 2>&1) ||
 case $answer in
 *': No such file or directory' | *': Not a directory') answer= ;;
 *) answer="!${{answer##*: }}" ;;
@@ -24,7 +25,11 @@ printf %s "$answer" """
 
 
 class NodeFile(NamedTuple):
-    """A file as one node sees it; ``kind`` is stat's, such as "regular file"."""
+    """A file as one node sees it; ``kind`` is stat's, such as "regular file".
+
+    ``born`` is the time of its creation, or zero where the file system keeps none. It
+    tells a file from a later one with the same inode number.
+    """
 
     node: str
     path: str
@@ -33,11 +38,17 @@ class NodeFile(NamedTuple):
     size_bytes: int
     modified_s: int
     kind: str
+    born: str = ""
 
     @property
     def is_regular(self) -> bool:
         """Whether it is a plain file, empty or not."""
         return self.kind.startswith("regular")
+
+    @property
+    def identity(self) -> tuple[str, str, int, str]:
+        """What stays the same while a guest writes to it, also over a reboot."""
+        return self.node, self.path, self.inode, self.born
 
     def may_be(self, other: NodeFile) -> bool:
         """Return whether another path of this node may lead to the same file.
@@ -63,10 +74,10 @@ def find(
         if answer.startswith("!"):
             raise Refused(f"{path} cannot be examined: {answer[1:]}")
         if answer:
-            *numbers, kind = answer.split(maxsplit=4)
+            *numbers, born, kind = answer.split(maxsplit=5)
             device, inode, size_bytes, modified_s = map(int, numbers)
             files.append(
-                NodeFile(node, path, device, inode, size_bytes, modified_s, kind)
+                NodeFile(node, path, device, inode, size_bytes, modified_s, kind, born)
             )
     return files
 

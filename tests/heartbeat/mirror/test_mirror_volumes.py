@@ -4,6 +4,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from lab.clusters.context import Killed
 from lab.clusters.halves import EQUAL, Halves
 from lab.operations.create import Site, domain
 
@@ -148,6 +149,21 @@ def test_a_removed_guest_keeps_its_mirror_until_it_is_deleted(site, halves):
     assert "still has the disks" in str(create(site))
     site.context.vmha("remove", "db", "--yes", "--delete-disks")
     assert remains(halves) == []
+
+
+def test_a_killed_deletion_of_a_mirrored_guest_is_repeated(site, halves, monkeypatch):
+    def die(_):
+        raise Killed
+
+    create(site)
+    words = ("remove", "db", "--yes", "--delete-disks")
+    with monkeypatch.context() as patch:
+        patch.setattr(site, "settle", die)
+        with pytest.raises(Killed):
+            site.context.vmha(*words)
+    assert (site.guests(), bool(remains(halves))) == ([], True)
+    code, _, problem = site.context.vmha(*words)
+    assert (code, remains(halves)) == (0, []), problem
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,7 @@ from lab.operations.guests import RESOURCE
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.corosync.quorum import Quorum
+from vmha.heartbeat.guests import deletion_journal
 from vmha.heartbeat.guests.create import staging
 
 NODES = ("n1", "n2")
@@ -76,6 +77,9 @@ class Site:
         self.cib, self.down = etree.fromstring(CIB), set()
         own = ("/sys/class/net", "/usr/share/qemu/firmware", str(folder / "locks"))
         self.seen_as = {node: {path: Path(path).name for path in own} for node in NODES}
+        journals = str(folder / "n1/deletions")
+        self.seen_as["n2"][journals] = "deletions"
+        monkeypatch.setattr(deletion_journal, "FOLDER", journals)
         for node in NODES:
             for name in ("domains", "locks", "net/br0/bridge", "net/virbr0/bridge"):
                 (folder / node / name).mkdir(parents=True)
@@ -149,6 +153,8 @@ class Site:
             raise Refused("ssh cannot reach it")
         if "do rm " in stdin:
             self.context.effect(("rm", node))
+        if "then rm " in stdin and deletion_journal.FOLDER in stdin:
+            self.context.effect(("erase", node))
         for path, there in self.seen_as[node].items():
             stdin = stdin.replace(path, there)
         done = subprocess.run(
@@ -205,7 +211,11 @@ def _delete(tmp_path, monkeypatch):
     site = Site(tmp_path, monkeypatch)
     site.adopt("db")
     words = ["remove", "db", "--delete-disks", "--yes"]
-    return Case(site.context, words, lambda: not site.files(), [["undo", "--yes"]])
+
+    def is_done():
+        return not site.files() and not list(tmp_path.glob("n?/deletions/*"))
+
+    return Case(site.context, words, is_done)
 
 
 CASES = {

@@ -33,6 +33,7 @@ STAMPED = (
     "backup",
     "events answer",
     "files of a new guest",
+    "files of a removed guest",
     "mirror's link",
     "revision of the cluster file",
 )
