@@ -11,7 +11,7 @@ from vmha.agents.hypervisor.uri import LXC, SYSTEM, driver
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply import guest_entry
 from vmha.heartbeat.backup import selection
-from vmha.heartbeat.backup.clone import register, resource
+from vmha.heartbeat.backup.clone import new_guest, register, resource
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions
 from vmha.heartbeat.backup.clone.register import Newcomer
 from vmha.heartbeat.backup.create.dispatch import back_up
@@ -125,6 +125,11 @@ class Clone(Operation[Newcomer, CloneResult]):
             context.notice(
                 f"note: {name} does not get the key answers of {copy.guest}: set its "
                 "own with vmha edit"
+            )
+        for attempt in new_guest.abandoned(name, new.guest.files):
+            left = ", ".join(map(str, (attempt.folder, *attempt.published())))
+            context.notice(
+                f"note: what a killed clone has left is deleted first: {left}"
             )
         facts = {"guest": name, "copy": copy.name, "lacks": new.guest.lacks}
         facts["files"] = [file.path for file in new.guest.files]

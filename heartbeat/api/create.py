@@ -45,6 +45,7 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.model import Guest
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.staging import Staging
 
 __all__ = ["Limits", "Options", "create"]
 FORCE = "--force"
@@ -245,9 +246,7 @@ class Create(Operation[CreatePlan, Created]):
         )
         return single.routed(view.cib, guest)
 
-    def _write(
-        self, context: Context, plan: CreatePlan, attempt: staging.Staging
-    ) -> Design:
+    def _write(self, context: Context, plan: CreatePlan, attempt: Staging) -> Design:
         """Make all files. Hours may pass, and the source may change the machine."""
         staged = Files(str(attempt.folder), self.options.name)
         machine = self.source.fill(plan.design.machine, staged, context.progress)
@@ -304,9 +303,7 @@ class Create(Operation[CreatePlan, Created]):
             way = f"; {refusal.override} accepts that" if refusal.override else ""
             raise Refused(f"{self.options.name} was not made: {refusal.text}{way}")
 
-    def _give_up(
-        self, context: Context, place: Folder, attempt: staging.Staging
-    ) -> None:
+    def _give_up(self, context: Context, place: Folder, attempt: Staging) -> None:
         """Take the files back, unless the cluster has the guest or cannot be asked."""
         name = self.options.name
         try:

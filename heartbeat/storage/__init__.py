@@ -5,6 +5,7 @@
 - ``work``      runs long work, and ends it if nothing moves
 - ``progress``  bytes, rate and time left of long work
 - ``seed``      the small disk from which cloud-init reads its settings
+- ``staging``   the files of a new guest, until the cluster has it
 - ``volumes``   the logical volumes below mirrors
 
 ``local_mirror`` has this node's steps that make, grow and delete a mirror, and

@@ -1,8 +1,8 @@
 """Makes a new guest from a copy, beside the original: its definition and its images.
 
 Called by ``vmha clone`` and ``vmha backup restore --as``. The original and the copy are
-only read. An image has its final name when it is whole; a killed command leaves files
-that end with ".vmha-new", which the next one for the same guest replaces.
+only read. The files are written in ``storage.staging``, one for each of their folders,
+so the next command for the same guest takes back what a killed one has left.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from vmha.agents.domainxml import document, firmware
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import container, sysprep
 from vmha.heartbeat.backup.clone.sizing import sized
@@ -27,10 +28,10 @@ from vmha.heartbeat.domain.container.folders import Folder
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.lookup import resolved
 from vmha.heartbeat.records.copies import NVRAM
-from vmha.heartbeat.storage import images
-from vmha.heartbeat.storage.images import NEW
+from vmha.heartbeat.storage import images, staging
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Watch
 from vmha.heartbeat.storage.seed import Network, write_seed
+from vmha.heartbeat.storage.staging import Staging
 from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
@@ -40,6 +41,9 @@ if TYPE_CHECKING:
 
     from vmha.agents.domainxml.document import Document
     from vmha.heartbeat.records.copies import CopiedDisk, Copy
+
+PREFIX = ".vmha-clone"
+DEFINITION = ".definition.xml"  # in the staging folder of the first file
 
 
 class CloneOptions(NamedTuple):
@@ -74,6 +78,7 @@ class File(NamedTuple):
 class NewGuest(NamedTuple):
     """A guest that can be made: its definition and files, what it lacks, its copy."""
 
+    name: str
     uuid: str
     xml: str
     files: tuple[File, ...]
@@ -85,6 +90,13 @@ class NewGuest(NamedTuple):
     def images(self) -> list[str]:
         """The paths of its disks."""
         return [one.path for one in self.files if one.path.endswith(images.COPIED)]
+
+
+class NewFiles(NamedTuple):
+    """The published files; the caller closes or takes back each of the ``attempts``."""
+
+    attempts: list[Staging]
+    not_renewed: str
 
 
 def planned(
@@ -108,7 +120,7 @@ def planned(
     if options.network:
         seed = os.path.join(os.path.dirname(files[0].path), f"{options.name}-seed.iso")
         files.append(File("", seed, files[0].like, sysprep.seed(who, options.network)))
-    _check_free(files)
+    _check_free(options.name, files)
     renewed = identity.renewed(definition, who)
     xml, lost = sized(
         sysprep.with_seed(renewed.xml, seed), options.cpu, options.memory_mib
@@ -116,7 +128,7 @@ def planned(
     if not options.is_connected:
         xml = identity.link_down(xml)
     lacks = (*renewed.lacks, *_left_behind(original, own, nvram), *lost)
-    return NewGuest(who.uuid, xml, tuple(files), lacks, place)
+    return NewGuest(who.name, who.uuid, xml, tuple(files), lacks, place)
 
 
 def _container(
@@ -136,13 +148,14 @@ def _container(
         paths[folder] = os.path.join(parent, f"{options.name}-{folder.name}")
     pairs = zip(copy.disks, paths.values())
     files = tuple(File(str(place / disk.file), path, "") for disk, path in pairs)
-    _check_free(files)
+    _check_free(options.name, files)
     who = identity.new(options.name, {})
     network = (options.is_connected, options.network)
     renewed = container.defined(definition, who, paths, *network)
     xml, lost = sized(renewed.xml, options.cpu, options.memory_mib)
     own = tuple(Folder(folder.target, path) for folder, path in paths.items())
-    return NewGuest(who.uuid, xml, files, (*renewed.lacks, *lost), place, own)
+    lacks = (*renewed.lacks, *lost)
+    return NewGuest(who.name, who.uuid, xml, files, lacks, place, own)
 
 
 def _found(copy: Copy, original: Document, uri: str) -> list[CopiedDisk]:
@@ -164,14 +177,25 @@ def _left_behind(original: Document, own: Container[str], nvram: str) -> Iterato
         yield "the state of its TPM (keys that are sealed there, as BitLocker's)"
 
 
-def _check_free(files: Sequence[File]) -> None:
-    for one in files:
-        if os.path.lexists(one.path):
-            raise Refused(
-                f"{one.path} exists already: choose another name. Only if a killed "
-                "clone has left it and no guest on any node uses it: delete that "
-                "clone's files, and its definition on every node (docs/cloning.md)"
-            )
+def _folders(files: Sequence[File]) -> list[Path]:
+    return list(dict.fromkeys(Path(file.path).parent for file in files))
+
+
+def _earlier(name: str, files: Sequence[File]) -> list[Staging]:
+    prefix = f"{PREFIX}.{name}"
+    return [
+        one for folder in _folders(files) for one in staging.earlier(folder, prefix)
+    ]
+
+
+def abandoned(name: str, files: Sequence[File]) -> list[Staging]:
+    """Return what killed commands have left; nothing if the guest may have run."""
+    attempts = _earlier(name, files)
+    return [] if any(attempt.has_changed() for attempt in attempts) else attempts
+
+
+def _check_free(name: str, files: Sequence[File]) -> None:
+    staging.require_free([file.path for file in files], abandoned(name, files))
 
 
 def _image(copy: Copy, place: Path, disk: CopiedDisk, options: CloneOptions) -> File:
@@ -199,7 +223,8 @@ def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
     if guest.folders:  # its archives may be compressed
         needed = sum(disk.size_bytes for disk in chain[0].disks)
     folder = os.path.dirname(guest.files[0].path)
-    free = shutil.disk_usage(folder).free
+    left = staging.earlier(Path(folder), f"{PREFIX}.{guest.name}")
+    free = shutil.disk_usage(folder).free + sum(one.used_bytes() for one in left)
     if free - needed < SPARE_BYTES:
         raise Refused(
             f"{folder} has {size(free)} free, and the new images need up to "
@@ -207,34 +232,73 @@ def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
         )
 
 
+def alone(guest: NewGuest) -> AbstractContextManager[None]:
+    """Be the only command that makes this guest; raises Refused."""
+    first = Path(guest.files[0].path)
+    return exclusive(first.with_name(f".{first.name}.vmha-lock"), f"writes {first}")
+
+
+def take_back_earlier(guest: NewGuest, undefine: Callable[[str], None]) -> None:
+    """Delete what killed commands have left; only ``alone``, and without its resource.
+
+    ``undefine`` gets each definition that they may have given to the nodes.
+    """
+    _check_free(guest.name, guest.files)  # the plan is as old as the question
+    for attempt in abandoned(guest.name, guest.files):
+        definition = attempt.folder / DEFINITION
+        if definition.exists() and attempt.published():  # else it was never given out
+            undefine(definition.read_text("utf-8"))
+        attempt.take_back()
+    for attempt in _earlier(guest.name, guest.files):
+        attempt.close()
+
+
 def make(
     guest: NewGuest,
     say: Callable[[str], None],
     checked: AbstractContextManager[object] | None = None,
-) -> None:
-    """Make the guest's files; after an error none of them is left.
+    renew: Callable[[NewGuest], str] = lambda _: "",
+) -> NewFiles:
+    """Make the guest's files; after an error none of them is left. Only ``alone``.
 
-    ``checked`` verifies the copy meanwhile; the files get their names after it.
+    ``checked`` verifies the copy meanwhile. ``renew`` changes the files before they get
+    their paths, and returns why it has not. Raises OSError or AgentError.
     """
-    first, write = Path(guest.files[0].path), _unpack if guest.folders else _write
-    with exclusive(first.with_name(f".{first.name}.vmha-lock"), f"writes {first}"):
-        _check_free(guest.files)  # the plan is as old as the question to the operator
-        own = [f"{file.path}.{NEW}" for file in guest.files]
-        mask = os.umask(0o077)  # an image is readable by others only if the original is
-        try:
-            with checked or nullcontext():
-                for file in guest.files:
-                    write(file, f"{file.path}.{NEW}", say)
-            _check_free(guest.files)  # hours may have passed
-            for file in guest.files:
-                own.append(file.path)
-                durable.rename(f"{file.path}.{NEW}", file.path)
-        except BaseException:
-            for path in own:
-                trees.remove(path)
-            raise
-        finally:
-            os.umask(mask)
+    paths = [file.path for file in guest.files]
+    write = _unpack if guest.folders else _write
+    staging.require_free(paths)
+    attempts: dict[Path, Staging] = {}
+    mask = os.umask(0o077)  # an image is readable by others only if the original is
+    try:
+        for folder in _folders(guest.files):
+            attempts[folder] = staging.begin(folder, f"{PREFIX}.{guest.name}")
+        staged = _staged(guest, attempts)
+        with checked or nullcontext():
+            for file, new in zip(guest.files, staged.files):
+                write(file, new.path, say)
+        not_renewed = renew(staged)
+        first, *_ = attempts.values()
+        write_atomically(str(first.folder / DEFINITION), guest.xml, 0o600)
+        for folder, attempt in attempts.items():
+            attempt.publish([path for path in paths if Path(path).parent == folder])
+    except BaseException:
+        for attempt in attempts.values():
+            attempt.take_back()
+        raise
+    finally:
+        os.umask(mask)
+    return NewFiles(list(attempts.values()), not_renewed)
+
+
+def _staged(guest: NewGuest, attempts: Mapping[Path, Staging]) -> NewGuest:
+    """Return the guest with the paths that its files have until they are published."""
+
+    def inside(path: str) -> str:
+        return str(attempts[Path(path).parent].folder / Path(path).name)
+
+    files = [file._replace(path=inside(file.path)) for file in guest.files]
+    folders = [one._replace(source=inside(one.source)) for one in guest.folders]
+    return guest._replace(files=tuple(files), folders=tuple(folders))
 
 
 def _unpack(file: File, new: str, say: Callable[[str], None]) -> None:
@@ -258,9 +322,3 @@ def _write(file: File, new: str, say: Callable[[str], None]) -> None:
     else:
         os.chmod(new, 0o600)
     durable.sync_file(new)
-
-
-def remove(guest: NewGuest) -> None:
-    """Delete the guest's files."""
-    for one in guest.files:
-        trees.remove(one.path)

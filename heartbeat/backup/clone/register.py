@@ -8,9 +8,12 @@ the guest already: then its disks are in use.
 from __future__ import annotations
 
 import os
+from functools import partial
 from typing import Callable, NamedTuple
 
 from vmha.agents.cib import Configuration
+from vmha.agents.domainxml import document
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
@@ -110,30 +113,52 @@ def join(
 
     Returns why virt-sysprep has not renewed what is inside it, "" if it has.
     """
-    if name := new.wanted.parameters.get(PARAMETER):
-        try:
+    try:
+        if name := new.wanted.parameters.get(PARAMETER):
             with (pair := Pair(nodes, name, say)).alone():
                 return _join_mirrored(new, pair, cluster, nodes, say)
-        except OSError as error:
-            raise Refused(f"{name} was not made: {error.strerror}") from error
-    names = connections.hosts(Configuration(cluster.read(Deadline(ANSWERS_S))))
-    copy = new.guest.place
-    new_guest.make(new.guest, say, verification.checked(copy.parent, copy.name, say))
+        with new_guest.alone(new.guest):
+            return _join_in_folders(new, cluster, nodes, say)
+    except OSError as error:
+        raise Refused(f"{new.wanted.name} was not made: {error.strerror}") from error
+
+
+def _join_in_folders(
+    new: Newcomer, cluster: Cluster, nodes: Nodes, say: Callable[[str], None]
+) -> str:
+    name, copy = new.wanted.name, new.guest.place
+    cib = Configuration(cluster.read(Deadline(ANSWERS_S)))
+    if name in cib.primitives:  # or its files would be taken back
+        raise Refused(f"there is already a guest {name}")
+    names = connections.hosts(cib)
+    new_guest.take_back_earlier(new.guest, partial(_undefine, nodes, names, new.place))
+    checked = verification.checked(copy.parent, copy.name, say)
+    made = new_guest.make(new.guest, say, checked, partial(_renew, new.is_clone, say))
     spread = (nodes, names, new.place, new.guest.xml)
-    unchanged = UNCHANGED
     try:
-        if new.is_clone:
-            say(f"{new.wanted.name}: renewing host name, host keys and machine id")
-            unchanged = _renew(new.wanted.name, new.guest)
-        say(f"{new.wanted.name}: writing its definition on every node")
+        say(f"{name}: writing its definition on every node")
         definitions.spread(*spread, Deadline(SPREADS_S))
         _add(new, cluster)
     except BaseException:
-        if _is_missing(new.wanted.name, cluster):
+        if _is_missing(name, cluster):
             definitions.withdraw(*spread, Deadline(SPREADS_S))
-            new_guest.remove(new.guest)
+            for attempt in made.attempts:
+                attempt.take_back()
         raise
-    return unchanged
+    for attempt in made.attempts:
+        attempt.close()
+    return made.not_renewed
+
+
+def _undefine(
+    nodes: Nodes, names: list[str], place: File | Persistent, xml: str
+) -> None:
+    """Take the definition of a killed command away; every node must answer."""
+    if isinstance(place, Persistent):
+        definition = document.parse(xml, "the definition of a killed clone")
+        place = place._replace(uuid=declared_uuid(definition))
+    for name in names:
+        nodes.run(name, place.removed(), Deadline(ANSWERS_S), xml)
 
 
 def _join_mirrored(
@@ -170,10 +195,13 @@ def _join_mirrored(
     return unchanged
 
 
-def _renew(name: str, guest: NewGuest) -> str:
+def _renew(is_clone: bool, say: Callable[[str], None], guest: NewGuest) -> str:
+    if not is_clone:
+        return UNCHANGED
+    say(f"{guest.name}: renewing host name, host keys and machine id")
     if guest.folders:
-        return container.renew(name, guest.uuid, guest.folders)
-    return sysprep.renew(name, guest.images)
+        return container.renew(guest.name, guest.uuid, guest.folders)
+    return sysprep.renew(guest.name, guest.images)
 
 
 def _add(new: Newcomer, cluster: Cluster) -> None:

@@ -7,6 +7,6 @@
 - ``hosts``       what the nodes have in common
 - ``definition``  its XML; pure
 - ``place``       a shared folder or a mirror
-- ``staging``     where its files are written, and what a killed command has left
+- ``staging``     its lock, its room, and its folder on the storage
 - ``arrival``     waits until it runs and answers
 """

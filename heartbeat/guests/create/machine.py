@@ -7,9 +7,10 @@ import os
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from vmha.heartbeat.storage.staging import TPM_STATE
+
 BIOS, UEFI, SECURE_BOOT = "bios", "uefi", "secure-boot"
 Q35, PC = "q35", "pc"
-TPM_STATE = "tpm2-00.permall"
 
 
 class Disk(NamedTuple):

@@ -23,10 +23,10 @@ from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create import hosts, staging
 from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import BIOS, Files, Machine
-from vmha.heartbeat.guests.create.staging import Staging
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.storage import images, local_mirror
 from vmha.heartbeat.storage.progress import Watch
+from vmha.heartbeat.storage.staging import Staging, require_free, tpm_file
 from vmha.heartbeat.text.sizes import size
 
 
@@ -48,9 +48,9 @@ class Folder:
         """Refuse if its paths are taken or the room is short; return remarks."""
         paths = self.files.of(machine)
         if machine.has_tpm:
-            paths.append(str(staging.tpm_file(machine.uuid)))
+            paths.append(str(tpm_file(machine.uuid)))
         earlier = staging.earlier(self.files)
-        staging.require_free(paths, earlier)
+        require_free(paths, earlier)
         free_bytes = staging.room(self.files, needed_bytes)
         remarks = []
         if sum(disk.size_bytes for disk in machine.disks) > free_bytes:

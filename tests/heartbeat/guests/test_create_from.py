@@ -11,7 +11,7 @@ from lab.operations.create import NODES, Site
 from lxml import etree
 
 from vmha.heartbeat.apply import cluster_file
-from vmha.heartbeat.guests.create import staging
+from vmha.heartbeat.storage import staging
 
 STATE = b"the keys"
 TPM = "tpmstate0: lvm:vm-100-disk-1,version=v2.0\n"

@@ -13,11 +13,11 @@ from lxml import etree
 from vmha.agents.mirror import resource
 from vmha.agents.mirror.resource import Host
 from vmha.heartbeat.domain.container import trees
-from vmha.heartbeat.guests.create.staging import Staging
 from vmha.heartbeat.guests.resize import journal
 from vmha.heartbeat.records import revisions
 from vmha.heartbeat.storage import local_mirror, mirror_status, volumes
 from vmha.heartbeat.storage.progress import Watch
+from vmha.heartbeat.storage.staging import Staging
 
 
 @pytest.fixture

@@ -60,7 +60,8 @@ mirror_status.VERIFIED.save(mirror_status.VERIFIED_FILE, verified)
 """
 PUBLISHED = """\
 import os, pathlib
-from vmha.heartbeat.guests.create.staging import PREFIX, Staging
+from vmha.heartbeat.guests.create.staging import PREFIX
+from vmha.heartbeat.storage.staging import Staging
 folder = pathlib.Path(f"/shared/new/{PREFIX}.db9.{'0' * 32}")
 folder.mkdir(parents=True)
 (folder / "db9.qcow2").write_text("its disk")

@@ -13,11 +13,11 @@ from lab.images import debian, foreign, root
 from lab.progress import Progress
 from lab.waiting import until
 
-from vmha.heartbeat.guests.create import staging
 from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import Files
 from vmha.heartbeat.guests.foreign.source import Foreign
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.storage import staging
 
 ADDRESS = "198.51.100.7"
 NETWORK = f"""

@@ -9,8 +9,9 @@ import pytest
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.clone import new_guest, sysprep
+from vmha.heartbeat.backup.clone import new_guest, register, sysprep
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions, planned
+from vmha.heartbeat.backup.clone.resource import NewResource
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
 
 DEFINITION = """<domain type='kvm'><name>db1</name><memory>1048576</memory>
@@ -46,7 +47,7 @@ def test_a_disk_that_is_no_file_needs_a_folder(tmp_path: Path) -> None:
     made = planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
     assert made.files[0].path == f"{tmp_path}/db2-vda.qcow2"
     Path(made.files[0].path).touch()
-    with pytest.raises(Refused, match=r"exists already.*if a killed clone"):
+    with pytest.raises(Refused, match="exists already"):
         planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
 
 
@@ -144,7 +145,8 @@ def test_nothing_is_left_if_the_copy_turns_out_to_be_damaged(tmp_path, monkeypat
     @contextmanager
     def checked():
         yield
-        assert [one.name for one in tmp_path.glob("db2*")] == ["db2-vda.qcow2.vmha-new"]
+        (image,) = tmp_path.rglob("db2*")
+        assert image.parent != tmp_path
         raise Refused("damaged")
 
     made = planned(
@@ -153,7 +155,7 @@ def test_nothing_is_left_if_the_copy_turns_out_to_be_damaged(tmp_path, monkeypat
     monkeypatch.setattr(new_guest.images, "copy", lambda *a, **_: Path(a[2]).touch())
     with pytest.raises(Refused, match="damaged"):
         new_guest.make(made, print, checked())
-    assert not list(tmp_path.glob("db2*"))
+    assert not list(tmp_path.glob("*db2*"))
 
 
 def test_a_seed_is_for_one_guest_and_its_first_card(tmp_path: Path) -> None:
@@ -187,13 +189,16 @@ def test_a_file_that_appears_during_the_copy_stays(tmp_path, monkeypatch):
 def test_a_second_clone_of_that_name_leaves_the_first_alone(tmp_path, monkeypatch):
     options = CloneOptions("db2", str(tmp_path))
     made = planned(copy(tmp_path, ""), tmp_path / "c1", options)
+    new = register.Newcomer(None, made, None, NewResource("db2", {}, 1, 64, True))
 
     @contextmanager
     def meanwhile():
         yield
         with pytest.raises(Refused, match="another command"):
-            new_guest.make(made, print)
+            register.join(new, None, None, print)
 
     monkeypatch.setattr(new_guest.images, "copy", lambda *a, **_: Path(a[2]).touch())
-    new_guest.make(made, print, meanwhile())
+    with new_guest.alone(made):
+        (attempt,) = new_guest.make(made, print, meanwhile()).attempts
+    attempt.close()
     assert [file.name for file in tmp_path.glob("*db2*")] == ["db2-vda.qcow2"]
