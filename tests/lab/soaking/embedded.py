@@ -79,8 +79,6 @@ class Cluster:
     """All labs of a shape; ``stack`` takes them down."""
 
     place = f"--image {IMAGE} --storage {MOUNT}"
-    # What a killed remove may leave, see docs/creating.md.
-    clearing = f"rm -fv {MOUNT}/spare.xml {MOUNT}/spare-disk0.qcow2"
 
     def __init__(self, labs, stack):
         self._labs = [stack.enter_context(lab) for lab in labs]

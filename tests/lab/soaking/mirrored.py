@@ -92,7 +92,6 @@ class Cluster:
     """See ``embedded.Cluster``. Its emulators cannot be watched from outside."""
 
     place = f"--image /srv/guest.raw --disk {numbered.USED_MIB}M --timeout 600"
-    clearing = "vmha remove spare --delete-disks --yes"
     backup_servers = ()
     watch = None
 

@@ -245,9 +245,9 @@ class Soak:
             host = self._hosts[event.host]
             is_cut_short = event.kind == "remove" and event.outcome != "done"
             if is_cut_short and self._has_spare(host) is False:
-                done = host.shell(self._cluster.clearing, COMMAND_S)
-                text = f"{event.host}# {self._cluster.clearing}"
-                self._timeline.note(text, done.stdout + done.stderr)
+                line = operations.COMMANDS["remove"]  # else the next create fails
+                done = host.shell(line, COMMAND_S)
+                self._timeline.note(f"{event.host}# {line}", done.stdout + done.stderr)
 
     def _incomplete(self):
         """Yield what keeps the cluster from being whole; end unfinished work."""
