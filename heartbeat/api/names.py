@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from vmha.agents.cib import GUEST_AGENTS
+from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.heartbeat.operation.context import Context
 
 ANSWERS_S = 2.0
@@ -25,7 +25,7 @@ def of_kind(context: Context, kind: str, guest: str) -> list[str]:
 def _snapshots(context: Context, guest: str) -> list[str]:
     from vmha.heartbeat.snapshot import listing
 
-    cib = context.tools.read(context.deadline(ANSWERS_S))
+    cib = Configuration(context.cluster.read(context.deadline()))
     if not context.is_root or guest not in cib.guests("vmha", "VirtualMachine"):
         return []
     known = listing.of_guest(cib, guest)

@@ -8,7 +8,7 @@ from lab.clusters.context import Killed
 from lab.operations import backup, maintain, power, resize
 from lab.operations.backup import NAME, NOW, THEN, Protected
 
-from vmha.heartbeat.api import status
+from vmha.heartbeat.api import overview
 from vmha.heartbeat.backup.restore import abandon, restoring
 from vmha.heartbeat.backup.restore.exchange import ImageSteps
 from vmha.heartbeat.doctor.unproven import Memory
@@ -39,8 +39,8 @@ def is_killed(context, words, count):
 def remedy(context, subcommand):
     """Return the first such command line in what status shows, [] for none."""
     view = context.view()
-    now = status.Status(
-        status.overview_of(context, view, "", Memory(), lambda *_: None)
+    now = overview.Status(
+        overview.overview_of(context, view, "", Memory(), lambda *_: None)
     )
     text = "\n".join(problem.text for problem in (*now.problems, *now.warnings))
     match = re.search(rf"vmha ({subcommand} [^,;.]*)", text)

@@ -6,8 +6,8 @@ import pytest
 from lab.operations.moves import Sites, running, set_meta, vmha
 
 from vmha.agents.cib import guest_clusters
-from vmha.heartbeat.api.site import send
 from vmha.heartbeat.cluster import transition
+from vmha.heartbeat.site import assignment
 
 
 @pytest.fixture
@@ -61,7 +61,7 @@ def test_nothing_is_handed_over_if_a_node_is_lost_during_the_move(sites, monkeyp
             sites.north.unclean = {"n3"}
         return sites.send(context, guest, verify)
 
-    monkeypatch.setattr(send, "send_now", send_now)
+    monkeypatch.setattr(assignment, "send_now", send_now)
     assert vmha(sites.north, "move", "db1", "--yes")[0] == 2
     assert (running(sites.north), running(sites.south)) == (["db1"], [])
 

@@ -24,7 +24,7 @@ MARKUP = "<img src=x onerror=alert(1)>"
 VMHA = f"""#!/usr/bin/python3 -I
 import json, sys
 sys.path.insert(0, {str(ROOT / "tests/path")!r})
-from vmha.heartbeat.api import maintain, status
+from vmha.heartbeat.api import maintain, overview
 from vmha.heartbeat.command import table
 from vmha.heartbeat.command.main import main
 from vmha.heartbeat.operation import refusal, runner
@@ -36,12 +36,12 @@ def begin(context, options, consent):
     return runner.Outcome(runner.PLANNED, runner.Plan(None, "", None), left)
 
 maintain.begin = begin
-read = status.overview_of
+read = overview.overview_of
 replicas = (
     Lag("db1", "south", False, "current", 180.0, drill="passed", drill_age_s=518400.0),
     Lag("shop", "south", True, "current", 240.0),
 )
-status.overview_of = lambda *given: read(*given)._replace(replicas=replicas)
+overview.overview_of = lambda *given: read(*given)._replace(replicas=replicas)
 table._WITH_SAVED["maintain"] = table.ACCEPTS
 if "--detach" in sys.argv:
     with open(sys.argv[0] + ".started", "a") as started:

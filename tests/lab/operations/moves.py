@@ -19,14 +19,14 @@ from lxml import etree
 from lab.operations import Case, guests, ownership
 from lab.operations.ownership import set_meta
 from vmha.agents.cib import Configuration, tickets
-from vmha.heartbeat.api.site import admission, move, send
+from vmha.heartbeat.api.site import admission, move
 from vmha.heartbeat.cluster.observed import ResourceState
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.guests.lifecycle import is_disabled
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
-from vmha.heartbeat.site import departure, sender, store
+from vmha.heartbeat.site import assignment, departure, sender, store
 from vmha.heartbeat.site.cycle import Sent
 
 XML = """<domain type='kvm'><name>{0}</name><uuid>{1}</uuid><memory>1024</memory>
@@ -129,7 +129,7 @@ class Sites:
         free = SimpleNamespace(refusals=[])
         monkeypatch.setattr(Downtime, "_set", set_attribute)
         monkeypatch.setattr(store, "save", save)
-        monkeypatch.setattr(send, "send_now", self.send)
+        monkeypatch.setattr(assignment, "send_now", self.send)
         monkeypatch.setattr(move, "Nodes", lambda *_: self)
         monkeypatch.setattr(move.StopGuest, "plan", lambda *_: free)
         monkeypatch.setattr(admission, "forecast", lambda *_: [])

@@ -109,7 +109,8 @@ def test_diff_has_that_objection_on_a_node_but_not_for_a_saved_cib(
     texts = written(), written(new=str(tmp_path / "missing"))
     live, then = map(etree.fromstring, texts)
     found = proposal.Proposal(live, then, (), (), (), (), ())
-    monkeypatch.setattr(diff, "propose", lambda *_: found)
+    for module in (diff, comparison):
+        monkeypatch.setattr(module, "propose", lambda *_: found)
     context = FakeContext(SimpleNamespace(read=lambda _: live), Nodes("n1", {}))
     context.is_saved = bool(environ)
     monkeypatch.chdir(tmp_path)
@@ -139,7 +140,7 @@ def test_fencing_is_not_replaced_while_an_online_node_cannot_be_asked(
     texts = written(**had).replace("</cib>", status), written(new="/b")
     live, then = map(etree.fromstring, texts)
     found = proposal.Proposal(live, then, (), (), (), (), ())
-    monkeypatch.setattr(diff, "propose", lambda *_: found)
+    monkeypatch.setattr(comparison, "propose", lambda *_: found)
     context = FakeContext(nodes=SimpleNamespace(own="n2", run=refuse))
     draft = Draft(THREE, parse(THREE, "vmha.yaml"))
     shown = comparison.compared(context, live, draft, comparison.Scope(), Deadline(60))
