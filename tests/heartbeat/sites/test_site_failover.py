@@ -12,9 +12,8 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.api.site import send
 from vmha.heartbeat.cluster.ownership import Holding
-from vmha.heartbeat.site import arrival, departure, store, survey
+from vmha.heartbeat.site import arrival, assignment, departure, store, survey
 from vmha.heartbeat.site.receiver import Receiver
 from vmha.heartbeat.site.wire import Cycle
 
@@ -99,7 +98,7 @@ def test_a_replica_with_the_uuid_of_a_local_guest_does_not_start(sites):
 
 def test_a_guest_runs_on_at_home_if_its_last_changes_do_not_arrive(sites, monkeypatch):
     monkeypatch.setattr(
-        send, "send_now", lambda *w: (refuse if w[2] else sites.send)(*w)
+        assignment, "send_now", lambda *w: (refuse if w[2] else sites.send)(*w)
     )
     assert vmha(sites.north, "move", "db1", "--yes")[0] == 2
     assert (running(sites.north), running(sites.south)) == (["db1"], [])
