@@ -53,6 +53,9 @@ def pytest_configure(config: pytest.Config) -> None:
     # Under nohup(1) the programs under test would ignore it too, unlike a user's.
     if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
         signal.signal(signal.SIGHUP, lambda *_: None)
+    # The same holds for Ctrl-C in a run that a script has started with "&".
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_collection_modifyitems(

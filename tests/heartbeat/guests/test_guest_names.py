@@ -10,9 +10,17 @@ from lab.checkout.ocf_root import CHECKOUT
 from lab.clusters.commanded import Vmha
 from lab.hosts.command import START
 from lab.operations.guests import Cluster
+from lab.waiting import ENDLESS_S
 
+from vmha.heartbeat.api import names
 from vmha.heartbeat.cluster.remote import TooOld
 from vmha.heartbeat.domain import guest_details
+
+PATIENT = START.replace(
+    "raise SystemExit",
+    "from vmha.heartbeat.api import names\n"
+    f"names.ANSWERS_S = {ENDLESS_S}\nraise SystemExit",
+)
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +48,8 @@ def vmha(tmp_path_factory):
         ("nonsense ", ""),
     ],
 )
-def test_completion_offers_what_is_expected_there(vmha, line, offered):
+def test_completion_offers_what_is_expected_there(vmha, monkeypatch, line, offered):
+    monkeypatch.setattr(names, "ANSWERS_S", ENDLESS_S)
     assert vmha("--complete", *line.split(" ")) == 0
     assert vmha.said.split() == offered.split()
 
@@ -59,15 +68,15 @@ def test_snapshots_are_offered_unless_the_shell_would_expand_them(monkeypatch):
 def test_bash_gets_the_names_and_is_silent_without_a_cluster(vmha, tmp_path):
     write = [sys.executable, CHECKOUT / "packaging/write-manual", tmp_path]
     subprocess.run(write, check=True)
-    (tmp_path / "vmha").write_text(f"#!{sys.executable}\n{START}")
+    (tmp_path / "vmha").write_text(f"#!{sys.executable}\n{PATIENT}")
     (tmp_path / "vmha").chmod(0o755)
     # The time limit is not under test, and a busy machine would reach it.
     script = """timeout() { shift 4; "$@"; }; . bash-completion/completions/vmha
     COMP_WORDS=(vmha move web1 "" --yes) COMP_CWORD=3; _vmha; echo "${COMPREPLY[@]}" """
-    for cib, names in ((vmha.cib, b"n1 n2 n3\n"), (tmp_path / "absent", b"\n")):
+    for cib, offered in ((vmha.cib, b"n1 n2 n3\n"), (tmp_path / "absent", b"\n")):
         environ = {"PATH": f"{tmp_path}:/usr/bin", "CIB_file": str(cib)}
         how = {"cwd": tmp_path, "env": environ, "stderr": subprocess.STDOUT}
-        assert subprocess.check_output(["bash", "-c", script], **how) == names
+        assert subprocess.check_output(["bash", "-c", script], **how) == offered
 
 
 def test_status_takes_a_guest_unless_a_file_has_its_name(vmha, tmp_path, monkeypatch):
