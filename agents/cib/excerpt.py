@@ -56,7 +56,7 @@ def _observed(guest: str) -> str:
     states = "/cib/status/node_state"
     histories = f"{states}/lrm/lrm_resources/lrm_resource"
     own = f"{histories}[@id='{guest}']"
-    of_use = "lrm_rsc_op[not(@operation='monitor' and @rc-code='7')]"
+    of_use = "lrm_rsc_op[not(@operation='monitor' and @interval='0' and @rc-code='7')]"
     connections = f"{histories}[@type='remote'][{of_use}]"
     paths = (
         "/cib/configuration",  # it always matches: no match is an error

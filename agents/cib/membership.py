@@ -82,7 +82,7 @@ def attached(cib: Configuration) -> set[str]:
     """Return the remote hosts that have joined, and that Pacemaker has not taken down.
 
     Since 2.1.7 a controller reads the time in a remote host's ``in_ccm`` as "no", and
-    writes 0 at the next election (remote_state_from_cib in lib/cluster/membership.c).
+    the DC then writes 0 (remote_state_from_cib in lib/cluster/membership.c).
     So with 0 the history of the connection decides, as it does for the scheduler.
     """
     known = states(cib)
@@ -129,8 +129,13 @@ def has_left(cib: Configuration, host: str) -> bool:
     histories = state.findall("lrm/*/lrm_resource")
     if not histories or not all(map(_is_inactive, histories)):
         return False
-    has_stopped = state.find("lrm/*/*/lrm_rsc_op[@operation='stop']") is not None
-    return has_stopped or is_disabled(cib, host)
+    if is_disabled(cib, host):
+        return True
+    if state.get("in_ccm") == "0":  # also if its member has died: see ``attached``
+        results = map(_last_result, _connections(cib, {host}))
+        if ("stop", "0") not in results:
+            return False
+    return state.find("lrm/*/*/lrm_rsc_op[@operation='stop']") is not None
 
 
 def _has_controller(state: Element) -> bool:

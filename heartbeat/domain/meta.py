@@ -33,10 +33,13 @@ def set_meta(
 ) -> None:
     """Change one value of a resource in this CIB, and of no other; "" deletes it.
 
-    A value that is shared by id-ref stays. A set with a higher score overrules it.
+    A value that is shared by id-ref or a template stays. A higher score overrules it.
     """
     known, references = Configuration(cib), _references(cib)
     private, shared_scores = [], []
+    for attributes in known.sets(known.template(resource), "meta_attributes"):
+        if name in dict(known.nvpairs(attributes)):
+            shared_scores.append(_score(attributes) - 1)  # at equal scores it loses
     for attributes in filter(is_plain, known.sets(resource, "meta_attributes")):
         is_private = attributes.get("id") not in references
         pairs = [

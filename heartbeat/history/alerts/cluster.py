@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from vmha.agents import pacemaker
-from vmha.agents.cib import INFINITY, Configuration, guest_nodes, number
+from vmha.agents.cib import INFINITY, Configuration, guest_nodes, membership, number
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import (
     connections,
@@ -54,6 +54,7 @@ class State(NamedTuple):
     not ``offline``: vmha power has switched them off. ``failures`` have the agents'
     reasons, which Pacemaker's alerts lack. vmha tries the failed starts of the
     ``retried`` resources again; ``running`` has each resource with its node.
+    ``connected`` are the remote hosts to which a member has a connection.
     """
 
     alerts: Alerts = Alerts()
@@ -68,6 +69,7 @@ class State(NamedTuple):
     unclean: tuple[str, ...] = ()
     asleep: tuple[str, ...] = ()
     guest_nodes: frozenset[str] = frozenset()
+    connected: frozenset[str] = frozenset()
     failures: tuple[observed.Failure, ...] = ()
     paused: tuple[pauses.Pause, ...] = ()
     shutdown: Shutdown | None = None
@@ -148,6 +150,7 @@ class Cluster:
                     known.node_attributes(n).get(MAINTENANCE) for n in known.hosts
                 ),
                 guest_nodes=guest_nodes.of(cib),
+                connected=frozenset(membership.connected(cib)),
                 paused=tuple(one for one in paused if one.guest in guests),
             ),
             seen,

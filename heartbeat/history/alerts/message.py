@@ -138,6 +138,10 @@ def _is_notable(event: Event, state: State) -> bool:
     if event.kind in (kinds.SHUTDOWN, *lasting.KINDS):
         return True
     if event.kind == kinds.LOST:
+        # Pacemaker 3 reports that of each host that connects. A real loss also has a
+        # failed operation of the connection.
+        if event.subject in state.connected:
+            return False
         leaving = state.offline if state.shutdown and state.shutdown.is_whole else ()
         return event.subject not in (*state.asleep, *state.guest_nodes, *leaving)
     if event.kind == kinds.DEGRADED:

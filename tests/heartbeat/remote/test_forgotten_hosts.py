@@ -128,6 +128,16 @@ def test_no_guest_starts_while_the_fencing_fails(start):
     assert start.fencings == [["--reboot", "r1"]]
 
 
+def test_a_connection_whose_monitor_finds_it_inactive_proves_nothing(start, cib):
+    host(cib).set("in_ccm", "0")
+    started = etree.fromstring(CALL.format("r1", "last", "start", 8, 0, ""))
+    failed = etree.fromstring(CALL.format("r1", "last_failure", "monitor", 9, 7, ""))
+    failed.set("interval", "5000")
+    cib.find("status/*[@uname='n1']/lrm/*/*[@id='r1']")[:] = [started, failed]
+    with pytest.raises(Refused, match=stopped.HELD_BACK):
+        start.check()
+
+
 @pytest.mark.parametrize(
     "allowance",
     [

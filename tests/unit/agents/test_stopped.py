@@ -153,27 +153,24 @@ EMPTIED = history("x", "start 0", "stop 0")
 
 
 @pytest.mark.parametrize(
-    ("connection", "more", "is_connected"),
+    ("connection", "more", "reason"),
     [
-        (STARTED, "", True),
-        (history("r", "start 0", "monitor 0"), "", True),
-        (history("r", "migrate_from 0"), "", True),
-        (history("r", "start 0", "migrate_to pending"), "", True),
-        (history("r", "start 0", "stop pending"), "", False),
-        (history("r", "start 0", "stop 0"), "", False),
-        (history("r", "start 0", "monitor 1"), "", False),
-        (STARTED, "node_fenced='1766000000'", False),
-        ("", "", False),
+        (STARTED, "", UNPROBED),
+        (history("r", "start 0", "monitor 0"), "", UNPROBED),
+        (history("r", "migrate_from 0"), "", UNPROBED),
+        (history("r", "start 0", "migrate_to pending"), "", UNPROBED),
+        (history("r", "start 0", "stop pending"), "", FORGOTTEN),
+        (history("r", "start 0", "monitor 1"), "", FORGOTTEN),
+        ("", "", FORGOTTEN),  # its member was fenced
+        (history("r", "start 0", "stop 0"), "", None),
+        (STARTED, "node_fenced='1766000000'", None),
     ],
 )
-def test_a_zero_of_pacemaker_3_does_not_hide_a_connected_host(
-    connection, more, is_connected
-):
+def test_a_zero_of_pacemaker_3_says_nothing_of_a_remote_host(connection, more, reason):
     known = site(r=state("r", f"in_ccm='0' {more}", EMPTIED), connection=connection)
-    assert ("r" in connections.online(known)) == is_connected
-    assert ("r" in stopped.hosts_to_ask(known, "db")) == is_connected
-    unproven = {"r": UNPROBED} if is_connected else {}
-    assert stopped.unproven_hosts(known, "db") == unproven
+    assert ("r" in connections.online(known)) == (reason == UNPROBED)
+    assert ("r" in stopped.hosts_to_ask(known, "db")) == (reason is not None)
+    assert stopped.unproven_hosts(known, "db") == ({"r": reason} if reason else {})
 
 
 @pytest.mark.parametrize(

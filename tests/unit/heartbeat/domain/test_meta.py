@@ -70,3 +70,14 @@ def test_a_guest_whose_role_has_a_rule_is_not_held():
 def test_a_removed_guest_is_refused():
     with pytest.raises(Refused):
         with_meta(live(2, ""), "db", {"target-role": "Stopped"})
+
+
+@pytest.mark.parametrize("score", ["0", "5"])
+def test_a_stop_overrules_the_role_in_a_template(score):
+    sets = SET.format("m", "").replace('id="m"', f'id="m" score="{score}"')
+    template = GUEST.replace("primitive", "template").replace('"db"', '"t"')
+    guests = '<primitive id="db" template="t"/><primitive id="web" template="t"/>'
+    cib = live(2, template.format(sets) + guests)
+    held = Configuration(with_meta(cib, "db", {"target-role": "Stopped"}))
+    assert held.meta("db")["target-role"] == "Stopped"
+    assert held.meta("web")["target-role"] == "Started"

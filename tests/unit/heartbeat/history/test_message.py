@@ -44,6 +44,13 @@ def test_the_state_of_the_cluster_decides_whether_to_act(
     assert message.subject.startswith("[shop] ")
 
 
+def test_a_remote_host_that_is_connected_has_not_left() -> None:
+    connected = CALM._replace(connected=frozenset({"node2"}))
+    assert compose([LOST], CALM) is not None
+    assert compose([LOST], connected) is None
+    assert compose([LOST, FENCED], connected) is not None
+
+
 def test_a_node_may_go_to_sleep_but_has_to_wake() -> None:
     asleep = CALM._replace(asleep=("node2",))
     assert compose([LOST], asleep) is None
