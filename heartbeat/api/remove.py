@@ -182,7 +182,11 @@ class Delete(Operation[DeletionPlan, str]):
             deletion.delete(context, cib, files)
         except AgentError as error:
             return f"its files were not all deleted ({error})"
-        context.stage(f"{self.guest} is removed, and its files are deleted.")
+        if files.is_repeat and files.kept:
+            left = ", ".join(files.kept)
+            context.stage(f"{self.guest} is removed. This run has not deleted {left}.")
+        else:
+            context.stage(f"{self.guest} is removed, and its files are deleted.")
         return ""
 
     def _refusals(self, view: ClusterView) -> Iterator[Refusal]:

@@ -117,14 +117,28 @@ def remaining(
         plan = plan._replace(kept={f"the mirror {journal.mirror}": how})
     plan = plan._replace(mirrored=_of_mirror(context, cib, known, plan))
     plan = _sifted(context, cib, known, plan)
+    if not journal.is_stopped:
+        _require_all(plan)
     changed = {file.path for file in plan.files if not journal.has(file)}
+    if not changed:
+        return plan
+    # The guest may have run again. Then its disks need its definition and its TPM.
+    kept = dict.fromkeys(plan.everything, f"{min(changed)} has changed")
     why = "it is not the file of the first plan, or was written since"
-    kept = dict.fromkeys(sorted(changed - set(plan.mirrored)), why)
+    kept.update(dict.fromkeys(sorted(changed), why))
     return plan._replace(
-        paths=tuple(path for path in plan.paths if path not in changed),
-        kept={**plan.kept, **kept},
-        files=tuple(file for file in plan.files if file.path not in changed),
+        paths=(), kept={**plan.kept, **kept}, mirror="", mirrored=(), files=()
     )
+
+
+def _require_all(plan: Deletion) -> None:
+    """Nothing has been deleted yet, so a missing disk may only be out of sight."""
+    for path, why in plan.kept.items():
+        if why == _NOWHERE and path not in plan.per_node:
+            raise Refused(
+                f"no node has {path}: mount its storage. If it is gone for good, "
+                f"delete {deletion_journal.path_of(plan.guest)} on every node"
+            )
 
 
 def record(

@@ -57,7 +57,7 @@ FORMAT = Record("files of a removed guest", DeletionJournal, is_stamped=True)
 
 def read(guest: str) -> DeletionJournal | None:
     """Return this node's record, None if no deletion of the guest is unfinished."""
-    return FORMAT.load(_path(guest))
+    return FORMAT.load(path_of(guest))
 
 
 def write(
@@ -69,7 +69,7 @@ def write(
     """
     script = _WRITE.format(
         folder=shlex.quote(FOLDER),
-        path=shlex.quote(_path(guest)),
+        path=shlex.quote(path_of(guest)),
         text=shlex.quote(FORMAT.text(journal)),
     )
     try:
@@ -83,10 +83,11 @@ def write(
 
 def erase(context: Context, nodes: Collection[str], guest: str) -> None:
     """Remove the record, last on this node; raises AgentError."""
-    script = _ERASE.format(folder=shlex.quote(FOLDER), path=shlex.quote(_path(guest)))
+    script = _ERASE.format(folder=shlex.quote(FOLDER), path=shlex.quote(path_of(guest)))
     for node in sorted(nodes, key=lambda node: node == context.nodes.own):
         inventory.run(context, node, script)
 
 
-def _path(guest: str) -> str:
+def path_of(guest: str) -> str:
+    """Return where each node has the record."""
     return f"{FOLDER}/{quote(guest, safe='')}.json"

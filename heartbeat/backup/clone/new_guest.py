@@ -251,6 +251,8 @@ def take_back_earlier(guest: NewGuest, undefine: Callable[[str], None]) -> None:
         attempt.take_back()
     for attempt in _earlier(guest.name, guest.files):
         attempt.close()
+    for file in guest.files:  # released versions wrote it here
+        trees.remove(f"{file.path}.{images.NEW}")
 
 
 def make(

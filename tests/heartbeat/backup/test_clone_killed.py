@@ -65,6 +65,12 @@ def test_a_killed_clone_can_be_repeated(context, words, step):
     assert blocks(context.folder / FILES[0], "qcow2") == (THEN,)
 
 
+def test_what_a_killed_clone_of_a_release_has_left_is_deleted(context):
+    (context.folder / f"{FILES[0]}.vmha-new").write_text("half an image")
+    assert context.vmha(*CLONE)[0] == 0
+    assert files(context) == FILES
+
+
 def test_a_guest_that_has_run_keeps_its_files(context):
     kill_after(context, CLONE, register, "_add")  # and later it was removed
     run("qemu-io", "-c", f"write -P {NOW} 0 {BLOCK}", context.folder / FILES[0])

@@ -76,7 +76,7 @@ def test_another_file_at_a_planned_path_stays(site, monkeypatch, kill):
     os.utime(other, ns=(0, disk.stat().st_mtime_ns))
     other.rename(disk)
     assert "not the file" in repeat(site)
-    assert (site.files(), records(site)) == (["db.raw"], [])
+    assert (site.files(), records(site)) == (FILES, [])
 
 
 def test_a_new_file_with_the_inode_of_a_planned_one_stays(site, monkeypatch):
@@ -91,11 +91,20 @@ def test_a_new_file_with_the_inode_of_a_planned_one_stays(site, monkeypatch):
     assert site.files() == FILES
 
 
-def test_a_file_that_was_written_after_the_proven_stop_stays(site, monkeypatch):
+def test_all_stays_if_a_file_was_written_after_the_proven_stop(site, monkeypatch):
     kill_after_the_proofs(site, monkeypatch)
     (site.storage / "db.raw").write_bytes(DISK * 2)
+    assert "files are deleted" not in repeat(site)
+    assert site.files() == FILES
+
+
+def test_a_repeat_waits_for_storage_that_is_not_mounted(site, monkeypatch):
+    kill_during_the_stop(site, monkeypatch)
+    hidden = (site.storage / "db.raw").rename(site.folder / "unmounted")
+    assert "mount its storage" in repeat(site, 2)
+    hidden.rename(site.storage / "db.raw")
     repeat(site)
-    assert site.files() == ["db.raw"]
+    assert site.files() == records(site) == []
 
 
 def test_a_disk_that_another_guest_has_got_since_stays(site, monkeypatch):
