@@ -126,10 +126,7 @@ def warnings(overview: Overview) -> Iterator[Problem]:
     yield from _grouped("service-unknown", unknown, *forms)
     kept = [(lag.kept, lag.guest) for lag in overview.replicas if lag.unsent]
     yield from _grouped("replica-unsent", kept, "Guest {}", "Guests {}")
-    named = {node.name for node in overview.nodes if not node.is_as_wanted}
-    work = [
-        (_way_on(w), w.subject) for w in overview.unfinished if w.subject not in named
-    ]
+    work = [(_way_on(w), w.subject) for w in overview.unfinished]
     yield from _grouped("unfinished", work, *["Work on {} has not ended"] * 2)
 
 
@@ -173,13 +170,10 @@ def _of_nodes(overview: Overview) -> Iterator[Problem]:
         )
         if not may_be_off:
             yield Problem("remote-host-unproven", text, [host])
-    unfinished = {work.subject: work for work in overview.unfinished}
     for node in overview.nodes:
         if not node.is_as_wanted and not (may_be_off and node.state == "offline"):
             text = f"Node {node.name} is {node.state}."
-            if work := unfinished.get(node.name):
-                text += f" Work on it has not ended: {_way_on(work)}."
-            elif node.is_maintained:  # its record cannot be read
+            if node.is_maintained:
                 text += MAINTAINED
             yield Problem("node-not-online", text, [node.name])
     for node in overview.nodes:

@@ -42,7 +42,7 @@ def remedy(context, subcommand):
     now = overview.Status(
         overview.overview_of(context, view, "", Memory(), lambda *_: None)
     )
-    text = "\n".join(problem.text for problem in (*now.problems, *now.warnings))
+    text = "\n".join(problem.text for problem in (*now.warnings, *now.problems))
     match = re.search(rf"vmha ({subcommand} [^,;.]*)", text)
     return match[1].split() if match else []
 
