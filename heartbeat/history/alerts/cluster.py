@@ -150,7 +150,7 @@ class Cluster:
                     known.node_attributes(n).get(MAINTENANCE) for n in known.hosts
                 ),
                 guest_nodes=guest_nodes.of(cib),
-                connected=frozenset(membership.connected(cib)),
+                connected=frozenset(membership.connected(known)),
                 paused=tuple(one for one in paused if one.guest in guests),
             ),
             seen,
