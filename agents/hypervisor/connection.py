@@ -9,6 +9,7 @@ Nothing is repeated here, and no error is hidden.
 from __future__ import annotations
 
 import _thread
+import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -18,9 +19,28 @@ from vmha.agents.hypervisor.errors import open_failure, translated
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
 
+CLOSES_S = 0.5
+
 
 def _print_nothing(_context: object, _error: object) -> None:
     """Prevent libvirt from printing errors: they are raised and reported once."""
+
+
+class _Handle(libvirt.virConnect):  # type: ignore[misc]
+    """libvirt's connection, whose destructor has a time limit too.
+
+    It runs wherever the last reference ends, which may be that of a guest. The close
+    waits for the daemon's answer: a quarter of an hour if its host is dead.
+    """
+
+    def __del__(self) -> None:
+        if self._o is None or sys.is_finalizing():  # then the kernel closes the socket
+            return
+        try:
+            closing = Pending(self.close, ())
+        except RuntimeError:  # Python 3.12 starts no thread after main has returned
+            return
+        closing.wait(CLOSES_S)
 
 
 class Connection:
@@ -63,7 +83,13 @@ def connect(uri: str, deadline: Deadline) -> Connection:
 def opening(uri: str) -> Pending:
     """Begin to open a connection; ``opened`` waits for it, also repeatedly."""
     libvirt.registerErrorHandler(_print_nothing, None)
-    return Pending(libvirt.open, (uri,))
+    return Pending(_open, (uri,))
+
+
+def _open(uri: str) -> _Handle:
+    handle = libvirt.open(uri)
+    handle.__class__ = _Handle
+    return handle  # type: ignore[no-any-return]
 
 
 def opened(pending: Pending, uri: str, deadline: Deadline) -> Connection:

@@ -115,13 +115,21 @@ def test_a_target_that_falls_silent_ends_the_migration_and_the_guest_counts_on(
     guests.await_tick(alpha, guest)
 
 
+@pytest.mark.parametrize(("mode", "fault"), [("direct", "cut"), ("p2p", "mute")])
 def test_a_target_that_pacemaker_has_lost_ends_the_migration_at_once(
-    alpha: Host, beta: Host, writing: Writing, faults: Faults, ended: Ended
+    alpha: Host,
+    beta: Host,
+    writing: Writing,
+    faults: Faults,
+    ended: Ended,
+    mode: str,
+    fault: str,
 ) -> None:
-    resource, guest = writing(**ENDLESS)
+    """With p2p the job does not hold the agent's own connection to the target."""
+    resource, guest = writing(**ENDLESS, migration_mode=mode)
     migrating = sending(resource, guest, alpha, beta)
 
-    faults["cut"]()
+    faults[fault]()
     cluster.online(alpha, "alpha", offline=["beta"])
 
     assert "offline" in ended(migrating, OFFLINE_S).reason
