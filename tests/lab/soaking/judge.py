@@ -50,9 +50,17 @@ def second_copies(guest, writes):
             return
 
 
-def second_emulators(guest, copies):
-    """The other witness: two emulators have used their virtual processor together."""
-    if overlap_s(copies):
+def second_emulators(guest, copies, sites, is_replicated):
+    """The other witness: two emulators have used their virtual processor together.
+
+    ``sites`` has the site of each node. Each site creates its own spare guest, so a
+    name means the same guest at both only if it is replicated.
+    """
+    by_guest = {}
+    for copy in copies:
+        owner = None if is_replicated else sites[copy.node]
+        by_guest.setdefault(owner, []).append(copy)
+    if any(overlap_s(same) for same in by_guest.values()):
         yield Violation(TWICE, f"two emulators of {guest} have executed together")
 
 

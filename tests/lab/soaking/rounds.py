@@ -276,23 +276,16 @@ class Soak:
     def _unsafe(self):
         violations = []
         if watch := self._cluster.watch:
+            sites = {name: host.site for name, host in self._hosts.items()}
             for guest in watch.guests():
-                for copies in self._of_one_guest(guest, watch.copies(guest)):
-                    violations += judge.second_emulators(guest, copies)
+                violations += judge.second_emulators(
+                    guest, watch.copies(guest), sites, guest in self._guests
+                )
         for guest in self._guests:
             writes = list(self._timeline.writes[guest])
             violations += judge.second_copies(guest, writes)
             violations += judge.lost_writes(guest, writes, self._timeline.events)
         return violations
-
-    def _of_one_guest(self, name, copies):
-        """Each site creates its own spare. Only the replicated guests are the same."""
-        if name in self._guests:
-            return [copies]
-        by_site = {}
-        for copy in copies:
-            by_site.setdefault(self._hosts[copy.node].site, []).append(copy)
-        return by_site.values()
 
     def _stored(self):
         for guest in self._guests:

@@ -6,6 +6,7 @@ import sys
 from itertools import islice
 
 import pytest
+from lab.embedded.watch import Copy
 from lab.soaking import judge, operations, schedule
 from lab.soaking.main import ROOT
 from lab.soaking.shapes import SHAPES
@@ -28,6 +29,24 @@ def rules(violations):
 def test_a_second_copy_may_only_follow_the_first(boot, from_s, expected):
     writes = sorted(wrote("n1", "a", 1, 10) + wrote("n2", boot, from_s, 20))
     assert rules(judge.second_copies("db", writes)) == expected
+
+
+@pytest.mark.parametrize(
+    ("node", "from_s", "is_replicated", "expected"),
+    [
+        ("north2", 8, False, [judge.TWICE]),
+        ("north2", 11, False, []),
+        ("south1", 8, True, [judge.TWICE]),
+        ("south1", 11, True, []),
+        ("south1", 8, False, []),
+    ],
+)
+def test_a_name_is_one_guest_at_a_site_and_at_both_if_it_is_replicated(
+    node, from_s, is_replicated, expected
+):
+    sites = {"north1": "north", "north2": "north", "south1": "south"}
+    copies = [Copy("db", "north1", 1, [1], 10), Copy("db", node, 2, [from_s], 20)]
+    assert rules(judge.second_emulators("db", copies, sites, is_replicated)) == expected
 
 
 BACKUP = Event("backup", "n1", "db", 5.5, 7, "done")
