@@ -9,6 +9,7 @@ output as well.
 from __future__ import annotations
 
 import argparse
+import gc
 import os
 import signal
 import sys
@@ -69,6 +70,7 @@ def main() -> int:
         # The reader (head, less) has enough. What is still buffered must not be
         # written at exit, or Python complains.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+    gc.freeze()  # the process ends: a last collection would only cost time
     return code
 
 
