@@ -133,7 +133,7 @@ class Pair:
             self._both("delete")
 
     def delete(self) -> None:
-        """Delete it with its data and ``half.files``, unless a node uses it."""
+        """Delete it, its data and ``local_mirror.files``, unless a node uses it."""
         for node, inventory in self.look().items():
             if inventory.state.is_primary:
                 if not all(part.is_unfinished for part in inventory.parts):

@@ -107,12 +107,12 @@ def _created(
 
 
 def _deleted(
-    gsnapshot: Snapshot, arguments: argparse.Namespace, streams: Streams
+    snapshot: Snapshot, arguments: argparse.Namespace, streams: Streams
 ) -> None:
     if arguments.json:
-        streams.json({"guest": arguments.guest, "deleted": gsnapshot.name})
+        streams.json({"guest": arguments.guest, "deleted": snapshot.name})
     else:
-        streams.line(f"{arguments.guest}: snapshot {gsnapshot.name} is deleted")
+        streams.line(f"{arguments.guest}: snapshot {snapshot.name} is deleted")
 
 
 def _reverted(
