@@ -35,7 +35,8 @@ def physical_volumes(name: str, sysfs: str = SYSFS) -> tuple[str, dict[str, bool
     Each device with whether it is read-only; names as in /dev. An inactive group has no
     UUID here.
     """
-    found, uuid = {}, ""
+    found = {}
+    uuid = ""
     for block in sorted(os.listdir(f"{sysfs}/block")):
         folder = f"{sysfs}/block/{block}"
         group = _group(_uuid(folder))

@@ -36,7 +36,8 @@ UNCHECKED_ATTRIBUTE = "vmha-unchecked-"
 """Begins that of a guest that was started without an answer (``vm.unchecked``)."""
 DISCONNECTED = 102
 """With it all of Pacemaker's tools end if its daemons cannot be reached."""
-MOVES_S, AGAIN_S = 5.0, 0.25  # a remote host's tools fail while its connection moves
+MOVES_S = 5.0  # a remote host's tools fail while its connection moves
+AGAIN_S = 0.25
 NAME_ATTRIBUTE = "vmha-machine"
 
 

@@ -144,7 +144,8 @@ def _advertise(
 
 def _figures(operation: Operation, host: Host) -> dict[str, int]:
     """Return the values to publish; an invalid parameter leaves its value unchanged."""
-    values, figures = operation.values, {}
+    values = operation.values
+    figures = {}
     try:
         reserved, ratio = values.number("reserve_cpu"), values.text("cpu_ratio")
         figures["cpu"] = advertised.cpu(host.online_cpus(), reserved, ratio)

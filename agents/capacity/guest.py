@@ -205,7 +205,9 @@ def _require(guest: Guest, site: Site, seen: Observation, deadline: Deadline) ->
 def _definition(
     guest: Guest, seen: Observation, connection: Connection, deadline: Deadline
 ) -> document.Document:
-    who, domain, values = seen.identity, seen.sight.domain, guest.values
+    who = seen.identity
+    domain = seen.sight.domain
+    values = guest.values
     if values.given("config"):
         other = hosting.other_of_that_name(connection, deadline, who.name, who.uuid)
         if other:

@@ -89,7 +89,8 @@ class Round:
         return Guest(resource, values, self._configuration.has_prerequisites(resource))
 
     def _keep_one(self, guest: Guest, seen: Look, deadline: Deadline) -> None:
-        count, said = f"unanswered.{guest.resource}", f"said.{guest.resource}"
+        count = f"unanswered.{guest.resource}"
+        said = f"said.{guest.resource}"
         before = self.noted.get(count, "")
         value, unanswered = judge(seen.finding, int(before) if before.isdigit() else 0)
         self.noted[count] = str(unanswered)

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 
 EXTENDED = 1  # REG_EXTENDED of regcomp(3)
 BUFFER = 512  # larger than any regex_t
-ABSENT, NO_AGENT = (("stop", "0"), ("monitor", "7")), ("monitor", "5")
+ABSENT = (("stop", "0"), ("monitor", "7"))
+NO_AGENT = ("monitor", "5")
 PROMOTED = ("promoted", "master")
 SHUTDOWN = "shutdown-by-vmha"  # begins the ids of bans that end with the next startup
 

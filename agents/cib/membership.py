@@ -86,7 +86,8 @@ def attached(cib: Configuration) -> set[str]:
     So with 0 the history of the connection decides, as it does for the scheduler.
     """
     known = states(cib)
-    inside, undecided = set(), set()
+    inside = set()
+    undecided = set()
     for host in known.keys() & cib.remote_hosts:
         if not is_false(known[host].get("in_ccm")):
             inside.add(host)

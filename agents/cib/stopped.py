@@ -130,7 +130,8 @@ class _Site:
 
     def _by_membership(self, guest: str, host: str) -> str:
         """Judge a host whose history does not show the guest as active."""
-        cib, state = self.cib, self.states.get(host)
+        cib = self.cib
+        state = self.states.get(host)
         if state is None:  # also a disabled connection, after all members restarted
             is_asleep = host in cib.remote_hosts and membership.has_left(cib, host)
             return "" if is_asleep else UNCLEAN

@@ -49,7 +49,8 @@ def timeout_s(cib: Configuration, guest: str, operation: str) -> float:
 
 
 def _duration(text: str) -> float | None:
-    total, digits = 0.0, ""
+    total = 0.0
+    digits = ""
     for letter in text:
         if letter.isdigit():
             digits += letter

@@ -142,7 +142,8 @@ def create_for_connection(connection: Connection, deadline: Deadline, xml: str) 
     So it does not outlive the process that needs it, however that ends. It is paused:
     ``resume`` has it begin.
     """
-    create, flags = connection.handle.createXML, libvirt.VIR_DOMAIN_START_AUTODESTROY
+    create = connection.handle.createXML
+    flags = libvirt.VIR_DOMAIN_START_AUTODESTROY
     flags |= libvirt.VIR_DOMAIN_START_PAUSED
     return connection.call("start the guest", deadline, create, xml, flags)
 
@@ -166,7 +167,8 @@ def create_defined(connection: Connection, deadline: Deadline, domain: Any) -> N
     """
     from vmha.agents.hypervisor.capabilities import supports
 
-    driver, flags = uri.driver(connection.uri), 0
+    driver = uri.driver(connection.uri)
+    flags = 0
     if supports(driver, "fresh boot"):
         flags = libvirt.VIR_DOMAIN_START_FORCE_BOOT
     elif supports(driver, "managed save"):
@@ -245,7 +247,8 @@ def _sight(connection: Connection, deadline: Deadline, domain: Any) -> Sight:
         number, why = connection.call("read the state", deadline, domain.state)
     except Absent:
         return Sight(State.ABSENT)
-    state, reason = reasons.state_of(number, why), reasons.explanation(number, why)
+    state = reasons.state_of(number, why)
+    reason = reasons.explanation(number, why)
     if state is State.IO_ERROR:
         state, reason = _io_error(connection, deadline, domain)
     return Sight(state, reason, domain, str(domain.name()), str(domain.UUIDString()))

@@ -82,7 +82,8 @@ def translated(error: libvirt.libvirtError, what: str) -> AgentError:
 
 def open_failure(error: libvirt.libvirtError, uri: str) -> AgentError:
     """Return vmha's exception for a connection that could not be opened."""
-    code, message = error.get_error_code(), message_of(error)
+    code = error.get_error_code()
+    message = message_of(error)
     if code in _DENIED:
         return PermissionRefused(f"libvirt at {uri} refused the login: {message}")
     # If the daemon runs but lacks the driver's package, NO_CONNECT has no error domain.

@@ -24,7 +24,8 @@ from vmha.agents.protocol.errors import AgentError, Refused
 
 BEAT_S = 1.0
 # The connection counts as lost after 3 unanswered messages, sent every 3 s.
-KEEPALIVE_S, KEEPALIVES = 3, 3
+KEEPALIVE_S = 3
+KEEPALIVES = 3
 
 _PROBLEMS = {
     libvirt.VIR_DOMAIN_EVENT_STOPPED: {
@@ -189,7 +190,8 @@ class Events:
 
     def _unsubscribe(self, connection: Connection, deadline: Deadline) -> None:
         """Close a connection that cannot be used; each subscription keeps it open."""
-        handle, what = connection.handle, "end the subscription to events"
+        handle = connection.handle
+        what = "end the subscription to events"
         with suppress(AgentError):
             for identifier in self._subscriptions:
                 end = handle.domainEventDeregisterAny

@@ -38,7 +38,8 @@ class Half(NamedTuple):
         with self._connected(deadline) as connection, suppress(Absent):
             sight = domains.look(connection, deadline, self.name, self.uuid)
             if sight.state.is_active:
-                what, read = "read the guest's definition", sight.domain.XMLDesc
+                what = "read the guest's definition"
+                read = sight.domain.XMLDesc
                 return str(connection.call(what, deadline, read, flags))
         return ""
 

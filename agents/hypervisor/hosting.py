@@ -78,7 +78,8 @@ def missing_secret(
 ) -> str:
     """Check that secrets are defined (``Needs.secrets``); never reads their values."""
     for kind, name in secrets:
-        what, handle = f"look for secret {name}", connection.handle
+        what = f"look for secret {name}"
+        handle = connection.handle
         try:
             if kind == "uuid":
                 connection.call(what, deadline, handle.secretLookupByUUIDString, name)

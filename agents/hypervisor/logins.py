@@ -107,7 +107,8 @@ class Logins:
         if not login.is_watched:  # else a question to a dead node would never end
             login.is_watched = True
             with suppress(AgentError):
-                keep, endless = connection.handle.setKeepAlive, Deadline(ENDLESS_S)
+                keep = connection.handle.setKeepAlive
+                endless = Deadline(ENDLESS_S)
                 connection.call("watch it", endless, keep, KEEPALIVE_S, KEEPALIVES)
         return connection
 

@@ -193,7 +193,8 @@ def begin(
     source: Connection, domain: Any, target: Connection, transfer: Transfer
 ) -> Job:
     """Start the migration of a guest to the host of ``target``."""
-    parameters, flags = transfer.libvirt_parameters(), transfer.libvirt_flags()
+    parameters = transfer.libvirt_parameters()
+    flags = transfer.libvirt_flags()
     if transfer.mode == DIRECT:
         pending = Pending(domain.migrate3, (target.handle, parameters, flags))
     else:

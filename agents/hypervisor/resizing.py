@@ -20,7 +20,8 @@ from vmha.agents.protocol.errors import Refused
 
 LIVE = libvirt.VIR_DOMAIN_AFFECT_LIVE
 NOTES = "urn:vmha:container"  # the namespace of vmha's <metadata>
-REPORTS_S, POLL_S = 5.0, 0.1
+REPORTS_S = 5.0
+POLL_S = 0.1
 ASKED_BEFORE = "is already in the process of unplug"  # QEMU's qmp_device_del
 
 

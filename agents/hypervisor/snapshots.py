@@ -74,7 +74,8 @@ class Snapshots:
         import libvirt_qemu  # only needed here
 
         text = json.dumps({"execute": command, "arguments": words})
-        send, limit = libvirt_qemu.qemuMonitorCommand, Deadline(within_s)
+        send = libvirt_qemu.qemuMonitorCommand
+        limit = Deadline(within_s)
         said = self._connection.call(
             f"send {command} to QEMU", limit, send, self._domain, text, 0
         )

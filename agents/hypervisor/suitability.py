@@ -47,10 +47,8 @@ def display_ports(connection: Connection, limit: Deadline) -> dict[int, str]:
     """Return the display ports in use on this host, with the names of the guests."""
     from vmha.agents.domainxml import devices, document
 
-    listing, flag = (
-        connection.handle.listAllDomains,
-        libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE,
-    )
+    listing = connection.handle.listAllDomains
+    flag = libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE
     found: dict[int, str] = {}
     for domain in connection.call("list the active guests", limit, listing, flag):
         name = str(domain.name())

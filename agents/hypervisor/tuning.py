@@ -79,7 +79,8 @@ def unmounted(parsed: Document, mounts: str) -> list[str]:
         if fields[2:3] == ["hugetlbfs"]
         for option in fields[3].split(",")
     }
-    found, ordinary_kib = [], os.sysconf("SC_PAGE_SIZE") // 1024
+    found = []
+    ordinary_kib = os.sysconf("SC_PAGE_SIZE") // 1024
     for size_kib in tuning.of(parsed).pages_kib:
         size = f"{size_kib // MIB_KIB}M" if size_kib >= MIB_KIB else f"{size_kib}K"
         if size_kib == ANY_SIZE and not mounted:
@@ -127,7 +128,8 @@ def _free_kib(
     size_kib: int,
 ) -> int:
     """Ask cell by cell (virNodeGetFreePages), because their numbers may have gaps."""
-    ask, count = connection.handle.getFreePages, 0
+    ask = connection.handle.getFreePages
+    count = 0
     for cell in (cell for cell, reserved in cells.items() if reserved.get(size_kib)):
         said = connection.call("count huge pages", deadline, ask, [size_kib], cell, 1)
         count += sum(free.get(size_kib, 0) for free in said.values())

@@ -43,13 +43,15 @@ def place(
     try:
         handle = ask(connection.handle.storagePoolLookupByName, pool)
         described = ElementTree.fromstring(ask(handle.XMLDesc))  # noqa: S314
-        kind, folder = str(described.get("type")), described.findtext("target/path")
+        kind = str(described.get("type"))
+        folder = described.findtext("target/path")
         if kind != "dir" and not ask(handle.isActive):
             return None  # its folder is not mounted
         if kind in _BY_NAME and folder and "/" not in volume:
             return Place(os.path.join(folder, volume), _BY_NAME[kind])
         listed = ask(handle.storageVolLookupByName, volume)
-        path, form = str(ask(listed.path)), ask(listed.info)[0]
+        path = str(ask(listed.path))
+        form = ask(listed.info)[0]
     except (Absent, Refused):
         return None
     is_device = form == libvirt.VIR_STORAGE_VOL_BLOCK

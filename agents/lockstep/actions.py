@@ -142,7 +142,8 @@ def _has_successor(instance: Instance, state: control.State) -> bool:
 
 def _await_storage(instance: Instance) -> None:
     """A primary is never ended while its storage hangs: see ``vm.storage``."""
-    table, deadline = ProcessTable(), instance.operation.deadline
+    table = ProcessTable()
+    deadline = instance.operation.deadline
     while hanging := [s for s in storage.of_guest(instance.record.uuid) if s.hangs]:
         refuse_if_lost(instance.record, table)
         if deadline.expired():
@@ -152,7 +153,8 @@ def _await_storage(instance: Instance) -> None:
 
 def _await_resume(instance: Instance, guest: Identity) -> None:
     """While libvirt still shows the last checkpoint's pause, a stop would use force."""
-    observer, deadline = Observer(), instance.operation.deadline
+    observer = Observer()
+    deadline = instance.operation.deadline
     deadline.part(RESUMES_S).until(
         lambda: observer.look(guest, deadline).state is State.RUNNING, POLL_S
     )
@@ -160,7 +162,8 @@ def _await_resume(instance: Instance, guest: Identity) -> None:
 
 def _end(instance: Instance, guest: Identity, at_once: bool = False) -> str:
     """Stop the emulator as VirtualMachine does; raises Refused without the proof."""
-    operation, table = copy.copy(instance.operation), ProcessTable()
+    operation = copy.copy(instance.operation)
+    table = ProcessTable()
     operation.deadline = instance.share(0.95)
     if at_once:
         operation.values = operation.values.having("force_stop", "true")

@@ -78,7 +78,8 @@ def create(
     disk: Disk, kind: str, size_bytes: int, backing_bytes: int, deadline: Deadline
 ) -> str:
     """Create an empty copy with both its names, and return QEMU's."""
-    like, folder = os.stat(disk.path), os.path.dirname(disk.path)
+    like = os.stat(disk.path)
+    folder = os.path.dirname(disk.path)
     needed = min(size_bytes, like.st_blocks * 512 + backing_bytes) + SPARE_BYTES
     if shutil.disk_usage(folder).free < needed:
         raise Refused(f"the disk's copy needs {needed >> 20} MiB free in {folder}")

@@ -23,7 +23,9 @@ from vmha.agents.protocol.errors import Unreachable
 
 HEADER = struct.Struct(">II")  # the lengths of the frame and of its virtio header
 MOST_BYTES = 32 << 20
-HELD, FREE, VOID = f"{PREFIX}held", f"{PREFIX}free", f"{PREFIX}void"
+HELD = f"{PREFIX}held"
+FREE = f"{PREFIX}free"
+VOID = f"{PREFIX}void"
 
 
 class Queue:
@@ -71,9 +73,12 @@ class Queue:
 
 def hold(qemu: Monitor, arrival: threading.Event, deadline: Deadline) -> list[Queue]:
     """Hold all frames from now on; each of them sets ``arrival``."""
-    folder, queues = qemu.folder(deadline), []
+    folder = qemu.folder(deadline)
+    queues = []
     for number, network in enumerate(qemu.networks(deadline)):
-        held, free, ends = f"{HELD}{number}", f"{FREE}{number}", []
+        held = f"{HELD}{number}"
+        free = f"{FREE}{number}"
+        ends = []
         for name in (held, free):
             address = {"type": "unix", "data": {"path": f"{folder}/{name}"}}
             server = {"addr": address, "server": True, "wait": False}
@@ -90,7 +95,8 @@ def hold(qemu: Monitor, arrival: threading.Event, deadline: Deadline) -> list[Qu
 def discard(qemu: Monitor, deadline: Deadline) -> None:
     """Cut the guest off from its networks, in both directions."""
     for number, network in enumerate(qemu.networks(deadline)):
-        name, null = f"{VOID}{number}", {"type": "null", "data": {}}
+        name = f"{VOID}{number}"
+        null = {"type": "null", "data": {}}
         qemu.call("chardev-add", deadline, id=name, backend=null)
         qemu.redirect(name, deadline, netdev=network, queue="all", outdev=name)
 

@@ -72,7 +72,8 @@ class Instance:
 
     def relay(self, deadline: Deadline) -> control.State:
         """Return the relay's state; a missing or frozen one is replaced first."""
-        operation, guest = self.operation, self.record
+        operation = self.operation
+        guest = self.record
         suffix = chosen(operation, "migration_network_suffix", "")
         others = [node for node in self._noted(NODES).split() if node != self.node]
         settings = control.Settings(
@@ -128,7 +129,8 @@ class Instance:
         """Pacemaker probes again whenever it has erased a node's attributes."""
         if self._noted(prefix) == value and not self.operation.is_probe:
             return
-        name, limit = prefix + self.name, self.share(0.25).part(ANSWERS_S)
+        name = prefix + self.name
+        limit = self.share(0.25).part(ANSWERS_S)
         self._note(prefix, "?")  # a request that times out may still arrive
         try:
             if value:

@@ -39,7 +39,8 @@ class Link:
 
     def __init__(self, peer: socket.socket, settings: Settings, calls: bool) -> None:
         self.socket = peer
-        key, own = secret(settings.key_file), os.urandom(DIGEST_BYTES)
+        key = secret(settings.key_file)
+        own = os.urandom(DIGEST_BYTES)
         peer.settimeout(ANSWERS_S)
         peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         peer.sendall(GREETING + own)

@@ -33,7 +33,8 @@ CLONE_META = {
     "promoted-max": "1",
     "interleave": "true",
 }
-DETECTION_S, SETTLE_S = 3, 30
+DETECTION_S = 3
+SETTLE_S = 30
 PORTS = range(26000, 30000)
 AS_VIRTUAL_MACHINE = (
     "hypervisor",

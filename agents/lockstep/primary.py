@@ -18,7 +18,8 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.log import Log
 
-AGAIN_S, LONGEST_PAUSE_S = 1.0, 300.0
+AGAIN_S = 1.0
+LONGEST_PAUSE_S = 300.0
 STEADY_CHECKPOINTS = 10  # an attachment with fewer has failed, and doubles the pause
 LEAST_RECOVERY_S = 5.0
 STUCK_S = 60.0
@@ -32,19 +33,25 @@ class Primary:
         self, folder: str, qemu: Monitor, disk: copies.Disk, reason: str, log: Log
     ) -> None:
         self.disk = disk
-        self._folder, self._qemu, self._log = folder, qemu, log
+        self._folder = folder
+        self._qemu = qemu
+        self._log = log
         self._sender: Sender | None = None
-        self._reason, self._since = reason, time.time()
+        self._reason = reason
+        self._since = time.time()
         self._failure = self._last_address = ""
         self._is_protected = False
         self._may_attach = True
         self._recovery: Deadline | None = Deadline(STUCK_S)
-        self._pause, self._pause_s = Deadline(0), AGAIN_S
-        self._boot, self._resets = Deadline(0), qemu.events["RESET"]
+        self._pause = Deadline(0)
+        self._pause_s = AGAIN_S
+        self._boot = Deadline(0)
+        self._resets = qemu.events["RESET"]
 
     def state(self) -> control.State:
         """Return the state for the agent."""
-        sender, recovery = self._sender, self._recovery
+        sender = self._sender
+        recovery = self._recovery
         failure = self._failure or self._end()
         if not failure and recovery and recovery.expired():
             failure = f"the guest cannot go on alone: {self._reason}"
@@ -112,11 +119,14 @@ class Primary:
     def _follow(self, sender: Sender) -> None:
         if not sender.watch():
             if sender.checkpoints and not self._is_protected:
-                self._since, self._is_protected = time.time(), True
+                self._since = time.time()
+                self._is_protected = True
                 self._log.info(f"in lockstep with {sender.peer}")
             return
         if self._is_protected:
-            self._since, self._is_protected, self._reason = time.time(), False, ""
+            self._since = time.time()
+            self._is_protected = False
+            self._reason = ""
         self._report(sender.fault)
         if sender.checkpoints >= STEADY_CHECKPOINTS:
             self._pause_s = AGAIN_S
@@ -131,7 +141,8 @@ class Primary:
 
     def _end(self) -> str:
         """Return why this QEMU will not run the guest again, or ""."""
-        events, sender = self._qemu.events, self._sender
+        events = self._qemu.events
+        sender = self._sender
         if events[GUEST_SHUTDOWN]:
             return "the guest has shut down"
         if events["GUEST_PANICKED"]:
@@ -183,7 +194,9 @@ class Primary:
 
     def _leave_lockstep(self, deadline: Deadline) -> None:
         """Have the guest run without checkpoints; its frames are still held."""
-        qemu, sender, is_asked = self._qemu, self._sender, False
+        qemu = self._qemu
+        sender = self._sender
+        is_asked = False
         with suppress(Refused):  # the job has usually failed by itself
             qemu.call("block-job-cancel", deadline, device=MIRROR, force=True)
         while True:

@@ -26,7 +26,8 @@ from vmha.agents.vm.presence.record import RecordStore
 from vmha.agents.vm.start import EXCHANGE, LAST_TRY_S, LOCKED, LOCKED_AGAIN_S
 
 ASKS_S = 4.0  # Peers waits half of it, and the guest's clients wait too
-ENDS_S, POLL_S = 15.0, 0.5  # for a secondary elsewhere that has become invalid
+ENDS_S = 15.0  # for a secondary elsewhere that has become invalid
+POLL_S = 0.5
 
 
 def promote(instance: Instance) -> Outcome:
@@ -61,7 +62,8 @@ def _promote(instance: Instance) -> str:
 
 
 def _require_permission(instance: Instance, ours: Claims) -> None:
-    cib, name = ours.configuration(), instance.name
+    cib = ours.configuration()
+    name = instance.name
     if setting := validation.missing_fencing(cib, name):
         raise BadConfiguration(
             f"lockstep needs fencing: remove {setting}, then run crm_resource --cleanup"
@@ -112,7 +114,8 @@ def _start_from_disk(instance: Instance, ours: Claims) -> None:
 
 def _refuse_rivals(instance: Instance, ours: Claims) -> None:
     """Two resources may start at the same moment, and neither would see the other."""
-    cib, values = ours.configuration(), instance.operation.values
+    cib = ours.configuration()
+    values = instance.operation.values
     path = os.path.normpath(values.text("config"))
     twins = [
         resource

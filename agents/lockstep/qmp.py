@@ -104,7 +104,8 @@ class Monitor:
     def _request(
         self, kind: str, command: str, arguments: object, deadline: Deadline
     ) -> Any:
-        number, reply = next(self._ids), None
+        number = next(self._ids)
+        reply = None
         replies = self._open[number] = queue.SimpleQueue()
         text = json.dumps({kind: command, "arguments": arguments, "id": number})
         with suppress(OSError, queue.Empty):

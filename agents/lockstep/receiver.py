@@ -23,7 +23,9 @@ from vmha.agents.protocol import files
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 
-TOP, ACTIVE, HIDDEN = f"{PREFIX}top", f"{PREFIX}active", f"{PREFIX}hidden"
+TOP = f"{PREFIX}top"
+ACTIVE = f"{PREFIX}active"
+HIDDEN = f"{PREFIX}hidden"
 FATAL = ("SHUTDOWN", "SUSPEND", "GUEST_PANICKED", "BLOCK_IO_ERROR")
 PATIENCE = 2  # detection times: a living primary gives up first
 LAST_WRITES_S = 60.0  # of silence; a failed primary writes until it is ended
@@ -38,9 +40,11 @@ class Receiver(Attachment):
 
     def __init__(self, folder: str, settings: control.Settings, peer: str) -> None:
         super().__init__()
-        self.peer, self.copy = peer, ""
+        self.peer = peer
+        self.copy = ""
         self.checkpoints = 0
-        self._folder, self._settings = folder, settings
+        self._folder = folder
+        self._settings = settings
         self._export = ""
         self._last_word = link.READY
         self._is_torn = False
@@ -146,7 +150,8 @@ class Receiver(Attachment):
             )
         frames.discard(qemu, deadline)
         qemu.enable_colo(deadline)
-        disk, folder = qemu.disk(deadline), qemu.folder(deadline)
+        disk = qemu.disk(deadline)
+        folder = qemu.folder(deadline)
         self._add_overlays(disk, folder, deadline)
         self._export = f"{folder}/{PREFIX}export"
         address = {"type": "unix", "data": {"path": self._export}}
@@ -162,7 +167,8 @@ class Receiver(Attachment):
         )
 
     def _add_overlays(self, disk: Any, folder: str, deadline: Deadline) -> None:
-        template, chain = f"{self._folder}/overlay", disk["inserted"]["node-name"]
+        template = f"{self._folder}/overlay"
+        chain = disk["inserted"]["node-name"]
         size = disk["inserted"]["image"]["virtual-size"]
         copies.create_image(template, "qcow2", size, deadline)
         empty = files.read_bytes(template, deadline)

@@ -26,7 +26,8 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.log import Log
 
-PRIMARY_TURN_S, TURN_S = 0.05, 0.5
+PRIMARY_TURN_S = 0.05
+TURN_S = 0.5
 CLEAR_S = 40.0
 MOST_CALLERS = 16
 FOREIGN = "the guest runs here, but was not started for lockstep"
@@ -37,7 +38,8 @@ class Relay:
 
     def __init__(self, folder: str, log: Log) -> None:
         settings = control.settings_in(folder)
-        self._folder, self._log = folder, log
+        self._folder = folder
+        self._log = log
         self._record = os.path.join(folder, control.PRIMARY)
         self._half = Half(settings.uri, settings.name, settings.uuid)
         self._jobs: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
@@ -107,11 +109,13 @@ class Relay:
                 return
             copies.remove(copy)
             self._half.destroy(deadline)
-        self._failure, self._is_clear = "", True
+        self._failure = ""
+        self._is_clear = True
 
     def _lead(self, qemu: qmp.Monitor, disk: copies.Disk, reason: str) -> Primary:
         self._primary = Primary(self._folder, qemu, disk, reason, self._log)
-        self._receiver, self._failure = None, ""
+        self._receiver = None
+        self._failure = ""
         return self._primary
 
     def _promote(self, deadline: Deadline, xml: str) -> str:
@@ -183,7 +187,9 @@ class Relay:
             primary.abandon()
         self._half.destroy(deadline)
         self._forget()
-        self._primary, self._failure, self._is_clear = None, "", True
+        self._primary = None
+        self._failure = ""
+        self._is_clear = True
         if primary and primary.disk.opened_as != primary.disk.path:
             with suppress(OSError):  # else the next primary removes it
                 copies.remove(primary.disk.opened_as)
@@ -237,7 +243,8 @@ class Relay:
     def _receive(
         self, far: link.Link, request: Any, settings: control.Settings
     ) -> None:
-        receiver, node = self._receiver, request.get("node")
+        receiver = self._receiver
+        node = request.get("node")
         is_free = self._is_clear and self.state().phase == control.WAITING
         if receiver and request.get("copy") == receiver.copy:
             receiver.spawn(receiver.serve_disk, far)

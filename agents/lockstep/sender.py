@@ -21,7 +21,8 @@ from vmha.agents.lockstep.qmp import GONE, POLL_S, PREFIX, Monitor
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 
-MIRROR, TARGET = f"{PREFIX}mirror", f"{PREFIX}target"
+MIRROR = f"{PREFIX}mirror"
+TARGET = f"{PREFIX}target"
 GATHER_S = 0.01  # more frames join the checkpoint that the first one asks for
 IDLE_S = 2.0
 CONNECT_S = 2.0
@@ -49,7 +50,9 @@ class Sender(Attachment):
         self.peer = self.address = self.copy = ""
         self.checkpoints = 0
         self.queues: list[frames.Queue] = []
-        self._qemu, self._disk, self._settings = qemu, disk, settings
+        self._qemu = qemu
+        self._disk = disk
+        self._settings = settings
         self._before = qemu.events.copy()
         self._resumes = 0  # that QEMU has been given a reason for
         self._arrival = threading.Event()
@@ -104,13 +107,15 @@ class Sender(Attachment):
                 reasons.append(f"{address}: {getattr(error, 'strerror', '') or error}")
                 continue
             if node != self._settings.node:
-                self.peer, self.address = node, address
+                self.peer = node
+                self.address = address
                 return far
         details = f" ({'; '.join(reasons)})" if reasons else ""
         raise Refused(f"no other node is ready for a secondary{details}")
 
     def _offer(self, far: Link, deadline: Deadline) -> None:
-        settings, qemu = self._settings, self._qemu
+        settings = self._settings
+        qemu = self._qemu
         xml = Half(settings.uri, settings.name, settings.uuid).definition(deadline)
         if halves.interfaces(xml) != len(qemu.networks(deadline)):
             raise Refused("the guest has a network card that is not virtio")
@@ -127,7 +132,8 @@ class Sender(Attachment):
 
     def _listen(self, name: str, deadline: Deadline) -> socket.socket:
         folder = self._qemu.folder(deadline)
-        path, owner = f"{folder}/{PREFIX}{name}", os.stat(folder)
+        path = f"{folder}/{PREFIX}{name}"
+        owner = os.stat(folder)
         with suppress(FileNotFoundError):
             os.unlink(path)
         listener = self.own(socket.socket(socket.AF_UNIX))
@@ -142,7 +148,8 @@ class Sender(Attachment):
         return near
 
     def _copy_disk(self, deadline: Deadline) -> None:
-        far, qemu = self._call(self.address), self._qemu
+        far = self._call(self.address)
+        qemu = self._qemu
         far.say(copy=self.copy)
         far.hear(link.ANSWERS_S)
         listener = self._listen("disk", deadline)
@@ -190,7 +197,8 @@ class Sender(Attachment):
             near.sendall(content)
 
     def _copy_memory(self, far: Link, deadline: Deadline) -> None:
-        qemu, listener = self._qemu, self._listen("memory", deadline)
+        qemu = self._qemu
+        listener = self._listen("memory", deadline)
         memory = qemu.call("query-memory-size-summary", deadline)["base-memory"]
         qemu.enable_colo(deadline)
         qemu.call("migrate-set-parameters", deadline, max_bandwidth=1 << 32)

@@ -22,7 +22,8 @@ def find(instance: Instance) -> Identity | None:
 
     Raises Unreachable if the definition cannot be read, and a running guest may be it.
     """
-    operation, observer = instance.operation, Observer()
+    operation = instance.operation
+    observer = Observer()
     ours = claims.of(operation, RecordStore())
     try:
         guest = identities.from_parameters(operation.values, operation.deadline)
@@ -37,7 +38,8 @@ def find(instance: Instance) -> Identity | None:
 
 def is_gone(instance: Instance, guest: Identity, patience_s: float) -> bool:
     """Return whether libvirt and the process table prove it within some seconds."""
-    observer, deadline = Observer(), instance.operation.deadline
+    observer = Observer()
+    deadline = instance.operation.deadline
     return deadline.part(patience_s).until(
         lambda: observer.look(guest, deadline).presence is Presence.NOT_RUNNING,
         ENDING_POLL_S,

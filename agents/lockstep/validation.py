@@ -163,7 +163,8 @@ def _interfaces(document: Document) -> Iterator[Objection]:
 
 
 def _against_device(device: Document) -> Objection:
-    shown, remedy = _shown(device), INSTEAD.get(device.tag, "remove it")
+    shown = _shown(device)
+    remedy = INSTEAD.get(device.tag, "remove it")
     if device.tag == "lease":
         return Objection("leases", LEASES, "remove <lease>")
     if device.tag in UNHELD:
@@ -176,5 +177,6 @@ def _value(element: Document, path: str, name: str) -> str:
 
 
 def _shown(element: Document) -> str:
-    tag, kind = element.tag.rpartition("}")[2], element.attribute("type")
+    tag = element.tag.rpartition("}")[2]
+    kind = element.attribute("type")
     return f"<{tag} type='{kind}'>" if kind else f"<{tag}>"

@@ -74,9 +74,11 @@ def stop(operation: Operation) -> Outcome:
     If one cannot be taken down, the stop fails and Pacemaker fences the node: the peer
     takes a successful stop as proof. A primary keeps its attributes and so its guest.
     """
-    deadline, cluster = operation.deadline, Cluster(operation.environ)
+    deadline = operation.deadline
+    cluster = Cluster(operation.environ)
     daemon.end(marks.FOLDER, deadline.part(ANSWERS_S))
-    in_use, keys = {}, []
+    in_use = {}
+    keys = []
     for name in resource.names():
         try:
             mirror = resource.read(name)

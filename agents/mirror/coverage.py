@@ -71,7 +71,8 @@ def definition_of(cib: Configuration, guest: str, deadline: Deadline) -> Documen
     if paths := sorted(cib.every_value(guest, "config")):
         return document.parse(files.read_text(paths[0], deadline), paths[0])
     given = cib.parameters(guest) or {}
-    uri, domain = given.get("hypervisor") or SYSTEM, given.get("domain", "")
+    uri = given.get("hypervisor") or SYSTEM
+    domain = given.get("domain", "")
     uuids = virsh.uuids(_output(virsh.listing(uri), deadline))
     uuid = canonical_uuid(domain) or uuids.get(domain, "")
     if uuid not in uuids.values():
@@ -107,7 +108,8 @@ def _attributes(
     """A definition that does not answer changes nothing."""
     texts = {}
     for guest, name in configured(cib).items():
-        key, limit = UNMIRRORED + name, deadline.part(ONE_GUEST_S)
+        key = UNMIRRORED + name
+        limit = deadline.part(ONE_GUEST_S)
         texts[key] = old.get(key, "")
         try:
             definition = definition_of(cib, guest, limit)

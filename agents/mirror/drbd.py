@@ -47,7 +47,8 @@ def up(mirror: Mirror, deadline: Deadline) -> None:
     """Attach and connect what is not yet; a failed disk does not prevent the rest."""
     load(deadline)
     marks.put(mirror.name, marks.UNSURE)  # a short resync can end unobserved
-    known, failures = state.minors(), []
+    known = state.minors()
+    failures = []
     if not any(volume.minor in known for volume in mirror.volumes):
         _run(deadline, "drbdsetup", "new-resource", mirror.resource)
     for volume, now in zip(mirror.volumes, state.of(mirror, known).volumes):
@@ -73,7 +74,8 @@ def down(mirror: Mirror, deadline: Deadline) -> None:
 
 def add_volume(mirror: Mirror, volume: Volume, deadline: Deadline) -> None:
     """Attach an empty volume that is not in the mirror's file yet."""
-    minor, meta = str(volume.minor), volume.metadata
+    minor = str(volume.minor)
+    meta = volume.metadata
     options = (f"--{option.replace(' ', '=')}" for option in resource.DISK)
     blank_metadata(volume, deadline)
     _run(deadline, "drbdsetup", "new-minor", mirror.resource, minor, str(volume.number))

@@ -57,7 +57,8 @@ def fence_peer(name: str, log: Log, resumes: bool = False) -> int:
 
 def is_excluded(mirror: Mirror, cluster: Cluster, deadline: Deadline, log: Log) -> bool:
     """Ask the peer to outdate its copy, and wait for any proof."""
-    first, peer = state.read(mirror), mirror.peer.node
+    first = state.read(mirror)
+    peer = mirror.peer.node
     is_unconfirmed = any(volume.is_unconfirmed for volume in first.volumes)
     if is_unconfirmed and marks.token_of(mirror.name, marks.TRUSTED):
         log.warning(f"vmha mirror keep has chosen this copy: {peer} is outdated")
@@ -91,8 +92,12 @@ class Reminder:
     """
 
     def __init__(self, peer: str, cluster: Cluster, limit: Deadline, log: Log) -> None:
-        self._peer, self._cluster, self._limit, self._log = peer, cluster, limit, log
-        self._pause, self._was_owed = limit.part(OVERDUE_S), False
+        self._peer = peer
+        self._cluster = cluster
+        self._limit = limit
+        self._log = log
+        self._pause = limit.part(OVERDUE_S)
+        self._was_owed = False
         self._has_asked = False
 
     def look(self) -> None:
@@ -141,7 +146,8 @@ def may_exclude(now: MirrorState, was_primary: bool) -> bool:
 def _proof(
     mirror: Mirror, token: str, cluster: Cluster, limit: Deadline
 ) -> Proof | None:
-    peer, answer = mirror.peer.node, exchange.Message(mirror.name, exchange.DONE, token)
+    peer = mirror.peer.node
+    answer = exchange.Message(mirror.name, exchange.DONE, token)
     with suppress(AgentError):  # no answer is no proof
         if answer in exchange.receive(cluster, limit).get(peer, ()):
             return Proof.OUTDATED

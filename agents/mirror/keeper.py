@@ -92,7 +92,10 @@ class Keeper:
         reconnect_s: float,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._cluster, self._node, self._log, self._clock = cluster, node, log, clock
+        self._cluster = cluster
+        self._node = node
+        self._log = log
+        self._clock = clock
         self._delays_s = {Step.HANDLE: HANDLER_S, Step.CONNECT: reconnect_s}
         self._mirrors: dict[str, Mirror] = {}
         self._agreement = Agreement()
@@ -116,8 +119,10 @@ class Keeper:
         with self._trying("reading the peer's requests"):
             heard = exchange.receive(self._cluster, Deadline(ANSWERS_S))
         if self._node not in heard:  # Pacemaker has restarted, and has no attributes
-            self._attributes, self._reports = dict.fromkeys(self._attributes, ""), None
-        names, messages = resource.names(), set()
+            self._attributes = dict.fromkeys(self._attributes, "")
+            self._reports = None
+        names = resource.names()
+        messages = set()
         self._mirrors = {n: m for n, m in self._mirrors.items() if n in names}
         for name in names:
             with self._trying(f"reading the mirror {name}"):
@@ -195,7 +200,10 @@ class Keeper:
             drbd.allow_two_primaries(mirror, False, Deadline(ANSWERS_S))
 
     def _publish(self) -> None:
-        known, reports, wanted, urgent = state.minors(), {}, {}, set()
+        known = state.minors()
+        reports = {}
+        wanted = {}
+        urgent = set()
         for name, mirror in self._mirrors.items():
             now = state.of(mirror, known)
             is_split = marks.has(name, marks.SPLIT)

@@ -52,7 +52,8 @@ PARAMETERS = (
 KEEP = "keep"
 HANDLERS = ("fence-peer", "resume", "split-brain")
 SILENT_S = 60.0  # no step of the keeper takes this long
-COMPARED, COMPARE_EVERY_S = "compared", 45.0  # a mark of the monitor
+COMPARED = "compared"  # a mark of the monitor
+COMPARE_EVERY_S = 45.0
 
 
 def main() -> int:
@@ -70,7 +71,8 @@ def _keep() -> None:
     from vmha.agents.pacemaker import Cluster
 
     daemon.detach()
-    log, cluster = Log(NAME, os.environ), Cluster(os.environ)
+    log = Log(NAME, os.environ)
+    cluster = Cluster(os.environ)
     daemon.log_errors(log)
     daemon.take_lock(marks.FOLDER)
     node = os.environ.get(f"{PREFIX}CRM_meta_on_node")

@@ -75,7 +75,8 @@ def _overheard(
 ) -> tuple[bytes, bytes]:
     import subprocess
 
-    out, heard = None, 0
+    out = None
+    heard = 0
     while out is None:
         try:
             out, err = child.communicate(timeout=HEARS_EVERY_S)

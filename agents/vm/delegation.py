@@ -13,7 +13,9 @@ import sys
 
 SOCKET = "/run/vmha/watch/forks"
 ACTIONS = ("start", "stop", "migrate_to", "migrate_from")
-READY, GO, NOT_BEGUN = b"ready", b"go", b"not begun"
+READY = b"ready"
+GO = b"go"
+NOT_BEGUN = b"not begun"
 READY_S = 0.5
 LEAST_TIMEOUT_MS = 30_000  # READY_S is then a third of the margin before the timeout
 PARENT = "VMHA_PARENT_PID"

@@ -25,7 +25,8 @@ _OTHERS = ("lustre", "9p", "virtiofs", "beegfs", "orangefs", "vxfs")  # and all 
 MOUNTS = "/proc/self/mountinfo"
 READLINK = "/usr/bin/readlink"
 CAPABILITIES = ("swtpm", "socket", "--print-capabilities")
-ANSWERS_S, PATIENT_S = 3.0, 20.0
+ANSWERS_S = 3.0
+PATIENT_S = 20.0
 
 
 class Store(NamedTuple):
@@ -144,16 +145,19 @@ def objection(parsed: Document, deadline: Deadline) -> str:
 
 def filesystem_of(path: str, mounted: str) -> str:
     """Return the type of the innermost mount of a path (proc(5), mountinfo)."""
-    best, kind = "", ""
+    best = ""
+    kind = ""
     for line in mounted.splitlines():
         left, _, right = line.partition(" - ")
-        fields, kinds = left.split(), right.split()
+        fields = left.split()
+        kinds = right.split()
         if len(fields) < 5 or not kinds:
             continue
         place = fields[4].replace("\\040", " ")
         below = path == place or path.startswith(place.rstrip("/") + "/")
         if below and len(place) >= len(best):
-            best, kind = place, kinds[0]
+            best = place
+            kind = kinds[0]
     return kind
 
 

@@ -68,11 +68,13 @@ def _fence(operation: Operation, ours: Claims, host: str) -> str:
         f"the remote host {host} is offline and may still run guests: asking Pacemaker "
         "to fence it"
     )
-    why, limit_s = "the cluster has not recorded its fencing", RECORDS_S
+    why = "the cluster has not recorded its fencing"
+    limit_s = RECORDS_S
     try:
         partner.fence(operation, known, host)
     except AgentError as error:  # a person may have confirmed it meanwhile
-        why, limit_s = str(error), 0.0
+        why = str(error)
+        limit_s = 0.0
     is_proven = operation.deadline.part(limit_s).until(
         lambda: not _unproven(operation, ours, [host]), POLL_S
     )
@@ -81,7 +83,8 @@ def _fence(operation: Operation, ours: Claims, host: str) -> str:
 
 def _is_given_up(known: Configuration, host: str) -> bool:
     """Return whether Pacemaker may fence a host, and does not try to connect now."""
-    meta, attributes = known.meta(host), known.node_attributes(host)
+    meta = known.meta(host)
+    attributes = known.node_attributes(host)
     paused = (
         known.options.get("maintenance-mode"),
         meta.get("maintenance"),

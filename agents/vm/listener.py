@@ -45,7 +45,8 @@ def _delegated() -> int | None:
         return None
     from vmha.agents.vm import delegation
 
-    action, timeout_ms = "".join(sys.argv[1:2]), os.environ.get(_TIMEOUT, "")
+    action = "".join(sys.argv[1:2])
+    timeout_ms = os.environ.get(_TIMEOUT, "")
     is_wanted = delegation.is_worthwhile(action, timeout_ms)
     return delegation.delegated(action) if is_wanted else None
 

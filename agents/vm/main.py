@@ -31,7 +31,8 @@ def _start(operation: Operation) -> Outcome:
     from vmha.agents.vm.presence.record import RecordStore
     from vmha.agents.vm.start import start
 
-    observer, ours = Observer(), claims.of(operation, RecordStore())
+    observer = Observer()
+    ours = claims.of(operation, RecordStore())
     outcome = start(operation, observer, ours)
     return _accounted(operation, observer, ours.store, outcome, ours.recent())
 
@@ -42,7 +43,9 @@ def _stop(operation: Operation) -> Outcome:
     from vmha.agents.vm.presence.record import STOPS, RecordStore
     from vmha.agents.vm.stop import stop
 
-    table, store, tries = ProcessTable(), RecordStore(), 5
+    table = ProcessTable()
+    store = RecordStore()
+    tries = 5
     try:
         # GuestWatch then reports no failure. It may test the lock at this moment.
         while store.hold(operation.instance, STOPS) is None and tries:
@@ -63,7 +66,8 @@ def _monitor(operation: Operation) -> Outcome:
     from vmha.agents.vm.presence.observation import Observer
     from vmha.agents.vm.presence.record import RecordStore
 
-    observer, store = Observer(), RecordStore()
+    observer = Observer()
+    store = RecordStore()
     outcome = monitor(operation, observer, store)
     is_deep = operation.check_level >= ACCOUNTS_AT and not operation.is_probe
     if is_deep and outcome.exit_code == exitcodes.OK:
@@ -86,7 +90,8 @@ def _migrate_from(operation: Operation) -> Outcome:
     from vmha.agents.vm.presence.observation import Observer
     from vmha.agents.vm.presence.record import RecordStore
 
-    observer, store = Observer(), RecordStore()
+    observer = Observer()
+    store = RecordStore()
     outcome = migrate_from(operation, observer, store)
     return _accounted(operation, observer, store, outcome)
 

@@ -244,10 +244,8 @@ def _report_pause(
         return
     from vmha.agents.vm.pause import Pause
 
-    pause, deadline = (
-        Pause(operation.instance, store, operation.environ),
-        operation.deadline,
-    )
+    pause = Pause(operation.instance, store, operation.environ)
+    deadline = operation.deadline
     if has_ended:
         pause.record(state, deadline)
         pause.end(deadline)

@@ -53,7 +53,8 @@ def _require_record(cib: Configuration, owned: str, text: str) -> None:
     from vmha.agents.protocol.formats import KEY, Format
 
     refusal = f"{owned} is not started"
-    form, where = Format("ownership"), f"the property {tickets.PROPERTY}{owned}"
+    form = Format("ownership")
+    where = f"the property {tickets.PROPERTY}{owned}"
     record = form.parse(text, where)
     if not isinstance(record, dict) or not (record.get("site") and record.get("peer")):
         raise form.damaged(where, "it names no site")

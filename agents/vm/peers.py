@@ -88,7 +88,8 @@ class Peers:
         other. Pacemaker never does that, but an administrator can; then only leases on
         the disks help.
         """
-        guest, operation = self._guest, self._operation
+        guest = self._guest
+        operation = self._operation
         if not self._has_peers():
             return []
         strict = "another resource has its definition" if is_shared else ""
@@ -134,7 +135,8 @@ class Peers:
             if limit.remaining_s() < 2 * AGAIN_S:
                 return answers
             limit.sleep(AGAIN_S)
-            online, round_s = (), round_s * 2
+            online = ()
+            round_s = round_s * 2
 
     def _answers(
         self, online: Sequence[str], limit: Deadline, is_sparing: bool = False

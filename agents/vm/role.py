@@ -61,7 +61,8 @@ def keep(operation: Operation) -> None:
 
 def require_in_sync(operation: Operation) -> None:
     """Raise Refused unless the mirror allows a live migration to the target."""
-    mirror, target = _mirror(operation), operation.migrate_target
+    mirror = _mirror(operation)
+    target = operation.migrate_target
     if target != mirror.peer.node:
         raise Refused(f"{target} has no copy of the mirror {mirror.name}")
     if not (now := state.read(mirror)).is_in_sync:
@@ -76,7 +77,8 @@ def hand_over(operation: Operation, migrate: Callable[[], Outcome]) -> Outcome:
     The target is primary on request. When the request ends, even by a kill, the target
     steps down unless the guest has the disks open there.
     """
-    mirror, deadline = _mirror(operation), operation.deadline
+    mirror = _mirror(operation)
+    deadline = operation.deadline
     if not state.read(mirror).is_primary:  # an earlier migrate_to has moved the guest
         return migrate()
     require_in_sync(operation)

@@ -37,7 +37,8 @@ class Shutdown:
         During a backup libvirt 9.0 neither presses the ACPI button nor resumes the
         guest, so the stop would end by force. The backup is repeated later.
         """
-        connection, domain = seen.connection, seen.sight.domain
+        connection = seen.connection
+        domain = seen.sight.domain
         if self._has_looked or connection is None:
             return
         self._has_looked = True  # a hung guest would block one more call each time

@@ -62,7 +62,8 @@ LOCKED = (
     # With SELinux, libvirt meets swtpm's lock first: it labels that file (qemu_tpm.c).
     r"unable to lock .*/\.lock for metadata change",
 )
-LOCKED_AGAIN_S, LAST_TRY_S = 2.0, 10.0
+LOCKED_AGAIN_S = 2.0
+LAST_TRY_S = 10.0
 EXCHANGE = "vmha-exchange"  # Pacemaker does not pass meta attributes to an agent
 
 
@@ -135,7 +136,8 @@ def _is_created(operation: Operation, seen: Observation) -> bool:
     90 s, GlusterFS for 42 s. That includes virtlockd's leases; sanlock keeps its own
     for 140 s. A failed start would ban this node.
     """
-    guest, begun_s = seen.identity, time.time()
+    guest = seen.identity
+    begun_s = time.time()
     tpm_log = journal.TpmLog(guest.name)
     try:
         _create(operation, seen)

@@ -206,7 +206,8 @@ class _Stop:
             phase = self._phase(seen)
             if is_lost and phase is Phase.GRACEFUL:  # it could not shut down
                 phase = Phase.FORCE
-            state, process = self._state(seen), self._process(seen)
+            state = self._state(seen)
+            process = self._process(seen)
             step = stop_step(state, process, phase, may_kill=not hangs)
             if step is Step.DONE and not self._may_still_come():
                 return True, f"{self.guest} does not run on {host_name()}: {seen}"
@@ -239,7 +240,8 @@ class _Stop:
         If the agent died while libvirt switched hosts, both show the guest as paused.
         If it were resumed here to shut it down, it would run on both nodes.
         """
-        store, instance = self.store, self.operation.instance
+        store = self.store
+        instance = self.operation.instance
         if seen.state is State.PAUSED and store and store.is_marked(instance, LEFT):
             return State.HALTED
         return seen.state
@@ -293,7 +295,8 @@ class _Stop:
 
     def _found_hung_s(self, seen: Observation) -> float | None:
         """Return the age of the last check, if it found the guest hung."""
-        store, instance = self.store, self.operation.instance
+        store = self.store
+        instance = self.operation.instance
         if not (store and seen.emulator and store.is_marked(instance, HEALTH)):
             return None
         from vmha.agents.vm.history import HistoryStore
@@ -335,7 +338,8 @@ class _Stop:
         try:
             self.asking.ask(seen, self._limit(self.plan.force_s, ASK_S))
         except Unreachable:
-            connection, domain = seen.connection, seen.sight.domain
+            connection = seen.connection
+            domain = seen.sight.domain
             if connection is not None:
                 limit = self._limit(self.plan.force_s, 1.0)
                 self.frozen_s = health.occupied_s(connection, limit, domain)

@@ -171,13 +171,15 @@ class Guarded:
 
         Before the first probe of a volume group has ended, its place is "": unknown.
         """
-        own, folder = self.place, f"{self.place}/"
+        own = self.place
+        folder = f"{self.place}/"
         return own != "" and any(o == own or o.startswith(folder) for o in places)
 
 
 def guarded(runtime: str = RUNTIME) -> list[Guarded]:
     """Return the storage of each StorageGuard on this node whose prober lives."""
-    folder, found = os.path.join(runtime, KIND), []
+    folder = os.path.join(runtime, KIND)
+    found = []
     try:
         names = sorted(os.listdir(folder))
     except OSError:  # there was no StorageGuard since the boot
@@ -186,7 +188,8 @@ def guarded(runtime: str = RUNTIME) -> list[Guarded]:
         if not daemon.holder(folder_of(name, PROBER, runtime)):
             continue
         notes = notes_of(name, runtime)
-        probe, said = read_probe(notes), notes.read(VERDICT) or {}
+        probe = read_probe(notes)
+        said = notes.read(VERDICT) or {}
         place = said.get("directory") or probe.storage
         condition = probe.seen(time.monotonic())
         is_lost = said.get("lost") == YES

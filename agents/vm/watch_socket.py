@@ -14,7 +14,8 @@ SOCKET = f"{FOLDER}/socket"
 ANSWERS_S = 0.5
 RUNS = b"it runs"
 NOTHING_INSIDE = b"it runs, and needs no check inside"
-STARTED, WATCHED = b"started\0", b"it is watched"
+STARTED = b"started\0"
+WATCHED = b"it is watched"
 """Begins the environment of a start; the promise to check its guest after STAYS_S."""
 STAYS_S = 0.5  # a guest must keep running for this time after its start
 PEER = b"OCF_RESOURCE_INSTANCE=?\0"

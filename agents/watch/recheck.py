@@ -110,7 +110,8 @@ class Recheck:
         is: the monitor then returns 1 as well. So is a success without an emulator: a
         libvirt that hung may show a dead guest as running for a while.
         """
-        environ, deadline = self._environs[resource], Deadline(MONITOR_S)
+        environ = self._environs[resource]
+        deadline = Deadline(MONITOR_S)
         values = parameters.read(PARAMETERS, environ, PREFIX)
         watchdog = Watchdog(deadline, lambda _: None)  # never started
         operation = Operation("monitor", values, deadline, self._log, watchdog, environ)

@@ -37,7 +37,8 @@ def relayed(logins: Logins, text: bytes) -> bytes:
     """Return the reply to a question: URI, time limit, and pairs of name and UUID."""
     try:
         uri, seconds, *words = os.fsdecode(text.removeprefix(PEER)).split("\0")
-        bound, keys = Deadline(float(seconds)), list(zip(words[::2], words[1::2]))
+        bound = Deadline(float(seconds))
+        keys = list(zip(words[::2], words[1::2]))
     except ValueError:  # of a newer agent, which then asks the node itself
         return b""
     if not keys:

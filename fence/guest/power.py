@@ -116,7 +116,8 @@ class HostCluster:
         def ask(host: str) -> None:
             answers.put((host, self._ask(host, action, deadline)))
 
-        unasked, reasons = list(self._hosts), {}
+        unasked = list(self._hosts)
+        reasons = {}
         is_first = self._last.result == UNABLE
         while not deadline.expired():
             if unasked:

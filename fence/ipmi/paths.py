@@ -90,7 +90,8 @@ class Paths:
             return session
         if self._guid not in (b"", session.guid):
             session.close(deadline)
-            known, other = self._guid.hex(), session.guid.hex()
+            known = self._guid.hex()
+            other = session.guid.hex()
             raise diagnoses.OtherBmc(path.label, known, other)
         self._guid = session.guid
         return session

@@ -221,7 +221,8 @@ class Bmc:
         self, command: int, data: Sequence[int], deadline: Deadline, goal: str = ""
     ) -> tuple[int, bytes]:
         """Send a chassis command to the controller that switches the node."""
-        once, late = goal in SENT_ONCE, goal not in ("", ON)
+        once = goal in SENT_ONCE
+        late = goal not in ("", ON)
         return self._ask(CHASSIS, command, data, deadline, self._target, once, late)
 
     def _ask(

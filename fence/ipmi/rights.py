@@ -38,7 +38,8 @@ SIX_BITS = 0x3F
 LEVEL = 0x0F
 
 CHASSIS, LUN = 0x00, 0
-STATUS_BIT, CONTROL_BIT = 1 << 0x01, 1 << 0x02
+STATUS_BIT = 1 << 0x01
+CONTROL_BIT = 1 << 0x02
 CONTROL = 0x02
 DOWN_BIT = 1 << 0x00  # IPMI 2.0, table H-1: one sub-function per power command
 

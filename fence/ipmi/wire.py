@@ -254,7 +254,8 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         self._resend_at = self._network.clock() + min(wait_s, LAST_RESEND_S)
 
     def _answered(self, response: dict[str, Any]) -> None:
-        code, data = int(response["code"]), bytes(response["data"])
+        code = int(response["code"])
+        data = bytes(response["data"])
         if response["command"] != SEND_MESSAGE:
             self._answer = (code, data)
         elif code:
@@ -306,7 +307,9 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
 
     def _got_channel_auth_cap(self, response: dict[str, Any]) -> None:
         """Continue only with IPMI 2.0 (table 22-15); pyghmi does not support 1.5."""
-        code, data, label = response["code"], response["data"], self._access.label
+        code = response["code"]
+        data = response["data"]
+        label = self._access.label
         if code in LATER:
             self._failure = diagnoses.Busy(label, f"completion code 0x{code:02x}")
         elif not code and len(data) < CAPABILITIES_BYTES:

@@ -74,7 +74,8 @@ def from_arguments(declared: Sequence[Parameter], argv: Sequence[str]) -> Option
     import getopt  # 6 ms; the fencer uses stdin and does not need it
 
     spellings = {}
-    shorts, longs = "", []
+    shorts = ""
+    longs = []
     for parameter in declared:
         for word in parameter.option.replace(",", " ").split():
             flag, equals, _ = word.partition("=")

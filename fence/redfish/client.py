@@ -157,7 +157,8 @@ class Client:
         self._log_in(deadline)
         answer = self._ask(method, path, headers, body, deadline, fresh)
         if answer.status == 401 and self.session:
-            self.session, self._credentials = "", {}
+            self.session = ""
+            self._credentials = {}
             self._log_in(deadline)
             answer = self._ask(method, path, headers, body, deadline, fresh)
         if answer.status == 401 and not self.session:

@@ -186,7 +186,8 @@ class Bmc:
 
     def _receipt(self, goal: str, answer: Answer, deadline: Deadline) -> Receipt:
         """Evaluate the answer to a power command; raises if retries cannot help."""
-        client, name = self._client, systems.NAMES[goal]
+        client = self._client
+        name = systems.NAMES[goal]
         if 200 <= answer.status < 300:
             if goal in LATE:
                 self._note(answer, deadline)

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 
 RESET = "#ComputerSystem.Reset"
 ALLOWED = "ResetType@Redfish.AllowableValues"
-MOST_OTHERS, OTHERS_S = 8, 5.0  # systems that are read for a message
+MOST_OTHERS = 8  # systems that are read for a message
+OTHERS_S = 5.0
 
 # In the order of preference. GracefulShutdown and PushPowerButton are not used for off,
 # because a hung node does not react to them.
@@ -186,7 +187,8 @@ def refuse_part(client: Client, system: System, deadline: Deadline) -> None:
     """
     if system.target:
         return
-    found, short = [], deadline.part(min(OTHERS_S, deadline.remaining_s() / 2))
+    found = []
+    short = deadline.part(min(OTHERS_S, deadline.remaining_s() / 2))
     try:
         paths = _members(client.get(_the_collection(client, short), short))
         for path in [one for one in paths if one and one != system.path][:MOST_OTHERS]:

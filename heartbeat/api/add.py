@@ -59,7 +59,8 @@ def add(
     file = draft.file
     deadline = context.deadline(limits.timeout_s)
     guest = _guest(wanted, file, context, deadline)
-    changed, nodes = with_guest(draft, guest), file.hosts_of(guest)
+    changed = with_guest(draft, guest)
+    nodes = file.hosts_of(guest)
     problems = [] if context.is_saved else ask_nodes(context, nodes, guest, deadline)
     refusals = [Refusal("cannot-run", problem, "--force") for problem in problems]
     refusals += mirror.objections(guest, deadline)

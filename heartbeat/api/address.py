@@ -163,9 +163,11 @@ class ReleaseAddress(Operation[AddressPlan, bool]):
 
     def plan(self, context: Context) -> Plan[AddressPlan]:
         """Ask the guest whether it still needs the address."""
-        details, old = _look(context, self.request), self.request.old
+        details = _look(context, self.request)
+        old = self.request.old
         question = f"{old} is unused now. Remove it?"
-        refusals, facts = self._refusals(details.state), {"guest": self.request.guest}
+        refusals = self._refusals(details.state)
+        facts = {"guest": self.request.guest}
         return Plan(details, question, Terms(MARGIN_S), refusals, facts)
 
     def look_again(self, context: Context, plan: Plan[AddressPlan]) -> list[Refusal]:

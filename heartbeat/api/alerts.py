@@ -77,7 +77,8 @@ def _waiting(context: Context, alerts: Alerts) -> list[Target]:
 
 def send_alerts(context: Context) -> NoReturn:
     """Do what is due, again and again; systemd starts it again after an error."""
-    node, environ = own_name(context), context.environ
+    node = own_name(context)
+    environ = context.environ
     sender = Sender(node, Cluster(environ), Log("vmha-alerts", environ))
     try:
         while True:

@@ -97,7 +97,8 @@ class Balance(Operation[BalancePlan, tuple[Move, str]]):
         )
 
     def _propose(self, context: Context, view: ClusterView) -> Proposal | None:
-        options, domains = self.options, rounds.domains(view)
+        options = self.options
+        domains = rounds.domains(view)
         if options.is_timer:
             texts = rounds.keep(rounds.ask(context, view), rounds.PATH)
         else:

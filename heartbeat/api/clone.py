@@ -142,7 +142,8 @@ class Clone(Operation[Newcomer, CloneResult]):
 
     def execute(self, context: Context, plan: Plan[Newcomer]) -> CloneResult:
         """Make the guest, and wait until it runs."""
-        new, name = plan.details, self.options.name
+        new = plan.details
+        name = self.options.name
         with held(new.guest.place.parent, new.copy.name):
             same = register.join(new, context.cluster, context.nodes, context.progress)
         context.progress(f"{name}: waiting for its start")

@@ -127,7 +127,8 @@ class Create(Operation[CreatePlan, Created]):
 
     def plan(self, context: Context) -> Plan[CreatePlan]:
         """Ask the source, the nodes and the scheduler."""
-        name, view = self.options.name, context.view()
+        name = self.options.name
+        view = context.view()
         _require_free_name(view, name)
         group = host_groups.chosen(view.cib, self.options.host_group)
         self.options = self.options._replace(host_group=group)
@@ -152,7 +153,8 @@ class Create(Operation[CreatePlan, Created]):
 
     def execute(self, context: Context, plan: Plan[CreatePlan]) -> Created:
         """Write the files, add the guest, and wait for it."""
-        design, name = plan.details.design, self.options.name
+        design = plan.details.design
+        name = self.options.name
         with staging.alone(context, design.nodes, design.machine):
             _require_free_name(context.view(), name)  # or its files would be taken back
             with design.place.attempt() as attempt:
@@ -169,7 +171,8 @@ class Create(Operation[CreatePlan, Created]):
         context.stage(f"{name} is in the cluster.")
         seen = arrival.started(context, name)
         if seen.node and self.limits.wait_s and design.machine.cards:
-            expected, limit_s = self.options.address, self.limits.wait_s
+            expected = self.options.address
+            limit_s = self.limits.wait_s
             seen = arrival.answered(context, name, seen.node, expected, limit_s)
         risk = seen.problem or risk or _risk(context, design)
         try:

@@ -22,10 +22,12 @@ def diff(
 ) -> Proposal:
     """Compare a cluster file with the cluster, or with the saved CIB ``cib``."""
     if cib is None:
-        draft, deadline = cluster_file.read(context, path), context.deadline(timeout_s)
+        draft = cluster_file.read(context, path)
+        deadline = context.deadline(timeout_s)
         return compared(context, context.cluster.read(deadline), draft, scope, deadline)
     if path is None:
         raise BadUsage("a saved CIB has no cluster file: name one", "FILE")
-    file, deadline = reading.read(path), context.deadline(timeout_s)
+    file = reading.read(path)
+    deadline = context.deadline(timeout_s)
     document = parsed(saved.text(cib, deadline), cib)
     return propose(document, file, deadline, *scope, context.progress)

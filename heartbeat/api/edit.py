@@ -71,7 +71,8 @@ class WorkingCopy:
     def __init__(self, context: Context) -> None:
         self.context = context
         self.revision, current = cluster_file.current(context)
-        self.base, self.is_applied = current.text, False
+        self.base = current.text
+        self.is_applied = False
         folder = context.revisions.folder if context.revisions else FOLDER
         try:
             descriptor, name = tempfile.mkstemp(".yaml", "edit-", folder)

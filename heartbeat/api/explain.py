@@ -57,7 +57,8 @@ def explanation(
     why = why_here(guest.id, node, now) if node else why_down(guest, now)
     pause = pauses.of(now.cib.configuration, now.observed).get(guest.id)
     if node and pause:
-        state, why = "is paused", pause.why
+        state = "is paused"
+        why = pause.why
     failures = [f for f in now.observed.failures if f.resource == guest.id]
     return {
         "guest": guest.id,

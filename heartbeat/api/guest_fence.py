@@ -34,7 +34,8 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import event
 
 ACTIONS = {f"fence-{a}": a for a in ("monitor", "status", "off", "reboot", "on")}
-CIB_S, POLL_S = 10.0, 1.0
+CIB_S = 10.0
+POLL_S = 1.0
 Later = Callable[[Callable[[], None]], None]
 """Runs work that the caller does not wait for."""
 
@@ -71,7 +72,8 @@ def node_fence(context: Context, step: str, guest: str) -> FenceAnswer:
 def _answer(
     context: Context, key: str, request: FenceRequest, later: Later
 ) -> FenceAnswer:
-    view, guest = context.view(CIB_S), request.guest
+    view = context.view(CIB_S)
+    guest = request.guest
     if not view.state.has_quorum:  # its CIB may be outdated, so it decides nothing
         return FenceAnswer(UNABLE, "this host has no quorum")
     group = decision.group_of(view.cib, key)
@@ -113,7 +115,8 @@ def _off(
     context: Context, view: ClusterView, group: Sequence[str], request: FenceRequest
 ) -> FenceAnswer:
     """Of two guests that fence each other, the first hold in the CIB wins."""
-    guest, left = request.guest, decision.survivors(view.cib, view.state, group)
+    guest = request.guest
+    left = decision.survivors(view.cib, view.state, group)
     if not {*left} - {guest}:
         text = f"{guest} is not fenced, because no other guest of its cluster would run"
         return FenceAnswer(REFUSED, text)

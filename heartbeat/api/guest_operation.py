@@ -122,7 +122,8 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
 
     def execute(self, context: Context, plan: Plan[GuestPlan]) -> GuestResult:
         """Name the command for the history, carry it out, and look at all concerned."""
-        began_s, details = context.now_s(), plan.details
+        began_s = context.now_s()
+        details = plan.details
         own = Effect(self.guest, details.action, details.source, details.target)
         for effect in (own, *details.others):
             if effect.resource in details.view.guests:

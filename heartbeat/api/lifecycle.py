@@ -51,7 +51,8 @@ class StartGuest(GuestOperation):
 
     def forecast(self, context: Context, plan: GuestPlan) -> None:
         """Find the node, and who would have to make room."""
-        guest, view = self.guest, plan.view
+        guest = self.guest
+        view = plan.view
         is_enabled = not lifecycle.is_disabled(view.cib, guest)
         if is_enabled and plan.source and lifecycle.has_role(context, guest, STARTED):
             plan.target = plan.source

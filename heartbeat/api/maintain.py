@@ -109,7 +109,8 @@ class Maintain(Operation[MaintenancePlan, MaintenanceResult]):
 
     def plan(self, context: Context) -> Plan[MaintenancePlan]:
         """Check every node and guest before the first one moves."""
-        options, own = self.options, context.nodes.own
+        options = self.options
+        own = context.nodes.own
         names = sorted(dict.fromkeys(options.nodes), key=lambda name: name == own)
         state = context.view(ASKS_S).state
         plan.check_names(names, state)

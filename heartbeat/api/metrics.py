@@ -66,7 +66,9 @@ def _default_path() -> str:
 
 def _facts(context: Context, is_kept: bool, problems: list[str]) -> Facts:
     """Return what the metrics show; what fails is added to the problems."""
-    ledger, deadline, now_s = Ledger(), context.deadline(ANSWERS_S), context.now_s()
+    ledger = Ledger()
+    deadline = context.deadline(ANSWERS_S)
+    now_s = context.now_s()
     try:
         cib = context.tools.read(deadline.part(OF_CIB_S))
         seen = recorder.see(cib, _own_name(context, deadline))
@@ -195,15 +197,18 @@ def note_margin(
     """
     from vmha.heartbeat.doctor import margin, sizes
 
-    notes, now_s = ledger.remembered(), context.now_s()
+    notes = ledger.remembered()
+    now_s = context.now_s()
     passing = margin.transient(known)
     state = f"{seen.digest} {seen.configured} {passing} {now_s // SELDOM_S:.0f}"
     if notes.get("forecast") == state:
         return
     result: dict[str, object] = {"forecast": "", "tolerates": None}
     try:
-        view, progress = context.view(FORECAST_S), context.forecast_progress
-        cib, place = Cib(view.document), margin.place(context.environ)
+        view = context.view(FORECAST_S)
+        progress = context.forecast_progress
+        cib = Cib(view.document)
+        place = margin.place(context.environ)
         survives = margin.of(
             cib,
             view.state,

@@ -25,7 +25,8 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.storage.volumes import DATA
 
 CLAIM = Terms(3600.0)
-CONNECTS_S, PAUSE_S = 90.0, 1.0
+CONNECTS_S = 90.0
+PAUSE_S = 1.0
 Names = list[str]
 Problems = dict[str, str]
 
@@ -110,7 +111,8 @@ class KeepCopy(Operation[Repair, list[Copies]]):
     def plan(self, context: Context) -> Plan[Repair]:
         """Ask both nodes what they have."""
         view = context.view()
-        peer, (copies,) = _peer(view.cib, self.node), show(context, [self.guest])
+        peer = _peer(view.cib, self.node)
+        (copies,) = show(context, [self.guest])
         is_off = view.state.has_quorum and view.node_states[peer] == "offline"
         is_off = is_off and handler.absence(view.cib, peer) is not None
         way = repair.keeping(copies, self.node, is_off)
@@ -162,8 +164,10 @@ class RebuildCopies(Operation[Names, list[Copies]]):
 
     def plan(self, context: Context) -> Plan[Names]:
         """Find the mirrors or disks that it lacks, of which the peer has all data."""
-        node, peer = self.node, _peer(context.view().cib, self.node)
-        names, refusals = [], []
+        node = self.node
+        peer = _peer(context.view().cib, self.node)
+        names = []
+        refusals = []
         own = steps.take(context, node, Request(steps.LOOK)).sides
         theirs = steps.look(context, [peer])[peer]
         known = {*theirs.sides, *mirrors.configured(context.view().cib).values()}

@@ -52,7 +52,8 @@ class MoveGuest(guest_operation.RestartGuest):
 
     def forecast(self, context: Context, plan: GuestPlan) -> None:
         """Find out whether the guest arrives, how, and whether it stays."""
-        guest, view = self.guest, plan.view
+        guest = self.guest
+        view = plan.view
         if self.node and self.node not in view.state.nodes:
             raise unknown("node", self.node, view.state.nodes)
         is_idle = context.cluster.is_idle(context.deadline())
@@ -93,7 +94,9 @@ class MoveGuest(guest_operation.RestartGuest):
 
     def _chosen(self, plan: GuestPlan, until_s: float) -> str | None:
         """Return where Pacemaker puts the guest if it has to leave its node."""
-        guest, view, source = self.guest, plan.view, str(plan.source)
+        guest = self.guest
+        view = plan.view
+        source = str(plan.source)
         cib = lifecycle.scored(view.document, guest, source, lifecycle.BAN, until_s)
         target = view.forecast.of(cib).now.where(guest)
         if target in (None, source):
@@ -148,12 +151,14 @@ class MoveGuest(guest_operation.RestartGuest):
             return super().change(context, plan)
         context.progress(f"moving {self.guest} to {plan.target}")
         cold = [other.resource for other in plan.others if other.action == RESTART]
-        migration, cib = _migration(plan), plan.view.cib
+        migration = _migration(plan)
+        cib = plan.view.cib
         return moving.carry_out(context, migration, cib, _along(plan), cold)
 
     def execute(self, context: Context, plan: Plan[GuestPlan]) -> GuestResult:
         """Only the target counts: after a failed start Pacemaker tries other nodes."""
-        result, target = super().execute(context, plan), plan.details.target
+        result = super().execute(context, plan)
+        target = plan.details.target
         if result.problem or result.node == target:
             return result
         problem = f"{self.guest} runs on {result.node}, not on {target}"

@@ -80,12 +80,15 @@ def statuses(context: Context, path: str, anew: bool = False) -> Iterator[Status
 
 
 def _overview(context: Context, path: str, memory: Memory, anew: bool) -> Overview:
-    view, progress = context.view(READ_S), context.forecast_progress
+    view = context.view(READ_S)
+    progress = context.forecast_progress
 
     def margin_of(cib: Cib, wanted: int) -> margin.Margin | None:
         longest_s = time_limit_s(len(cib.nodes), len(cib.guests), max(1, wanted))
         deadline = context.deadline(longest_s if anew else FORECAST_S)
-        state, votes, place = view.state, view.votes, margin.place(context.environ)
+        state = view.state
+        votes = view.votes
+        place = margin.place(context.environ)
         return margin.of(cib, state, votes, wanted, deadline, place, progress, anew)
 
     return overview_of(context, view, path, memory, margin_of)
@@ -99,8 +102,12 @@ def overview_of(
     margin_of: Callable[[Cib, int], margin.Margin | None],
 ) -> Overview:
     """Judge a view; ``margin_of`` gets the number of failures to be survived."""
-    cib, state, votes = Cib(view.document), view.state, view.votes
-    wanted, classes, name = 1, {}, ""
+    cib = Cib(view.document)
+    state = view.state
+    votes = view.votes
+    wanted = 1
+    classes = {}
+    name = ""
     deleted: tuple[str, ...] = ()
     if context.revisions:
         entries = context.revisions.glance(view.document).section("guests").sections()
@@ -110,7 +117,8 @@ def overview_of(
         from vmha.heartbeat.clusterfile.reading import read
 
         file = read(path)
-        wanted, name = file.policy.tolerate, file.name
+        wanted = file.policy.tolerate
+        name = file.name
         classes = {g.name: g.guest_class or "" for g in file.guests}
     # After a shutdown the forecast would take the guests for lost.
     survives = None if view.shutdown else margin_of(cib, wanted)

@@ -96,7 +96,8 @@ class Sleep(Power[float]):
 
     def plan(self, context: Context) -> Plan[float]:
         """Ask the forecast, the host and its fence device."""
-        node, view = self.node, context.view(ASKS_S)
+        node = self.node
+        view = context.view(ASKS_S)
         context.require_member("power sleep", view.cib)
         plan.check_names([node], view.state)
         check_awake([node], view.state)
@@ -118,7 +119,8 @@ class Wake(Power[ClusterView]):
 
     def plan(self, context: Context) -> Plan[ClusterView]:
         """Refuse a host that is not asleep."""
-        view, facts = context.view(ASKS_S), {"node": self.node}
+        view = context.view(ASKS_S)
+        facts = {"node": self.node}
         plan.check_names([self.node], view.state)
         awake = Refusal("not-asleep", f"{self.node} is not asleep", facts=facts)
         is_asleep = proposal.hosts(view)[self.node].needs_admission
@@ -165,7 +167,8 @@ class PowerStep(Power[PowerProposal]):
         return Plan(proposed, "", claim, (), answer._asdict(), is_empty=not answer.what)
 
     def _switch(self, context: Context, proposed: PowerProposal) -> None:
-        (what, hosts, _), now_s = proposed.answer, proposed.facts.now_s
+        (what, hosts, _) = proposed.answer
+        now_s = proposed.facts.now_s
         if what == decision.SLEEP:
             shutdown.put_to_sleep(context, hosts[0])
         elif what == decision.ADMIT:

@@ -77,7 +77,8 @@ class Reboot(Operation[Guest, Restart]):
         script = virsh.restart(
             guest.uri, guest.domain, guest.mode, guest.answers, self.limit_s, is_reset
         )
-        began_s, limit = context.now_s(), context.deadline(self.limit_s)
+        began_s = context.now_s()
+        limit = context.deadline(self.limit_s)
         output = context.nodes.run(guest.node, script, context.deadline(self.attempt_s))
         restart = virsh.restart_times(output)
         if restart.restarted_s is not None:

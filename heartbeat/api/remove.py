@@ -38,7 +38,8 @@ from vmha.heartbeat.records.restores import RestoreRecord
 from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED
 from vmha.heartbeat.render.model import ClusterFile
 
-STOPS_S, PROBES_S = 1800.0, 30.0
+STOPS_S = 1800.0
+PROBES_S = 30.0
 
 
 class DeletionPlan(NamedTuple):
@@ -122,7 +123,8 @@ class Delete(Operation[DeletionPlan, str]):
         """Plan the removal, and ask every node for the files."""
         limits = self.limits._replace(wait_s=self.limits.wait_s or STOPS_S)
         _await_probes(context, limits, self.guest)
-        view, removal = context.view(), None
+        view = context.view()
+        removal = None
         is_guest = self.guest in view.guests
         journal = deletion_journal.read(self.guest)  # no newer one may be replaced
         if self.guest in view.cib.primitives:

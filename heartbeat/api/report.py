@@ -27,7 +27,8 @@ def report(
     """Write the page, and return its verdict; ``path`` may name a cluster file."""
     overview = next(statuses(context, path)).overview
     findings, unknown = _examined(context, path)
-    book, now_s = Ledger().read(), context.now_s()
+    book = Ledger().read()
+    now_s = context.now_s()
     if deletion := sla.deletion(book, now_s, days):
         unknown = (*unknown, deletion)
     now = contents(overview)._replace(

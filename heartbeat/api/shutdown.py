@@ -230,7 +230,8 @@ class ClusterStartup(Operation[Schedule, Started]):
         limit = context.deadline(self.limit_s)
         if not limit.until(lambda: guests.step_up(context), PAUSE_S):
             raise Refused("the guests are still starting: vmha startup continues that")
-        view, homes = context.view(READ_S), plan.details.homes
+        view = context.view(READ_S)
+        homes = plan.details.homes
         active = guests.running(view.cib, view.state)
         states = view.state.resources
         up = {

@@ -66,7 +66,8 @@ class Availability(NamedTuple):
 
 def sla(context: Context, days: float, target: float, guest: str = "") -> Availability:
     """Return the accounts of all guests, or that of one with its outages."""
-    ledger, now_s = Ledger(), context.now_s()
+    ledger = Ledger()
+    now_s = context.now_s()
     book = ledger.read(now_s)
     for error in book.unreadable:
         context.notice(f"warning: outages may be missing: {error}")

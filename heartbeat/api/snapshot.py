@@ -82,7 +82,9 @@ def snapshots(
 ) -> tuple[dict[str, list[Snapshot]], dict[str, str]]:
     """Return by guest its snapshots, and why some cannot be read."""
     require_root(context, "snapshot")
-    cib, readable, failures = configuration(context), {}, {}
+    cib = configuration(context)
+    readable = {}
+    failures = {}
     for guest in named_guests(cib, guests):
         try:
             known = listing.of_guest(cib, guest)
@@ -101,7 +103,9 @@ class _SnapshotOperation(DiskOperation[Result]):
 
     def _open(self, context: Context, *flags: str) -> Route:
         """Check the names, and find the guest's node."""
-        cib, guest, name = configuration(context), self.guest, self._request.name
+        cib = configuration(context)
+        guest = self.guest
+        name = self._request.name
         named_guests(cib, [guest])
         ownership.require_own_disks(cib, guest)
         self._parameters = cib.parameters(guest) or {}
@@ -207,15 +211,18 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
 
     def plan(self, context: Context) -> Plan[Route]:
         """Find the snapshot, and what else the guest's stop affects."""
-        route, guest = self._open(context, "--yes"), self.guest
+        route = self._open(context, "--yes")
+        guest = self.guest
         definition = definition_of(guest, self._parameters)
         self._wanted = self._among(listing.of_definition(definition, self._others))
         command = f"{self.name} {guest} {self._name}"
-        downtime, say = Downtime(context, guest), context.progress
+        downtime = Downtime(context, guest)
+        say = context.progress
         stopped = partial(downtime.stopped, command=command)
         self._reverting: Reverting | container.Reverting
         if folders.is_container(definition):
-            taken, is_held = self._others(), downtime.is_held()
+            taken = self._others()
+            is_held = downtime.is_held()
             own, left_out = folders.chosen(definition, taken)
             uuid = declared_uuid(definition)
             self._reverting = container.Reverting(

@@ -43,7 +43,8 @@ def detach(context: Context, program: Sequence[str], command: Sequence[str]) -> 
 def listed(context: Context) -> TaskList:
     """Return the tasks of all nodes, the oldest first."""
     nodes = _nodes(context)
-    every, names = TaskList([], {}), {nodes.own}
+    every = TaskList([], {})
+    names = {nodes.own}
     try:
         cib = Configuration(context.cluster.read(context.deadline()))
         names.update(connections.hosts(cib))
@@ -63,10 +64,13 @@ def listed(context: Context) -> TaskList:
 
 def follow(context: Context, ident: str) -> tuple[Task, TaskEvent]:
     """Report a task's events from the first on; return it with its result."""
-    nodes, offset, result = _nodes(context), 0, None
+    nodes = _nodes(context)
+    offset = 0
+    result = None
     while True:
         report = _ask_owner(context, nodes, ident, offset)
-        task, offset = report.tasks[0], report.offset
+        task = report.tasks[0]
+        offset = report.offset
         for line in report.events:
             if line.event == RESULT:
                 result = line

@@ -107,7 +107,8 @@ class Undo(ConfigurationChange):
         self, context: Context, current: Revision, live: etree._Element
     ) -> ChangePlan | None:
         """Return this node's last apply, if others have only applied copies since."""
-        store, shared = context.revisions, _apply_of_copy(current)
+        store = context.revisions
+        shared = _apply_of_copy(current)
         if not (store and shared) or current.node == context.nodes.own:
             return None
         for checksum in current.earlier:
@@ -145,7 +146,8 @@ class Undo(ConfigurationChange):
         steps, lost = withheld.filled(steps, live)
         with suppress(OSError, BadRecord):
             if own := journal(context).latest(words[SHARED]):
-                (self.entry, steps, _), lost = own, []
+                (self.entry, steps, _) = own
+                lost = []
         plan = self._reverting(context, live, steps, words)
         if (proposal := plan.details) is None:
             return plan

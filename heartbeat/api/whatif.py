@@ -84,7 +84,9 @@ def _changed(
     """Return the forecast of the changed cluster, and what the change does at once."""
     if change.kind == KILL:
         return before.without(change.nodes)
-    cib, guest, priority = before.document, change.guest, change.priority
+    cib = before.document
+    guest = change.guest
+    priority = change.priority
     needed_mib = (change.memory_mib or 0) + source.overhead_mib
     if change.kind == STANDBY:
         cib = changes.on_standby(cib, change.nodes)

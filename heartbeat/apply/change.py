@@ -100,7 +100,8 @@ class ConfigurationChange(Operation[Optional[Proposal], str]):
 
     def execute(self, context: Context, plan: ChangePlan) -> str:
         """Make the change and wait for Pacemaker; a change that was made stays made."""
-        proposal, (timeout_s, wait_s) = plan.details, self.limits
+        proposal = plan.details
+        (timeout_s, wait_s) = self.limits
         if proposal is None:
             raise Refused("there is no change to make")
         self.change(context, proposal, context.deadline(timeout_s))

@@ -53,7 +53,8 @@ def compared(
     proposal = _configured(context, live, draft, scope, deadline)
     if (revision := cluster_file.basis(context, draft)) is None:
         return proposal
-    reasons, reverts = [*proposal.reasons], []
+    reasons = [*proposal.reasons]
+    reverts = []
     if draft.path and not draft.is_current:
         missed = cluster_file.missed_by(context, draft, revision, live)
         if succession.protected(revision, missed):
@@ -110,7 +111,8 @@ def _configured(
     before, after = Configuration(proposal.before), Configuration(proposal.after)
     if context.is_saved or not (files := passwords.new_files(before, after)):
         return proposal
-    required, nodes = passwords.must_answer(Configuration(live), after), context.nodes
+    required = passwords.must_answer(Configuration(live), after)
+    nodes = context.nodes
     lacking, unasked = passwords.ask(files, before.members, nodes, deadline, required)
     for warning in unasked:
         context.notice(f"warning: {warning}")

@@ -37,7 +37,8 @@ def fitted(
     entries = {guest.name: guest for guest in file.guests}
     usual = conventions.transport(cib)
     obstacles = dict(disturbed(cib)) if completes else {}
-    resources, waiting = [], []
+    resources = []
+    waiting = []
     for resource in wanted.resources:
         name = resource.id
         if resource.agent != rendering.AGENT:
@@ -73,7 +74,8 @@ def _routed(guest: Primitive, entry: Guest, name: str | None) -> Primitive:
 
 def _with_own_values(cib: Cib, guest: Primitive, entry: Guest) -> Primitive:
     """Let an existing guest keep its transport, and what others have set."""
-    element, present = cib.primitives[guest.id], cib.meta(guest.id)
+    element = cib.primitives[guest.id]
+    present = cib.meta(guest.id)
     written = _written(element, "instance_attributes")
     given = cib.parameters(guest.id) or written
     guest = _routed(guest, entry, given.get(TRANSPORT))

@@ -75,7 +75,8 @@ def _is_secret(name: str, *values: str) -> bool:
 def _lines(old: Facts, new: Facts) -> tuple[str, ...]:
     lines = []
     for name in sorted(old.keys() | new.keys()):
-        was, becomes = old.get(name), new.get(name)
+        was = old.get(name)
+        becomes = new.get(name)
         if was == becomes:
             continue
         if _is_secret(name.rpartition(" ")[2], was or "", becomes or ""):

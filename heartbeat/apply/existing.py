@@ -49,7 +49,8 @@ def fitted(
     why = health.obstacle(Cib(live)) or _loose(Cib(live), wanted)
     if not why:
         return wanted, ()
-    options, ours = wanted.properties, health.properties()
+    options = wanted.properties
+    ours = health.properties()
     bare = replace(
         wanted,
         properties={name: options[name] for name in options if name not in ours},

@@ -110,13 +110,15 @@ class Apply(ConfigurationChange):
 
     def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
         """Keep what undoes the change, make it, then edit the private copy."""
-        path, applies = self.draft.file.path, journal(context)
+        path = self.draft.file.path
+        applies = journal(context)
         words = {
             "file": path,
             "cluster": self.draft.file.name,
             "time": moment(context.now_s()),
         }
-        made, revision = steps(proposal.before, proposal.after), None
+        made = steps(proposal.before, proposal.after)
+        revision = None
         if context.revisions:
             words[SHARED] = os.urandom(8).hex()
             shared = text_of(withheld.hidden(made), words)

@@ -46,7 +46,8 @@ def rendered(cib: Cib, file: ClusterFile, completes: bool) -> Configuration:
     clones = needed(cib, file.guests, completes)
     implied = clones.keys() - {*file.storage} - health.of_others(cib)
     wanted = rendering.configuration(replace(file, storage=(*file.storage, *implied)))
-    resources, constraints = [], {*wanted.constraints}
+    resources = []
+    constraints = {*wanted.constraints}
     for resource in wanted.resources:
         folder = resource.parameters.get(health.DIRECTORY, "")
         if resource.agent != health.GUARD or folder not in implied:

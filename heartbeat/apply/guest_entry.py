@@ -51,7 +51,8 @@ def copy(context: Context, original: str, name: str) -> None:
     """Add the entry of a guest whose resource was made after that of ``original``."""
 
     def edit(draft: Draft, entry: Guest, cib: Configuration) -> tuple[str, Amendment]:
-        parameters, (cpu, memory_mib) = cib.parameters(name) or {}, size(cib, name)
+        parameters = cib.parameters(name) or {}
+        (cpu, memory_mib) = size(cib, name)
         if memory_mib == draft.file.needed_mib(entry):
             memory_mib = entry.memory_mib
         guests = {guest.name for guest in draft.file.guests}
@@ -124,7 +125,8 @@ def _following(
     live: etree._Element, draft: Draft, amendment: Amendment, deadline: Deadline
 ) -> etree._Element | None:
     """Return the CIB with the draft applied; None if that does more than amend it."""
-    base, guest = copying.deepcopy(live), amendment.guest
+    base = copying.deepcopy(live)
+    guest = amendment.guest
     if not amendment.sizes:  # the file's constraints replace the clone's copies
         for section in base.iterfind("configuration/constraints"):
             own = [str(c.get("id")).removeprefix(PREFIX) for c in section if is_own(c)]

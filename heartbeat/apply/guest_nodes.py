@@ -31,7 +31,8 @@ def verified(context: Context, proposal: Proposal) -> Proposal:
     """Add an objection for each new or changed connection that may fail."""
     if context.is_saved:
         return proposal
-    before, reasons = by_guest(Configuration(proposal.before)), [*proposal.reasons]
+    before = by_guest(Configuration(proposal.before))
+    reasons = [*proposal.reasons]
     for guest, node in by_guest(Configuration(proposal.after)).items():
         old = before.get(guest)
         if old and replace(old, connect_timeout_s=node.connect_timeout_s) == node:
@@ -46,7 +47,8 @@ def verified(context: Context, proposal: Proposal) -> Proposal:
 
 def _obstacles(context: Context, guest: str, node: GuestNode) -> Iterator[str]:
     """Of a guest that does not run, only the members' keys can be tested."""
-    state, deadline = context.state(context.deadline()), context.deadline()
+    state = context.state(context.deadline())
+    deadline = context.deadline()
     script = _MEMBER
     if is_running := state.where(guest) is not None:
         script += "; " + _CONNECT.format(shlex.join([node.address, str(node.port)]))

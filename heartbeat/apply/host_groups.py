@@ -30,7 +30,8 @@ def conflicts(live: Forecast, then: Configuration) -> Iterator[Conflict]:
     """Yield the guests that may run on a host that the change closes to them."""
     if not (closed := host_groups.outside(then)):
         return
-    before, now = host_groups.outside(live.cib), live.now
+    before = host_groups.outside(live.cib)
+    now = live.now
     maintained = {
         host
         for host in live.cib.hosts
@@ -66,13 +67,15 @@ def chosen(cib: Configuration, wanted: str | None) -> str | None:
 
     If all guests have a group, the default is the one with the most free memory.
     """
-    hosts, guests = host_groups.of_hosts(cib), host_groups.of_guests(cib)
+    hosts = host_groups.of_hosts(cib)
+    guests = host_groups.of_guests(cib)
     known = sorted(set(hosts.values()))
     if wanted is not None and wanted not in known:
         raise Refused(f"there is no host group {wanted!r} (known: {listed(known)})")
     if wanted or not known or set(cib.of_agents(GUEST_AGENTS)) - guests.keys():
         return wanted
-    free_mib, memory = Counter[str](), memory_name(cib)
+    free_mib = Counter[str]()
+    memory = memory_name(cib)
     for host, group in hosts.items():
         free_mib[group] += number(cib.capacity(host).get(memory, "0"))
     for guest, group in guests.items():

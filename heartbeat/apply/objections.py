@@ -61,7 +61,8 @@ def replicated_twins(
     if not records:
         return
     for name in then.of_agents(GUEST_AGENTS):
-        source, uuid = _source(then, name), ""
+        source = _source(then, name)
+        uuid = ""
         if not source or source == _source(live, name):
             continue
         with suppress(AgentError, ImportError):  # a workstation has no agents

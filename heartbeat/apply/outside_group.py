@@ -34,17 +34,20 @@ def verified(context: Context, proposal: Proposal) -> Proposal:
     closed = {} if context.is_saved else host_groups.outside(after)
     if not closed:
         return proposal
-    online, doubts = set(connections.online(before)), []
+    online = set(connections.online(before))
+    doubts = []
     conflicts = [*proposal.conflicts]
 
     @cache
     def running(uri: str) -> dict[str, str | AgentError]:
-        limit, script = context.deadline(NODES_S), virsh.active(uri)
+        limit = context.deadline(NODES_S)
+        script = virsh.active(uri)
         calls = {h: partial(context.nodes.run, h, script, limit) for h in online}
         return together(calls, limit)
 
     for guest in sorted(closed.keys() & after.of_agents(GUEST_AGENTS)):
-        given, outside = query(after, guest, False), sorted(online & closed[guest])
+        given = query(after, guest, False)
+        outside = sorted(online & closed[guest])
         is_known = guest in before.primitives and query(before, guest, False) == given
         if is_known or not outside:
             continue
@@ -69,7 +72,8 @@ def verified(context: Context, proposal: Proposal) -> Proposal:
 
 def before_definition(plan: Plan[Proposal | None], guest: str) -> Plan[Proposal | None]:
     """Drop the objection to a guest that has no definition yet; plan again after it."""
-    words, proposal = UNIDENTIFIED.format(guest), plan.details
+    words = UNIDENTIFIED.format(guest)
+    proposal = plan.details
     refusals = [r for r in plan.refusals if not r.text.startswith(words)]
     if proposal is None or len(refusals) == len(plan.refusals):
         return plan
@@ -86,7 +90,8 @@ def _identity(
     if given.domain:
         name = identity.canonical_uuid(given.domain) or given.domain
         return given.hypervisor or SYSTEM, [name]
-    script, why = f"cat {shlex.quote(given.config)}", ""
+    script = f"cat {shlex.quote(given.config)}"
+    why = ""
     for host in (context.nodes.own, *group):
         try:
             text = context.nodes.run(host, script, context.deadline())

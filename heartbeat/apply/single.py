@@ -46,7 +46,8 @@ def added(
     delay_s: int = 0,
 ) -> etree._Element:
     """Return the CIB with the guest, which runs only where its storage is mounted."""
-    cib, after = Configuration(live), copy.deepcopy(live)
+    cib = Configuration(live)
+    after = copy.deepcopy(live)
     offered = {key for node in cib.hosts for key in cib.capacity(node)}
     sizes = {CPU: guest.cpu, **dict.fromkeys(MEMORY, guest.memory_mib)}
     needs = {key: str(sizes[key]) for key in sizes if key in offered}
@@ -98,10 +99,8 @@ def removed(live: etree._Element, name: str) -> etree._Element:
     """Return the CIB without the guest and its own constraints; raises Refused."""
     name = lockstep.placed_as(Configuration(live), name)
     after = copy.deepcopy(live)
-    resources, constraints = (
-        _section(after, "resources"),
-        _section(after, "constraints"),
-    )
+    resources = _section(after, "resources")
+    constraints = _section(after, "constraints")
     for constraint in list(constraints):
         is_of_mirror = constraint.get("id") in mirror.ids(name)
         if is_of_mirror or name in (constraint.get("rsc"), constraint.get("then")):

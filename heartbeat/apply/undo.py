@@ -50,7 +50,8 @@ def steps(before: etree._Element, after: etree._Element) -> list[Step]:
     old, new = _elements(before), _elements(after)
     found = []
     for key in dict.fromkeys([*old, *new]):
-        was, becomes = old.get(key), new.get(key)
+        was = old.get(key)
+        becomes = new.get(key)
         if _is(_without_set_ids(was), _without_set_ids(becomes)):
             continue
         following = was.getnext() if was is not None else None

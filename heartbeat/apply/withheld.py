@@ -38,7 +38,8 @@ def hidden(steps: list[Step]) -> list[Step]:
 
 def filled(steps: list[Step], live: etree._Element) -> tuple[list[Step], list[str]]:
     """Return the steps with the CIB's secrets, and the ids whose value is left out."""
-    steps, lost = copy.deepcopy(steps), set()
+    steps = copy.deepcopy(steps)
+    lost = set()
     present = {
         (e.get("id"), key): v for e, key, v in _values(live.find("configuration"))
     }

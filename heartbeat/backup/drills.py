@@ -79,7 +79,9 @@ def _machines(
 
 def _tried(store: Store, engine: Trials, sign: Sign, context: Context) -> Trial:
     """Boot the newest verified copy of a guest, and record the result."""
-    began_s, guest, folder = context.now_s(), store.guest, store.folder
+    began_s = context.now_s()
+    guest = store.guest
+    folder = store.folder
     copy = store.up_to()
     if copy is None:
         result = Result(FAILED, store.unknown or "there is no verified backup")
@@ -89,7 +91,8 @@ def _tried(store: Store, engine: Trials, sign: Sign, context: Context) -> Trial:
         except (AgentError, OSError) as error:
             result = Result(POSTPONED, str(error))
     took_s = round(context.now_s() - began_s, 1)
-    name, host = copy.name if copy else "", os.uname().nodename
+    name = copy.name if copy else ""
+    host = os.uname().nodename
     trial = Trial(guest, name, began_s, host, *result, took_s, store.cluster)
     if store.owner.uuid is None:
         return trial

@@ -75,7 +75,8 @@ def _clear(folder: Path, owner: Owner) -> None:
     for rest in folder.glob(f"{NAMES}{DELETED}"):
         shutil.rmtree(rest, ignore_errors=True)
     for name in {one.stem for one in folder.glob(f"{NAMES}*")}:
-        place, mark = folder / name, folder / f"{name}{UNFINISHED}"
+        place = folder / name
+        mark = folder / f"{name}{UNFINISHED}"
         with suppress(OSError), ExitStack() as files:
             is_own = False
             if mark.exists():

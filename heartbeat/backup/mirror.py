@@ -52,7 +52,8 @@ def fill(new: Mirror, copy: Copy, place: Path, say: Say) -> None:
 
 def check_whole(definition: str, copy: Copy, place: Path) -> None:
     """Raise Refused unless a new mirror would have all that the guest needs."""
-    root, copied = identity.parsed(definition), {disk.target for disk in copy.disks}
+    root = identity.parsed(definition)
+    copied = {disk.target for disk in copy.disks}
     if copy.is_container or identity.at(root, "devices/tpm/backend[@type='emulator']"):
         raise Refused(f"{copy.name} has a container or a TPM: neither can be mirrored")
     if identity.at(root, "os/nvram") and not (place / NVRAM).exists():

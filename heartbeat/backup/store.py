@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 
 NAMELESS = "vmha"
 """Stands for the name of a cluster that has none."""
-ANSWERS_S, DEFINITION_S = 60.0, 20.0
+ANSWERS_S = 60.0
+DEFINITION_S = 20.0
 
 
 class Store:

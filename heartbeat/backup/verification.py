@@ -76,7 +76,8 @@ def checked(folder: Path, name: str, say: Say) -> Iterator[Say]:
         work.check()
         say(sentence)
 
-    work, watch = Work(task), Watch(f"{chain[0].guest}: {name}", say)
+    work = Work(task)
+    watch = Watch(f"{chain[0].guest}: {name}", say)
     try:
         try:
             yield shown

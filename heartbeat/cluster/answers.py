@@ -31,7 +31,8 @@ def reason(result: Result) -> str:
 
 def _of_xml(text: str) -> str:
     """Return the errors in an answer, "" where it is none in XML."""
-    start, end = text.find("<pacemaker-result"), text.rfind("</pacemaker-result>")
+    start = text.find("<pacemaker-result")
+    end = text.rfind("</pacemaker-result>")
     if start < 0 or end < 0:
         return ""
     try:

@@ -13,7 +13,9 @@ from collections.abc import Callable, Sequence
 
 from vmha.agents.protocol.deadline import Deadline
 
-SHORTEST_S, WITHOUT_LOG_S, WITH_LOG_S = 0.5, 1.0, 5.0
+SHORTEST_S = 0.5
+WITHOUT_LOG_S = 1.0
+WITH_LOG_S = 5.0
 
 
 class Changes:
@@ -26,7 +28,10 @@ class Changes:
         log: str,
         files: Sequence[str] = (),
     ) -> None:
-        self._ask, self._timer, self._log, self._files = version, timer, log, files
+        self._ask = version
+        self._timer = timer
+        self._log = log
+        self._files = files
         self._version = self._logged = ""
         self._is_logged = os.path.exists(log)
         self._earliest = self._latest = timer(0.0)
@@ -39,7 +44,8 @@ class Changes:
             version = self._ask()
             if self._version and version != self._version:
                 self._is_logged = _stamp(self._log) != self._logged
-            self._version, self._logged = version, logged
+            self._version = version
+            self._logged = logged
             self._earliest = self._timer(SHORTEST_S)
             self._latest = self._timer(WITH_LOG_S if self._is_logged else WITHOUT_LOG_S)
         return " ".join([self._version, *map(_stamp, self._files)])

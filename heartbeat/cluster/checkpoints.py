@@ -44,7 +44,8 @@ def keep_only(
     ``images`` has the paths of the qcow2 images by disk, "" for one on the network.
     That cannot be listed, so ``last`` names the bitmap that it is likely to have.
     """
-    problems, kind = [], _REPLICAS if kept.startswith(REPLICA) else _BACKUPS
+    problems = []
+    kind = _REPLICAS if kept.startswith(REPLICA) else _BACKUPS
     try:
         for name in _own(backups.checkpoints(), kind) - {kept}:
             _delete(backups, name)
@@ -63,7 +64,8 @@ def remove_broken(backups: Backups, disk: str, path: str) -> bool:
 
     The image marks whole ones as "in-use" too, so libvirt is asked. Raises AgentError.
     """
-    is_removed, known = False, backups.checkpoints()
+    is_removed = False
+    known = backups.checkpoints()
     for name in sorted(_own(_stored(path), _BACKUPS, _REPLICAS)):
         try:
             backups.restore_checkpoint(_checkpoint(name, disk))

@@ -63,7 +63,8 @@ def _of_nodes() -> dict[str, float]:
 
 def _of_node(node: str) -> float | None:
     with suppress(AgentError, ValueError):
-        nodes, script = remote.Nodes("", os.environ), "uname -n; date +%s"
+        nodes = remote.Nodes("", os.environ)
+        script = "uname -n; date +%s"
         host, at_s = nodes.run(node, script, Deadline(ANSWERS_S)).split()
         if host != os.uname().nodename:  # Pacemaker may have another name for it
             return int(at_s) - time.time()

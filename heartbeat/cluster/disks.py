@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 REALPATH = "/usr/bin/realpath"
-ONE_S, ALL_S = 3.0, 15.0
+ONE_S = 3.0
+ALL_S = 15.0
 UNREAD = Share("", "", shares.UNKNOWN)
 """Stands for the shares of a guest whose disks could not be looked at."""
 

@@ -50,7 +50,8 @@ def line(key: str) -> str:
 
 def problems(cib: Configuration) -> dict[str, str]:
     """Return what is wrong with the keys on this host, by guest cluster."""
-    lines, wrong = _lines(), {}
+    lines = _lines()
+    wrong = {}
     for key, name in configured(cib).items():
         own = {text for text in lines if key.split()[1] in text.partition("#")[0]}
         if own - {line(key)}:

@@ -16,7 +16,8 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.remote import Nodes
 
-COPY_S, ANSWERS_S = 3600.0, 60.0
+COPY_S = 3600.0
+ANSWERS_S = 60.0
 LIBVIRT = "/etc/libvirt"
 # Whatever is below a mount of the cluster, or on a shared file system, is not local.
 _LOCAL = """\
@@ -104,7 +105,8 @@ def copy_definitions(
     nodes: Nodes, source: str, target: str, cib: Configuration
 ) -> None:
     """Copy the guests' local definitions, and the images in their CD-ROM drives."""
-    guests, shared = cib.of_agents(GUEST_AGENTS), mounts(cib)
+    guests = cib.of_agents(GUEST_AGENTS)
+    shared = mounts(cib)
     paths = {path for guest in guests for path in cib.every_value(guest, "config")}
     domains = {name for guest in guests for name in cib.every_value(guest, "domain")}
     if domains:

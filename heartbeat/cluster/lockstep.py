@@ -61,7 +61,8 @@ def of(cib: Configuration, seen: Observed) -> tuple[GuestPair, ...]:
     online = {n for n, s in seen.nodes.items() if s.is_online and not s.is_unclean}
     pairs = []
     for guest in sorted(cib.of_agents((LOCKSTEP,))):
-        state, node = seen.resources.get(guest), seen.where(guest)
+        state = seen.resources.get(guest)
+        node = seen.where(guest)
         if state and node and node in online and not state.is_failed:
             pair = reported(cib, guest, node, online & {*state.unpromoted})
             if pair.secondary and not state.is_managed:

@@ -158,7 +158,8 @@ class GuestMirror(NamedTuple):
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs; docs/mirror.md describes it."""
-        resync, label = self.resync, self.state.replace("-", " ")
+        resync = self.resync
+        label = self.state.replace("-", " ")
         if resync:
             label += f", {duration(max(1, resync.remaining_s or 0))} left"
         return {

@@ -210,7 +210,8 @@ def _of_halves(halves: list[ResourceState]) -> ResourceState:
         role = "Started" if state.role in PROMOTED else state.role
     else:
         state = max(halves, key=lambda half: (half.is_blocked, half.pending))
-        state, role = state._replace(nodes=()), "Stopped"
+        state = state._replace(nodes=())
+        role = "Stopped"
     return state._replace(
         role=role,
         halves=tuple(node for half in halves for node in half.nodes),
@@ -302,7 +303,8 @@ def _failure(element: etree._Element) -> Failure:
     key = str(element.get("op_key")).rpartition("_")[0]
     resource, _, operation = key.rpartition("_")
     if key.endswith(("_migrate_to", "_migrate_from")):
-        resource, operation = resource.removesuffix("_migrate"), f"migrate_{operation}"
+        resource = resource.removesuffix("_migrate")
+        operation = f"migrate_{operation}"
     # crm_mon 2.1.5 escapes the reason twice: "libvirt&apos;s state".
     reason = unescape(str(element.get("exitreason") or element.get("exitstatus")))
     when = str(element.get("last-rc-change") or "")

@@ -269,7 +269,8 @@ def _write(cib: etree._Element, name: str, value: str) -> None:
 
 def enforce(cib: etree._Element) -> None:
     """Give each resource that has a record its constraints, and remove the others."""
-    known, wanted = Configuration(cib), {}
+    known = Configuration(cib)
+    wanted = {}
     for guest in guests(known):
         if guest in known.primitives:
             wanted[f"{ID}ticket-{guest}"] = (guest, TICKET + guest)

@@ -55,7 +55,10 @@ class Pair:
         link = local_mirror.link()
         if link is None:
             raise Refused(f"{nodes.own} has no disk for mirrors: see vmha setup --help")
-        self._nodes, self.name, self._say, self.link = nodes, name, say, link
+        self._nodes = nodes
+        self.name = name
+        self._say = say
+        self.link = link
         self.names = sorted(host.node for host in link)
 
     def look(self) -> dict[str, MirrorInventory]:
@@ -104,7 +107,8 @@ class Pair:
     def send(self, source: str, path: str) -> None:
         """Copy a file of this node to ``path`` on each node that has nothing there."""
         status = os.stat(source)
-        mode, quoted = status.st_mode & 0o666, shlex.quote(path)
+        mode = status.st_mode & 0o666
+        quoted = shlex.quote(path)
         script = RECEIVE.format(path=quoted, size=status.st_size, mode=mode)
         for node in self.names:
             words = ["sh", "-c", 'exec "$@" <"$0"', source]
@@ -168,7 +172,8 @@ class Pair:
     def grow(self, volume: Volume, size_bytes: int) -> None:
         """Give a disk at least this size, also under a guest; it can be repeated."""
         self.prune()
-        inventories, size_bytes = self.look(), volumes.rounded(size_bytes)
+        inventories = self.look()
+        size_bytes = volumes.rounded(size_bytes)
         self.in_sync(inventories)
         parts = {
             node: LogicalVolume(GROWTH, volume.number, self.name, more_bytes, True)

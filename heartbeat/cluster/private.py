@@ -47,7 +47,9 @@ def variables(path: str, deadline: Deadline) -> Variables:
     releases: it may be in a password that is in use.
     """
     file = _read(path, deadline)
-    values, ambiguity, warning = {}, "", ""
+    values = {}
+    ambiguity = ""
+    warning = ""
     if not file.is_plain:
         ambiguity = f"a shell misreads {path}: {files.SAVE_PLAIN}"
     for number, line in enumerate(map(str.strip, file.text.splitlines()), 1):

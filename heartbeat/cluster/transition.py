@@ -90,7 +90,8 @@ def under_way(cib: Configuration) -> list[Migration]:
     for state in cib.root.iterfind("status/node_state"):
         for history in state.iterfind("lrm/lrm_resources/lrm_resource"):
             if target := _target(history):
-                guest, source = history.get("id", ""), state.get("uname", "")
+                guest = history.get("id", "")
+                source = state.get("uname", "")
                 found.append(Migration(guest, source, target))
     if not found:
         return []

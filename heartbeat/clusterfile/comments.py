@@ -26,7 +26,8 @@ def masked(remark: str) -> str:
     """Return free text up to the first thing that looks like a secret."""
     starts = [url.start(1) for url in _URL.finditer(remark) if _TOKEN.search(url[1])]
     for match in _NAMED.finditer(remark):
-        name, rest = match[1] or match[2], remark[match.end() :]
+        name = match[1] or match[2]
+        rest = remark[match.end() :]
         is_named = is_secret(name) or name in _SHORT or name.lower() in _SHORT
         if is_named and rest and not rest.startswith("["):  # such as the rule pin
             starts.append(match.end())
@@ -45,7 +46,9 @@ def of(text: str) -> list[re.Match[str]]:
         if isinstance(token, yaml.ScalarToken)
         for mark in (token.start_mark, token.end_mark)
     ]
-    comments, at, pattern = [], 0, re.compile("#[^\r\n\x85\u2028\u2029]*")
+    comments = []
+    at = 0
+    pattern = re.compile("#[^\r\n\x85\u2028\u2029]*")
     while match := pattern.search(text, at):
         after = bisect(edges, match.start())
         at = edges[after] if after % 2 else match.end()

@@ -122,7 +122,8 @@ def path_text(path: Path) -> str:
 
 def line_of(root: Section, path: Path) -> int:
     """Return the line of the deepest part of a path that exists."""
-    line, value = root.line, cast(Any, root)
+    line = root.line
+    value = cast(Any, root)
     for part in path:
         try:
             line = value.lines[part]

@@ -53,7 +53,8 @@ def with_entry(text: str, entry: str, name: str) -> str:
     margin = " " * root.children[0].event.start_mark.column
     added = f"{margin}{' ' * INDENT}{entry}\n"
     if section is None:
-        at, added = root.end, f"{margin}{name}:\n{added}"
+        at = root.end
+        added = f"{margin}{name}:\n{added}"
     else:
         key, value = section
         at = max(key.end, value.end)
@@ -76,7 +77,8 @@ def with_value(text: str, guest: str, key: str, value: str) -> str:
         raise Unfit(f"{SECTION}.{guest}")
     fields = entry[1]
     if pair := fields.entry(key):
-        start, end = pair[1].event.start_mark.index, pair[1].event.end_mark.index
+        start = pair[1].event.start_mark.index
+        end = pair[1].event.end_mark.index
         return text[:start] + value + text[end:]
     first = fields.children[0].event.start_mark
     gap = ", " if fields.event.flow_style else "\n" + " " * first.column
@@ -118,7 +120,8 @@ def _span(first: Any, events: Iterator[Any]) -> _Span:
     """Read the node that begins with an event."""
     import yaml
 
-    last, children = first, []
+    last = first
+    children = []
     if isinstance(first, yaml.CollectionStartEvent):
         while not isinstance(last := next(events), yaml.CollectionEndEvent):
             children.append(_span(last, events))

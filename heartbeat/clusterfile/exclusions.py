@@ -90,7 +90,8 @@ class _Check:
         for name, node in self._root.section("nodes").sections():
             capacity, reserve = node.section("capacity"), node.section("reserve")
             for key in ("cpu", "memory_mib"):
-                has, keeps = capacity.get(key), reserve.get(key)
+                has = capacity.get(key)
+                keeps = reserve.get(key)
                 if isinstance(has, int) and isinstance(keeps, int) and keeps > has >= 0:
                     sentence = f"{keeps} is more than the capacity, {has}; reserve less"
                     yield self._root.problem(("nodes", name, "reserve", key), sentence)

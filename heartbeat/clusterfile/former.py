@@ -22,7 +22,8 @@ def problems(root: Section) -> Iterator[Problem]:
 
 def detection_ms(root: Section) -> int | None:
     """Return the detection time of a sound document, by whichever key it has."""
-    cluster, nodes = root.section("cluster"), len(root.section("nodes"))
+    cluster = root.section("cluster")
+    nodes = len(root.section("nodes"))
     if "token_ms" not in cluster:
         given: int | None = cluster.get("detection_ms")
         return given

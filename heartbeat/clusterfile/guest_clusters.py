@@ -25,7 +25,8 @@ def read(root: Section) -> dict[str, tuple[str, ...]]:
 
 def problems(root: Section, guesser: Guesser) -> Iterator[Problem]:
     """Yield unknown groups and unusable keys. No key is shown: it may be private."""
-    groups, owners = root.section(SECTION), dict[str, str]()
+    groups = root.section(SECTION)
+    owners = dict[str, str]()
     for name, guest in root.section("guests").sections():
         given = guest.get("guest_cluster")
         if isinstance(given, str) and given not in groups:

@@ -15,7 +15,8 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
     known = sorted({node.host_group for node in file.nodes if node.host_group})
     grouped = {guest.name: guest for guest in file.guests if guest.host_group}
     for name, guest in grouped.items():
-        group, hosts = guest.host_group, file.hosts_of(guest)
+        group = guest.host_group
+        hosts = file.hosts_of(guest)
         if not hosts:
             text = f"no node has the host group {group!r} (known: {listed(known)})"
         else:

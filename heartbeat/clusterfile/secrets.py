@@ -143,7 +143,8 @@ def _below(value: object, path: Path) -> Iterator[Problem]:
                 yield Problem(value.lines[key], path_text((*path, key)), SENTENCE)
             elif not isinstance(item, (Section, Listing)):
                 text = item if isinstance(item, str) else value.written.get(key, "")
-                line, place = value.lines[key], path_text((*path, key))
+                line = value.lines[key]
+                place = path_text((*path, key))
                 if is_login(text):
                     yield Problem(line, place, SENTENCE)
                 elif len(path) > 1 and may_tell(key, text):

@@ -86,7 +86,8 @@ def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:
 def _of_replicas(root: Section, file: ClusterFile) -> Iterator[tuple[Path, str]]:
     for part in ("classes", "guests"):
         for name, entry in root.section(part).sections():
-            how, path = replica(entry), (part, name, KEY)
+            how = replica(entry)
+            path = (part, name, KEY)
             if entry.get(KEY) is True:
                 yield path, "true names no site: give {site: NAME}"
             elif how and how.site not in file.sites:

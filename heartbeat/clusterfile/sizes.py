@@ -69,7 +69,8 @@ def of_xml(text: str, source: str) -> Size:
         domain = document.parse(text, source)
     except AgentError as error:
         raise NoSize(str(error)) from error
-    cpu, memory_kib = allocation.cpu(domain), allocation.memory_kib(domain)
+    cpu = allocation.cpu(domain)
+    memory_kib = allocation.memory_kib(domain)
     if not cpu or not memory_kib:
         raise NoSize(f"{source} has no <vcpu> and <memory> that can be read")
     return Size(cpu, -(-memory_kib // 1024))

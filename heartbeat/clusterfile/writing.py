@@ -118,7 +118,8 @@ def _backup(backup: Backup | None) -> Fields | None:
     kept: Fields = {}
     fields: Fields = {"folder": backup.folder}
     for one in dataclasses.fields(Backup):
-        value, default = getattr(backup, one.name), one.default
+        value = getattr(backup, one.name)
+        default = one.default
         if one.name != "folder" and value != default:
             into = kept if one.name.startswith(KEEP) else fields
             into[one.name.removeprefix(KEEP)] = value

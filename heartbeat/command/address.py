@@ -82,7 +82,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Check, try the new address, and keep it if that is confirmed."""
     from vmha.heartbeat.api.address import AddressRequest, Trial, release, replace
 
-    guest, old, rest_s = arguments.guest, arguments.old, arguments.keep * MINUTE
+    guest = arguments.guest
+    old = arguments.old
+    rest_s = arguments.keep * MINUTE
     request = AddressRequest(
         guest, old, arguments.new, arguments.wait, rest_s, not arguments.yes
     )
@@ -119,7 +121,8 @@ def _show(
 ) -> None:
     if plan.refusals or arguments.release:
         return
-    state, old = plan.details.state, arguments.old
+    state = plan.details.state
+    old = arguments.old
     device = state.addresses[old].device
     streams.line(f"{arguments.guest}, {device}: {old} → {arguments.new}")
     streams.line(f"  also in {', '.join(state.files)}")

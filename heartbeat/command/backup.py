@@ -225,7 +225,8 @@ def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) 
     from vmha.heartbeat.api.backup.restore import confirm, restore, revert
     from vmha.heartbeat.backup.selection import BackupChoice
 
-    (guest,), allowed = arguments.guests, terminal.consent(arguments, streams)
+    (guest,) = arguments.guests
+    allowed = terminal.consent(arguments, streams)
     if arguments.action != RESTORE:
         end = confirm if arguments.action == CONFIRM else revert
         outcome = end(context, guest, allowed, arguments.json)
@@ -255,7 +256,8 @@ def _restored(
 def _list(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.backup.catalog import catalogs
 
-    is_wrong, answer = False, {}
+    is_wrong = False
+    answer = {}
     for catalog in catalogs(context, arguments.guests):
         is_wrong |= catalog.is_late or catalog.is_damaged
         answer[catalog.store.guest] = {

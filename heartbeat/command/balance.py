@@ -34,7 +34,8 @@ EXAMPLES = """\
   systemctl enable --now vmha-balance.timer    # on every node: automatic mode"""
 
 MEASURES_S = 60
-LEAST_S, MOST_S = 8, 3600
+LEAST_S = 8
+MOST_S = 3600
 REASONS = {
     decision.FAILED: "the last move of {} failed, and the next is 24 hours later",
     decision.BUDGET: "{} is crowded, but four guests were moved within the last hour",
@@ -104,7 +105,8 @@ def _show(proposal: Proposal | None, streams: Streams) -> None:
     """Show a proposal, or why there is none."""
     if proposal is None:
         return
-    load, move = proposal.load, proposal.answer.move
+    load = proposal.load
+    move = proposal.answer.move
     if move is not None:
         seconds = f"It takes about {duration(round(move.copied_s))}."
         text = f"Move {move.guest} from {move.source} to {move.target}."

@@ -127,7 +127,8 @@ def _ended(
         return terminal.refused(outcome.refusals, streams)
     if outcome.result is None:
         return disks.dry_run(outcome.plan, arguments, streams)
-    name, guest = outcome.plan.details.wanted.name, outcome.plan.details.guest
+    name = outcome.plan.details.wanted.name
+    guest = outcome.plan.details.guest
     node, same = outcome.result
     if arguments.json:
         answer = {"guest": name, "uuid": guest.uuid, "node": node, "lacks": guest.lacks}

@@ -48,7 +48,8 @@ def _expected(
 ) -> tuple[argparse.ArgumentParser, argparse.Action | None, str]:
     """Return the innermost parser, the argument after these words, and their guest."""
     waiting = [action for action in parser._actions if not action.option_strings]
-    option, guest = None, ""
+    option = None
+    guest = ""
     for at, word in enumerate(words):
         if word.startswith("-"):
             option = parser._option_string_actions.get(word)

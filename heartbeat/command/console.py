@@ -46,7 +46,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     def announce(node: str, path: str) -> None:
         streams.line(INSTRUCTIONS.format(guest=guest, node=node, path=path))
 
-    context, guest = terminal.context(arguments, streams), arguments.guest
+    context = terminal.context(arguments, streams)
+    guest = arguments.guest
     if arguments.stdio and (not arguments.vnc or streams.out.isatty()):
         raise BadUsage("--stdio needs --vnc, and a program that reads its output")
     if arguments.json:

@@ -110,14 +110,17 @@ def _source(arguments: argparse.Namespace, context: Context) -> Source:
 
     if arguments.foreign is None and (arguments.map or arguments.no_convert):
         raise BadUsage("--map and --no-convert need --from", "--from")
-    keys, network = tuple(arguments.ssh_key or ()), seed.network(arguments)
-    system, user_data = arguments.os or "", arguments.user_data or ""
+    keys = tuple(arguments.ssh_key or ())
+    network = seed.network(arguments)
+    system = arguments.os or ""
+    user_data = arguments.user_data or ""
     if arguments.image is not None:
         return Image(arguments.image, system, keys, user_data, network)
     if keys or user_data or network:
         raise BadUsage("--ssh-key, --user-data and --address need --image", "--image")
     if arguments.foreign is not None:
-        mapped, converts = dict(arguments.map or ()), not arguments.no_convert
+        mapped = dict(arguments.map or ())
+        converts = not arguments.no_convert
         return Foreign(context, arguments.foreign, mapped, converts, system)
     return Installer(arguments.iso, system)
 
@@ -147,10 +150,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     context = terminal.context(
         arguments, streams, lambda plan: _plan(plan.details, arguments.verbose, streams)
     )
-    limits, allowed = (
-        api.Limits(arguments.timeout, wait_s),
-        terminal.consent(arguments, streams),
-    )
+    limits = api.Limits(arguments.timeout, wait_s)
+    allowed = terminal.consent(arguments, streams)
     outcome = api.create(context, limits, allowed, _source(arguments, context), options)
     if outcome.refusals and arguments.json:
         streams.json(
@@ -199,10 +200,12 @@ def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
 
 def sentence(created: Created, has_waited: bool) -> str:
     """Return what was observed of the guest, and what the forecast says."""
-    name, seen = created.design.machine.name, created.arrival
+    name = created.design.machine.name
+    seen = created.arrival
     if not seen.node:
         return f"{name} is made, but does not run ({seen.problem}): vmha explain {name}"
-    facts, more = [f"runs on {seen.node}"], ""
+    facts = [f"runs on {seen.node}"]
+    more = ""
     if seen.answered_s is not None:
         facts.append(
             f"answers at {seen.address} after {duration(round(seen.answered_s))}"

@@ -60,7 +60,8 @@ def ended(
         return terminal.refused(outcome.refusals, streams)
     if outcome.refusals:
         raise Refused(outcome.refusals[0].text)  # these subcommands exit with 2
-    result, (node, words) = outcome.result, outcome.plan.details
+    result = outcome.result
+    (node, words) = outcome.plan.details
     if result is None:
         if not arguments.json:
             where = f"{node} would check the disks and" if node else "This node would"

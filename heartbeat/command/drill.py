@@ -91,7 +91,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.list:
         return _list(drill.earlier(context), arguments, streams)
     allowed = terminal.consent(arguments, streams)
-    fault, subject = arguments.fault or "", arguments.subject or ""
+    fault = arguments.fault or ""
+    subject = arguments.subject or ""
     outcome = drill.drill(context, fault, subject, arguments.wait, allowed)
     if record := outcome.result:
         if arguments.json:

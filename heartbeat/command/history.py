@@ -63,7 +63,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Show the incidents."""
     from vmha.heartbeat.api.history import history
 
-    name, last = arguments.name or "", arguments.last or ""
+    name = arguments.name or ""
+    last = arguments.last or ""
     result = history(terminal.context(arguments, streams), name, last, arguments.since)
     if arguments.json:
         streams.json(result.as_json())

@@ -162,7 +162,8 @@ def _ended(
     arguments: argparse.Namespace,
     streams: Streams,
 ) -> int:
-    end, stages = result.end, [stage._asdict() for stage in result.stages]
+    end = result.end
+    stages = [stage._asdict() for stage in result.stages]
     if end is None:
         if arguments.json:
             streams.json({"done": False, "problem": result.problem, "stages": stages})

@@ -67,7 +67,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Plan, write the answer and return the exit code."""
     from vmha.heartbeat.api.plan import plan
 
-    context, path = terminal.context(arguments, streams), forecast.path(arguments)
+    context = terminal.context(arguments, streams)
+    path = forecast.path(arguments)
     result = plan(context, path, arguments.tolerate, arguments.failures, arguments.fit)
     if arguments.json:
         streams.json(result.as_json())

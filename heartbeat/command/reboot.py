@@ -60,7 +60,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     context = terminal.context(arguments, streams, show)
     allowed = terminal.consent(arguments, streams)
     outcome = reboot(context, arguments.guest, arguments.wait, arguments.force, allowed)
-    plan, guest, restart = outcome.plan, outcome.plan.details, outcome.result
+    plan = outcome.plan
+    guest = outcome.plan.details
+    restart = outcome.result
     if plan.refusals:  # scripts rely on exit code 2; a new subcommand leaves this out
         raise Refused(plan.refusals[0].text)
     if outcome.refusals:

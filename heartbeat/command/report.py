@@ -33,7 +33,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Write the page, and print its verdict."""
     from vmha.heartbeat.api.report import report
 
-    context, path = terminal.context(arguments, streams), arguments.file or ""
+    context = terminal.context(arguments, streams)
+    path = arguments.file or ""
     verdict = report(context, path, arguments.output, arguments.days, arguments.target)
     streams.line(f"{arguments.output}: {verdict.sentence}")
     return 0

@@ -157,7 +157,8 @@ def count(text: str) -> int:
 
 def mib(text: str, bare_unit: int | None = MIB) -> int:
     """Return an argument such as 4096 or 4G in MiB; also for ``clone``."""
-    size_mib, typed = amounts.mib(text, bare_unit), text.strip()
+    size_mib = amounts.mib(text, bare_unit)
+    typed = text.strip()
     if not size_mib:
         raise argparse.ArgumentTypeError(f"{text!r} is not a size: give more than 0")
     if typed[-1].isdecimal() and size_mib <= MEANT_AS_GIB:
@@ -225,7 +226,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     failed = partial(_failed, arguments, streams)
     request = Resize(arguments.guest, asked, arguments.tolerate, cards, failed)
     outcome = resize(context, request, terminal.consent(arguments, streams))
-    plan, is_refused = outcome.plan, bool(outcome.refusals)
+    plan = outcome.plan
+    is_refused = bool(outcome.refusals)
     is_done = not is_refused and (plan.is_empty or not arguments.dry_run)
     done = _DONE[plan.details.when].format(arguments.guest)
     if outcome.result:
@@ -280,7 +282,8 @@ def _undone(
 
 def _show(streams: Streams, plan: Plan[ResizePlan]) -> None:
     if not (plan.refusals and plan.is_empty):
-        change, is_later = plan.details.change, plan.details.when != "now"
+        change = plan.details.change
+        is_later = plan.details.when != "now"
         place = "at its next start" if is_later else f"on {change.node}"
         lines = [*_edited(plan.facts, is_later), *_lines(change)]
         _print(f"{change.guest} {place}", lines, plan.details.takes_s, streams)

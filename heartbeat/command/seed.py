@@ -28,7 +28,8 @@ def network(arguments: argparse.Namespace) -> Network | None:
     """Return what they say, None without --address."""
     from vmha.heartbeat.storage.seed import Network
 
-    gateway, dns = str(arguments.gateway or ""), tuple(map(str, arguments.dns or ()))
+    gateway = str(arguments.gateway or "")
+    dns = tuple(map(str, arguments.dns or ()))
     if (gateway or dns) and not arguments.address:
         raise BadUsage("--gateway and --dns need --address", "--address")
     return Network(arguments.address, gateway, dns) if arguments.address else None

@@ -180,7 +180,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.node and not arguments.undo:
         option = "NODE" if is_witness else "--leave"
         raise BadUsage("the nodes are those of the cluster file", option)
-    dialogue, path = Dialogue(arguments, streams), arguments.file
+    dialogue = Dialogue(arguments, streams)
+    path = arguments.file
     context = terminal.context(arguments, streams, dialogue.show_steps)
     allowed = terminal.consent(arguments, streams)
     if arguments.undo:
@@ -198,7 +199,8 @@ def _set_up(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.setup.cluster import Options, Request, join, set_up
     from vmha.heartbeat.setup import watchdog
 
-    dialogue, path = Dialogue(arguments, streams), arguments.file
+    dialogue = Dialogue(arguments, streams)
+    path = arguments.file
     context = terminal.context(arguments, streams, dialogue.show_servers)
     allowed = terminal.consent(arguments, streams)
     options = Options(path, arguments.name, arguments.packages, arguments.controllers)
@@ -238,7 +240,8 @@ class Dialogue:
     """What the administrator is shown and asked."""
 
     def __init__(self, arguments: argparse.Namespace, streams: Streams) -> None:
-        self._arguments, self._streams = arguments, streams
+        self._arguments = arguments
+        self._streams = streams
 
     def show_servers(self, plan: Plan[Checklist]) -> None:
         """Describe the servers, and list the steps."""
@@ -248,7 +251,8 @@ class Dialogue:
 
     def show_steps(self, plan: Plan[Checklist]) -> None:
         """List the steps."""
-        todo, leaver = plan.details.todo, self._arguments.leave
+        todo = plan.details.todo
+        leaver = self._arguments.leave
         if leaver is not None and (todo or not plan.refusals):
             gone = f"{leaver} is in no cluster with the others."
             self._streams.line("\n".join(step.text for step in todo) or gone)
@@ -261,7 +265,9 @@ class Dialogue:
         """Say how a run has ended, and return the exit code."""
         from vmha.heartbeat.operation.runner import EXECUTED
 
-        streams, plan, refusals = self._streams, outcome.plan, outcome.plan.refusals
+        streams = self._streams
+        plan = outcome.plan
+        refusals = outcome.plan.refusals
         is_leave = self._arguments.leave is not None
         if outcome.state == EXECUTED:
             if self._arguments.json:

@@ -51,9 +51,11 @@ def add(parser: argparse.ArgumentParser) -> None:
             action.add_argument("guests", metavar="GUEST", nargs="*", help=absent)
         elif name != EXPIRE:
             action.add_argument("guest", metavar="GUEST", help="the guest")
-            words, count = "the snapshot", None
+            words = "the snapshot"
+            count = None
             if name == CREATE:
-                words, count = "letters, digits and . _ - (default: the time)", "?"
+                words = "letters, digits and . _ - (default: the time)"
+                count = "?"
             kind = "NAME" if name == CREATE else "SNAPSHOT"
             action.add_argument("name", metavar=kind, nargs=count, help=words)
             disks.add_dry_run(action)
@@ -95,7 +97,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 def _created(
     made: NewSnapshot, arguments: argparse.Namespace, streams: Streams
 ) -> None:
-    guest, snapshot = arguments.guest, made.snapshot
+    guest = arguments.guest
+    snapshot = made.snapshot
     if arguments.json:
         state = {"stood_s": round(made.stood_s, 2), "is_frozen": made.is_frozen}
         streams.json({"guest": guest, **snapshot._asdict(), **state})
@@ -118,7 +121,9 @@ def _deleted(
 def _reverted(
     result: tuple[Snapshot, float], arguments: argparse.Namespace, streams: Streams
 ) -> None:
-    guest, before, took_s = arguments.guest, result[0].name, result[1]
+    guest = arguments.guest
+    before = result[0].name
+    took_s = result[1]
     if arguments.json:
         streams.json({"guest": guest, "before": before, "took_s": round(took_s, 1)})
         return

@@ -79,7 +79,8 @@ class Streams:
 
     def captured(self, printer: Callable[[], None]) -> str:
         """Return the lines that a printer would add to the answer."""
-        out, text = self.out, io.StringIO()
+        out = self.out
+        text = io.StringIO()
         self.out = text
         try:
             printer()

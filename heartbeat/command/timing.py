@@ -84,7 +84,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Measure, show the recommendation, and say if the running setting is too short."""
     from vmha.heartbeat.api import timing
 
-    context, seconds = terminal.context(arguments, streams), arguments.seconds
+    context = terminal.context(arguments, streams)
+    seconds = arguments.seconds
     if arguments.this_node:
         streams.json(timing.of_this_node(context, seconds, arguments.load))
         return 0

@@ -91,7 +91,8 @@ def assess(
     size: tuple[int, int] | None = None,
 ) -> Assessment:
     """Forecast the failures, and how many guests of ``size`` (CPUs, MiB) still fit."""
-    forecast, progress = source.forecast(context), context.forecast_progress
+    forecast = source.forecast(context)
+    progress = context.forecast_progress
     wanted = source.tolerate
     examined = failures or max(1, wanted)
     result = source.limited(forecast.promise(examined, progress))
@@ -148,7 +149,8 @@ def _live(context: Context) -> Source:
     is_saved = context.is_saved
     conf, unread = reading.read_own(deadline, set(cib.members) if is_saved else None)
     if context.is_on_remote_host(cib):
-        votes, unread = context.votes(cib, deadline), ()
+        votes = context.votes(cib, deadline)
+        unread = ()
     else:
         votes = quorum.of(conf)
         votes = votes if is_saved else qdevice.counted(votes, deadline)

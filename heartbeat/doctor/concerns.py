@@ -117,8 +117,10 @@ def _expiring(certificate: Certificate, left_s: float, node: str) -> Concern:
     if not certificate.is_shared:
         subject = f"certificate {certificate.name} on {node}"
     which = "one of its CA certificates" if certificate.is_by_issuer else "it"
-    severity, when = Severity.WARNING, f"expires in {duration(left_s)}"
+    severity = Severity.WARNING
+    when = f"expires in {duration(left_s)}"
     if left_s <= 0:
-        severity, when = Severity.ERROR, f"expired {duration(-left_s)} ago"
+        severity = Severity.ERROR
+        when = f"expired {duration(-left_s)} ago"
     text = f"{which} {when}, and {certificate.use} depends on it"
     return Concern(CERTIFICATES, name, severity, subject, text)

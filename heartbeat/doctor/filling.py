@@ -12,10 +12,12 @@ from collections.abc import Mapping
 from vmha.heartbeat.records.outlook import Outlook, Space
 
 HIGH, URGENT = "high", "urgent"
-HIGH_LEVEL, URGENT_LEVEL = 0.85, 0.95
+HIGH_LEVEL = 0.85
+URGENT_LEVEL = 0.95
 RELIEF = 0.03
 """A stage ends this far below its level, so that it is not announced each hour."""
-HOUR_S, DAY_S = 3600, 86400
+HOUR_S = 3600
+DAY_S = 86400
 DAY_H, WEEK_H = 24, 168
 URGENT_S = 7 * DAY_S
 GROWING_DAYS = 3
@@ -68,9 +70,11 @@ def _growths(
 
 
 def _stage(space: Space, before: str) -> str:
-    urgent_level, urgent_s = URGENT_LEVEL, URGENT_S
+    urgent_level = URGENT_LEVEL
+    urgent_s = URGENT_S
     if before == URGENT:
-        urgent_level, urgent_s = URGENT_LEVEL - RELIEF, 2 * URGENT_S
+        urgent_level = URGENT_LEVEL - RELIEF
+        urgent_s = 2 * URGENT_S
     is_soon = space.full_in_s is not None and space.full_in_s <= urgent_s
     if is_soon or space.level >= urgent_level:
         return URGENT

@@ -61,10 +61,8 @@ def gather(
     environ, progress = context.environ, context.forecast_progress
     is_live = request.live or not (request.file or request.cib or request.facts)
     if is_live and context.is_saved:  # it stands for the running cluster
-        request, is_live = (
-            replace(request, cib=request.cib or environ["CIB_file"]),
-            False,
-        )
+        request = replace(request, cib=request.cib or environ["CIB_file"])
+        is_live = False
     file = _file(request.file) if request.file else None
     found = _configuration(request, is_live, file)
     given = {one.node: one for one in map(_saved, request.facts)}

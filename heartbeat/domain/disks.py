@@ -42,7 +42,8 @@ class Disk(NamedTuple):
 
 def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
     """Return the disks to copy, and what is left out, each with the reason."""
-    found, left_out = [], []
+    found = []
+    left_out = []
     for element in definition.parts("devices/disk"):
         is_medium = element.attribute("device") in ("cdrom", "floppy")
         if is_medium or element.has("readonly") or not element.has("source"):

@@ -62,7 +62,8 @@ class Downtime:
         It has not if it is still disabled, or if its start has failed. An older agent
         does not know the ban.
         """
-        state, seen = self._state(), self._look()
+        state = self._state()
+        seen = self._look()
         failed = {(one.resource, one.operation) for one in seen.failures}
         is_down = _is_stopped(state.target_role) or (self._guest, "start") in failed
         return bool(state.nodes) or not (is_down and self.ban())
@@ -218,7 +219,8 @@ class Downtime:
 
     def _await_start(self) -> None:
         """Wait until the guest runs, or Pacemaker does not try any more."""
-        deadline, idle = self._context.deadline(STARTS_S), 0
+        deadline = self._context.deadline(STARTS_S)
+        idle = 0
         is_to_run = not _is_stopped(self._state().target_role)
         while is_to_run and not self._is(STARTED):
             is_idle = self._context.cluster.is_idle(self._context.deadline())

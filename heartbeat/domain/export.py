@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 CLUSTER = 64 * 1024
 """Of a copy. The mask is as fine: its clusters have 32 parts."""
 MASK = "cluster_size=2M,extended_l2=on"
-MOST_READ, MOST_ZEROED = 1024**2, 1024**3
+MOST_READ = 1024**2
+MOST_ZEROED = 1024**3
 """Of one command of qemu-io, which keeps what it reads in memory."""
 AT_ONCE = 64
 """Parts that qemu-io reads at the same time: a guest's changes are many small ones."""
@@ -111,7 +112,8 @@ def _copy_changes(work: Work, export: Export, target: str, compression: str) -> 
     source = {"driver": "raw", "file": export.options}
     image = {"driver": COPIED, "file": {"driver": "file", "filename": target}}
     writer: dict[str, object] = {**image, "backing": source}
-    words, size_bytes = [*CREATE], changed.size_bytes
+    words = [*CREATE]
+    size_bytes = changed.size_bytes
     if compression:
         words += ["-o", f"compression_type={compression}"]
         writer = {"driver": "compress", "file": writer}

@@ -101,7 +101,8 @@ class FirmwareSteps:
         """
         if part.step is Step.OLD:
             return ""
-        kept, remove = _kept(part), REMOVE.format(path=shlex.quote(part.path))
+        kept = _kept(part)
+        remove = REMOVE.format(path=shlex.quote(part.path))
         if last := kept.get(part.node):
             kept = dict.fromkeys(kept, last)
         # Removals come first: a node that did not see a shared file may see it by now.

@@ -82,7 +82,9 @@ class Safeguard:
         was_marked = self._store.is_marked(self._guest, FROZEN)
         self._store.mark(self._guest, FROZEN)
         self._say("freezing")
-        asked_s, is_frozen, may_be_frozen = time.monotonic(), False, True
+        asked_s = time.monotonic()
+        is_frozen = False
+        may_be_frozen = True
         try:
             backups.freeze()
             is_frozen = True
@@ -92,7 +94,8 @@ class Safeguard:
             is_late = time.monotonic() - asked_s > AGENT_ANSWERS_S - 1
             may_be_frozen = was_marked or is_late or isinstance(error, Unreachable)
             may_be_frozen &= not isinstance(error, Unsupported)  # it has no agent
-        began_s, is_held = time.monotonic(), False
+        began_s = time.monotonic()
+        is_held = False
         try:
             self._say("frozen")
             is_held = _answer(self._guard) == b"held\n"
@@ -228,7 +231,8 @@ class Standstill:
 
     def _thaw(self) -> None:
         self._freezer.thaw()
-        self.frozen_s, self._guard = self._limit.elapsed_s(), None
+        self.frozen_s = self._limit.elapsed_s()
+        self._guard = None
         self._store.forget(self.guest, FROZEN)
 
 

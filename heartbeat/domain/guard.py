@@ -24,12 +24,14 @@ from contextlib import suppress
 
 FREEZES_S = 80.0  # longer than the backup waits for the guest's agent
 FROZEN_S = 20.0
-FREEZING_LOCKED_S, FROZEN_LOCKED_S = 5.0, 25.0
+FREEZING_LOCKED_S = 5.0
+FROZEN_LOCKED_S = 25.0
 LOCK_TRIES, POLL_S = 5, 0.1  # a monitor has the lock for a moment
 THAWS_S = 90.0  # the agent answers no thaw while it freezes
 ENDS_S = 30.0
 ANSWERS_S = 15
-AGENT_ANSWERS_S, LIBVIRTS_DEFAULT = 8, -2
+AGENT_ANSWERS_S = 8
+LIBVIRTS_DEFAULT = -2
 VIRSH, ATTRIBUTES = "/usr/bin/virsh", "/usr/sbin/attrd_updater"
 
 
@@ -110,7 +112,8 @@ def main(
     """
     _stay()
     syslog.openlog("vmha-backup", 0, syslog.LOG_DAEMON)
-    guest, moves = _Guest(uri, uuid, file, attribute), _Lock(int(locks[0]))
+    guest = _Guest(uri, uuid, file, attribute)
+    moves = _Lock(int(locks[0]))
 
     def release() -> None:
         moves.release()

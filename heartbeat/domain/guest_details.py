@@ -27,10 +27,13 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.context import Context
 
 VM, CONTAINER = "vm", "container"
-STEP_S, ADDRESSES_S, NODE_S = 5.0, 2.0, 25.0
+STEP_S = 5.0
+ADDRESSES_S = 2.0
+NODE_S = 25.0
 AT_ONCE = 4  # libvirtd serves five calls of a client, and the monitors need workers too
 MAC = "devices/interface/mac"
-ARP, COMPLETE = "/proc/net/arp", 0x2  # arp(7): ATF_COM
+ARP = "/proc/net/arp"
+COMPLETE = 0x2  # arp(7): ATF_COM
 AGENT = "devices/channel/target[@name='org.qemu.guest_agent.0'][@state='connected']"
 
 
@@ -91,7 +94,8 @@ def ask(
     limit_s: float = NODE_S,
 ) -> dict[str, GuestDetails]:
     """Ask all nodes at once; one that is silent is a problem of each of its guests."""
-    deadline, nodes = context.deadline(limit_s), context.nodes
+    deadline = context.deadline(limit_s)
+    nodes = context.nodes
 
     def of_node(node: str) -> dict[str, GuestDetails]:
         if node == nodes.own:
@@ -182,7 +186,9 @@ def _in_libvirt(
         text = access.definition(libvirt, limit, domain, queries[guest].is_running)
         return document.parse(text, f"the definition of {guest}")
 
-    limit, details, wanted = deadline.part(STEP_S), {}, {}
+    limit = deadline.part(STEP_S)
+    details = {}
+    wanted = {}
     readings = {guest: partial(read, guest) for guest in domains}
     for guest, parsed in together(readings, limit, AT_ONCE).items():
         if isinstance(parsed, AgentError):

@@ -82,7 +82,8 @@ def take(
     uris = {SYSTEM, *(given.hypervisor or SYSTEM for given in guests.values())}
     for lines in map(virsh.all_definitions, sorted(uris)):
         script += lines if needs_libvirt else f"(\n{lines}) || :\n"
-    definitions, resources = [], dict(enumerate(configs))
+    definitions = []
+    resources = dict(enumerate(configs))
     by_domain = [(name, g.domain) for name, g in guests.items() if g.domain]
     for node, said in of_each(
         context, nodes, lambda n: run(context, n, script)

@@ -64,7 +64,9 @@ class Job:
     """One job of a guest. It first ends one that was left behind; raises AgentError."""
 
     def __init__(self, guest: str, backups: Backups, scratch: Scratch) -> None:
-        self._guest, self._backups, self._scratch = guest, backups, scratch
+        self._guest = guest
+        self._backups = backups
+        self._scratch = scratch
         self._files = str(scratch.folder / f"{guest}-")
         self.end()
         # libvirt would let ours wait, with the guest frozen, and begin it too late.

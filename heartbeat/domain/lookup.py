@@ -75,7 +75,8 @@ def resolved(definition: document.Document, uri: str) -> document.Document:
     from vmha.agents.hypervisor import volumes
     from vmha.agents.hypervisor.connection import connect
 
-    root, deadline = etree.fromstring(definition.xml()), Deadline(ANSWERS_S)
+    root = etree.fromstring(definition.xml())
+    deadline = Deadline(ANSWERS_S)
     connection = connect(uri, deadline)
     try:
         for source in root.findall(_VOLUMES):

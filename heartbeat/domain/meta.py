@@ -35,8 +35,10 @@ def set_meta(
 
     A value that is shared by id-ref or a template stays. A higher score overrules it.
     """
-    known, references = Configuration(cib), _references(cib)
-    private, shared_scores = [], []
+    known = Configuration(cib)
+    references = _references(cib)
+    private = []
+    shared_scores = []
     for attributes in known.sets(known.template(resource), "meta_attributes"):
         if name in dict(known.nvpairs(attributes)):
             shared_scores.append(_score(attributes) - 1)  # at equal scores it loses

@@ -37,7 +37,8 @@ class Route(NamedTuple):
 
     def relay(self, context: Context, *flags: str) -> Relayed:
         """Run the command there for as long as it takes; raises AgentError."""
-        words, limit = [*self.words, *flags], context.deadline(RELAYED_S)
+        words = [*self.words, *flags]
+        limit = context.deadline(RELAYED_S)
         try:
             ended = context.nodes.call(self.node, words, limit, progress=context.notice)
         except KeyboardInterrupt:  # ssh passes no signal on

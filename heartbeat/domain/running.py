@@ -48,7 +48,8 @@ def find(context: Context, name: str) -> Guest:
     view = context.view()
     if view.cib.is_lockstep(name):
         raise Refused(f"{name} is a lockstep guest: do that from inside the guest")
-    node, parameters = view.node_of(name), view.cib.parameters(name) or {}
+    node = view.node_of(name)
+    parameters = view.cib.parameters(name) or {}
     script = site.question(parameters, "")
     domain = site.read(context.nodes.run(node, script, view.deadline)).domain
     if not domain:

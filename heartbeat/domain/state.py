@@ -58,10 +58,12 @@ class State:
         """Lay out a folder as libvirt's default one, which has a folder per version."""
         if not own.is_dir():
             return {f"{TPM}/{own.name}": own}
-        inside, pattern = Path(TPM), f"*/{SWTPM_FILES}"
+        inside = Path(TPM)
+        pattern = f"*/{SWTPM_FILES}"
         if firmware.tpm_source(self._running):
             is_old = "1.2" in self._running.attributes("devices/tpm/backend", "version")
-            inside, pattern = inside / ("tpm1.2" if is_old else "tpm2"), SWTPM_FILES
+            inside = inside / ("tpm1.2" if is_old else "tpm2")
+            pattern = SWTPM_FILES
         files = sorted(own.glob(pattern))
         return {str(inside / file.relative_to(own)): file for file in files}
 

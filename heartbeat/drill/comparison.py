@@ -68,7 +68,8 @@ def _of_guests(
 
 
 def _of_start(name: str, wanted: Prediction, found: Result) -> Iterator[Difference]:
-    start, predicted = found.starts.get(name), wanted.starts.get(name)
+    start = found.starts.get(name)
+    predicted = wanted.starts.get(name)
     if start is None:
         if predicted:
             text = "was not restarted: nothing has noticed the fault"

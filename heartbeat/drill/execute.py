@@ -109,7 +109,8 @@ class DrillRun:
 
     def _keep_proof(self, course: Course) -> None:
         """Record whether the node, and no other, went down through its own devices."""
-        plan, node = self._plan, self._plan.now.node
+        plan = self._plan
+        node = self._plan.now.node
         if plan.fault != POWER:
             return
         fenced = {stage.subject for stage in course.stages if stage.kind == FENCED}
@@ -152,7 +153,8 @@ class DrillRun:
 
     def _is_recovered(self, course: Course, limit: Deadline) -> bool:
         """Return whether the guests run again, or nothing will happen any more."""
-        wanted, node = self._plan.prediction, self._plan.now.node
+        wanted = self._plan.prediction
+        node = self._plan.now.node
         is_late = limit.elapsed_s() > self._hold_s + NOTHING_S
         if is_late and (not course.stages or course.has(BACK, node)):
             return True
@@ -181,7 +183,8 @@ class DrillRun:
             self._context.progress("waiting until the guests are in lockstep again")
             self._context.deadline(self._wait_s).until(are_paired, 1.0)
         for before in paired:
-            guest, after = before.guest, now.get(before.guest)
+            guest = before.guest
+            after = now.get(before.guest)
             yield from takeover.differences(
                 before, after, guest in self._plan.takeovers
             )
@@ -193,7 +196,8 @@ class DrillRun:
 
     def _finish(self, course: Course, silent: list[Difference]) -> None:
         """Take away what the fault has left, and compare."""
-        plan, cluster = self._plan, self._context.cluster
+        plan = self._plan
+        cluster = self._context.cluster
         cluster.settle(self._context.deadline(SETTLES_S))
         after = self._context.state(self._context.deadline(ARMING_S))
         if refresh(plan.view.state, after, self._context.await_migrations):
@@ -219,7 +223,8 @@ def switch_off(plan: DrillPlan, deadline: Deadline) -> None:
 
     Pacemaker is not asked, so it has to notice the loss by itself.
     """
-    cib, node = plan.view.cib, plan.now.node
+    cib = plan.view.cib
+    node = plan.now.node
     for name in fencing.own_ways(cib, node)[0]:
         answer = fence_agent.switch(cib, name, node, fence_agent.OFF, deadline)
         if answer.exit_code != 0:

@@ -65,7 +65,8 @@ class DrillPlan(NamedTuple):
 
 def look(context: Context, fault: Fault, subject: str) -> DrillPlan:
     """Ask cluster, node and fence devices; raises AgentError where one must answer."""
-    view, nodes = context.view(ASKS_S), context.nodes
+    view = context.view(ASKS_S)
+    nodes = context.nodes
     cib, seen, deadline = view.cib, view.state, view.deadline
     context.require_member("drill", cib)
     if fault.subject != GUEST and subject not in seen.nodes:
@@ -79,7 +80,8 @@ def look(context: Context, fault: Fault, subject: str) -> DrillPlan:
     residents = tuple(g for g in view.guests if seen.where(g) == node)
     locked = disks.of_guests(cib, residents if fault.loses_node else (), deadline)
     found = prediction.of(fault, subject, node, forecast, seen, noticed_s, locked)
-    ways, devices = fencing.own_ways(cib, node), _needed(fault, node, cib)
+    ways = fencing.own_ways(cib, node)
+    devices = _needed(fault, node, cib)
     now = Conditions(
         fault,
         node,

@@ -37,7 +37,8 @@ class ServiceWait:
     def differences(self) -> Iterator[Difference]:
         """Yield the restarted guests whose service was not seen to answer."""
         for guest in self._open():
-            before, now = self._before[guest], self._now.get(guest)
+            before = self._before[guest]
+            now = self._now.get(guest)
             text = f"was started, but {before.answers} was not seen to answer"
             if before.state != ANSWERS:
                 text += ", as before the drill"

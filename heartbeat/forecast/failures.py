@@ -63,7 +63,8 @@ if TYPE_CHECKING:
 RACK = "rack"
 RACKS = ("vmha-rack", "rack")
 Failures = Union[int, str]
-SHORTEST_LIMIT_S, LONGEST_LIMIT_S = 600.0, 86400.0
+SHORTEST_LIMIT_S = 600.0
+LONGEST_LIMIT_S = 86400.0
 PER_NODE_AND_GUEST_S = 0.005
 """Ten times what one run of the scheduler takes with 30 nodes and 3000 guests."""
 
@@ -98,7 +99,8 @@ class Forecast:
         self.votes = votes
         self._deadline = deadline
         self.guests = meant_to_run(self.cib)
-        now, foreign = decide(cib, deadline), guestless(self.cib)
+        now = decide(cib, deadline)
+        foreign = guestless(self.cib)
         hosts = {name: word for name, word in now.nodes.items() if name not in foreign}
         self.now = now._replace(nodes=hosts)
         self._members = hosts.keys() - self.cib.remote_hosts
@@ -329,7 +331,8 @@ class Forecast:
         found = {}
         for node, word in sorted(self.now.nodes.items()):
             if word == ONLINE:
-                has, free = self.cib.capacity(node), self.now.free.get(node, {})
+                has = self.cib.capacity(node)
+                free = self.now.free.get(node, {})
                 sizes = [free.get(key) if key in has else None for key in (CPU, memory)]
                 found[node] = Free(*sizes)
         return found

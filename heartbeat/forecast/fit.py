@@ -22,7 +22,8 @@ def fit(
     forecast: Forecast, tolerate: int, cpu: int, memory_mib: int, progress: Progress
 ) -> int:
     """Return the number; none if the wanted failures are not survived even now."""
-    fits, fails = -1, _most(forecast, cpu, memory_mib) + 1
+    fits = -1
+    fails = _most(forecast, cpu, memory_mib) + 1
     while fails - fits > 1:
         middle = 0 if fits < 0 else (fits + fails) // 2
         if holds(forecast, middle, tolerate, (cpu, memory_mib), progress):

@@ -41,7 +41,8 @@ def harms(
     progress: Progress | None = None,
 ) -> Iterator[str]:
     """Yield those objections that Pacemaker's scheduler shows."""
-    at_once, already = then.outcome(then.now), now.outcome(now.now)
+    at_once = then.outcome(then.now)
+    already = now.outcome(now.now)
     if guest in at_once.down():
         why = next((one.text for one in at_once.unplaced if one.guest == guest), "")
         yield f"Pacemaker could not start {guest}: {why or 'no node has room for it'}"

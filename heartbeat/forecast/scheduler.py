@@ -161,7 +161,8 @@ class _Run:
     def __init__(self, cib: bytes) -> None:
         self._text = cib
         self._cib = in_memory(cib)
-        self._answer, self._errors = in_memory(), in_memory()
+        self._answer = in_memory()
+        self._errors = in_memory()
         # A core dump would hold the CIB.
         _, most = resource.getrlimit(resource.RLIMIT_CORE)
         resource.setrlimit(resource.RLIMIT_CORE, (0, most))

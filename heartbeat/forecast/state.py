@@ -84,7 +84,8 @@ def in_sync(cib: etree._Element, mirrors: Collection[str]) -> etree._Element:
 
 def _publish(state: etree._Element, values: Mapping[str, str]) -> None:
     """Set a node's transient attributes; an empty value removes one."""
-    ident, pairs = f"status-{state.get('id')}", state
+    ident = f"status-{state.get('id')}"
+    pairs = state
     for tag in ("transient_attributes", "instance_attributes"):
         inner = pairs.find(tag)
         pairs = etree.SubElement(pairs, tag, id=ident) if inner is None else inner
@@ -122,7 +123,8 @@ def with_state(
 
     whole = copy.deepcopy(cib)
     known = Configuration(whole)
-    remote, closed = known.remote_hosts, host_groups.outside(known)
+    remote = known.remote_hosts
+    closed = host_groups.outside(known)
     nodes = [
         (str(n.get("id")), str(n.get("uname")))
         for n in whole.iterfind("configuration/nodes/node")
@@ -165,7 +167,8 @@ def settled(cib: etree._Element, decision: Decision) -> etree._Element:
     whole = copy.deepcopy(cib)
     known = Configuration(whole)
     held: dict[str, dict[str, etree._Element]] = {}
-    places, closed = {}, host_groups.outside(known)
+    places = {}
+    closed = host_groups.outside(known)
     for state in whole.iterfind("status/node_state"):
         node = str(state.get("uname"))
         found = state.find("lrm/lrm_resources")
@@ -175,7 +178,8 @@ def settled(cib: etree._Element, decision: Decision) -> etree._Element:
     for name, primitive in known.primitives.items():
         if any(outer.tag != "group" for outer in known.outer(name)):
             continue
-        old, new = decision.before.get(name, ()), decision.after.get(name, ())
+        old = decision.before.get(name, ())
+        new = decision.after.get(name, ())
         is_known = any(name in histories for histories in held.values())
         if old == new and is_known:
             continue

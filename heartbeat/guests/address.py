@@ -175,7 +175,8 @@ def _socket(address: str) -> str:
 
 def look(old: str, new: str, agent: GuestAgent) -> AddressState:
     """Return what a guest has; raises AgentError if its agent does not say."""
-    own, folders = shlex.quote(_pattern(old)), " ".join(FOLDERS)
+    own = shlex.quote(_pattern(old))
+    folders = " ".join(FOLDERS)
     socket = shlex.quote(_socket(old))
     script = LOOK.format(own=own, folders=folders, new=new, socket=socket)
     return read(agent.run(script))
@@ -183,7 +184,9 @@ def look(old: str, new: str, agent: GuestAgent) -> AddressState:
 
 def read(text: str) -> AddressState:
     """Read the answer to LOOK."""
-    addresses, files, is_used = {}, [], False
+    addresses = {}
+    files = []
+    is_used = False
     for line in text.splitlines():
         match = _ADDRESS.match(line)
         if match is not None:
@@ -251,7 +254,8 @@ def exchange(
     old: str, new: str, state: AddressState, wait_s: int, rest_s: int
 ) -> Exchange:
     """Return the exchange; an address that is about to go does not go sooner for it."""
-    present, place = state.addresses.get(new), state.addresses[old]
+    present = state.addresses.get(new)
+    place = state.addresses[old]
     if present is None:
         return Exchange(old, new, place, state.files, wait_s, rest_s)
     wait_s = max(wait_s, present.valid_s)
@@ -261,7 +265,8 @@ def exchange(
 def answering(context: Context, names: Sequence[str], address: str) -> list[str]:
     """Return the nodes that reach an address."""
     context.progress(f"asking who reaches {address}")
-    limit, script = context.deadline(), PING.format(address)
+    limit = context.deadline()
+    script = PING.format(address)
     pings = {name: partial(context.nodes.run, name, script, limit) for name in names}
     replies = together(pings, limit)
     return [n for n in names if isinstance(text := replies[n], str) and "yes" in text]

@@ -308,7 +308,8 @@ def _sifted(
             raise Refused(
                 f"the mirror {plan.mirror} must stay, because {user} uses {path}"
             )
-    kept, going = dict(plan.kept), []
+    kept = dict(plan.kept)
+    going = []
     for path in paths:
         views = [f for reply in replies.values() for f in reply if f.path == path]
         why = _why_kept(path, views, users.get(path, ""), others)

@@ -31,7 +31,8 @@ from vmha.heartbeat.render.expiring import PULL, location
 
 ROLE, STARTED, STOPPED = "target-role", "Started", "Stopped"
 BAN = "-INFINITY"
-POLL_S, MARGIN_S = 0.5, 120.0
+POLL_S = 0.5
+MARGIN_S = 120.0
 IDLE_LOOKS = 12
 
 
@@ -124,7 +125,8 @@ def scored(
     cib: etree._Element, guest: str, node: str, score: str, until_s: float
 ) -> etree._Element:
     """Return a CIB in which a guest has a score on a node, "" for all, until then."""
-    made, ident = released(cib, guest), marks.RESTART + guest
+    made = released(cib, guest)
+    ident = marks.RESTART + guest
     (constraints,) = made.iterfind("configuration/constraints")
     placed = lockstep.placed_as(Configuration(made), guest)
     constraints.append(location(ident, placed, node, score, until_s))
@@ -197,7 +199,8 @@ def has_role(context: Context, guest: str, role: str) -> bool:
 def wait(context: Context, guest: str, role: str, limit_s: float) -> bool:
     """Wait until a guest has a role; False if Pacemaker gives up, or at the limit."""
     context.progress(f"waiting until {guest} has {role.lower()}")
-    deadline, idle = context.deadline(limit_s), 0
+    deadline = context.deadline(limit_s)
+    idle = 0
     while not has_role(context, guest, role):
         idle = idle + 1 if context.cluster.is_idle(context.deadline()) else 0
         if idle > IDLE_LOOKS or deadline.expired():

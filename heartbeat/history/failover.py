@@ -44,13 +44,16 @@ def of(loss: Loss, downs: Sequence[Down], events: Sequence[Event]) -> Incident:
     outages = tuple(sorted(found, key=lambda one: (one.guest, one.began_s)))
     nodes = {loss.node, *(down.to for down in downs if down.to)}
     if not outages and _sleeps(loss, events):
-        sentence, kind = f"{loss.node} was switched off to save power", MOVE
+        sentence = f"{loss.node} was switched off to save power"
+        kind = MOVE
         why = "vmha power did it, because the other nodes carry everything."
     elif not loss.is_failure and not outages:
-        sentence, kind = f"{loss.node} left the cluster{_work(loss, events)}", MOVE
+        sentence = f"{loss.node} left the cluster{_work(loss, events)}"
+        kind = MOVE
         why = "It was not fenced, and no record shows a failure."
     else:
-        kind, verb = FAILOVER, "stopped answering" if loss.seers else "was fenced"
+        kind = FAILOVER
+        verb = "stopped answering" if loss.seers else "was fenced"
         sentence = (
             f"{loss.node} {verb}; {wording.down(outages, 'its') or 'no guest was down'}"
         )
@@ -277,7 +280,8 @@ def _of_end(end: Event) -> Stage:
         text = f"{end.subject} counts as reset: the wait for its watchdog is over"
         source = kinds.WATCHDOG
     elif end.node == kinds.HUMAN:
-        text, source = f"{end.subject} was confirmed as off by hand", kinds.HUMAN
+        text = f"{end.subject} was confirmed as off by hand"
+        source = kinds.HUMAN
     kind = kinds.FENCED if end.is_ok else ""
     return Stage(end.at_s, text, source, end.error_s, kind)
 
@@ -331,7 +335,8 @@ def _reached(
     if len(ends) <= wording.MOST_NAMED:
         texts = [f"{one.subject} {verb}s" for one in ends]
     else:
-        texts, ends = [f"all {len(ends)} guests {verb}"], [max(ends)]
+        texts = [f"all {len(ends)} guests {verb}"]
+        ends = [max(ends)]
     return [
         Stage(one.at_s, text, source, one.error_s, kind)
         for one, text in zip(ends, texts)

@@ -107,7 +107,8 @@ def _together(
 
 def _of_down(down: Down) -> tuple[str, float]:
     """Return what guests must share for one line; each migration has its own reason."""
-    cause, why = down.outage.cause, down.why
+    cause = down.outage.cause
+    why = down.why
     own = down.outage.guest if cause == MIGRATION else ""
     return f"{cause} {down.node} {own}{wording.by(why)}", down.outage.began_s
 
@@ -123,7 +124,8 @@ def _of_start(start: Event) -> tuple[str, float]:
 def _of_downs(downs: Sequence[Down]) -> Incident:
     """Return guests that failed or were stopped together, without their node."""
     outages = tuple(down.outage for down in downs)
-    node, first = downs[0].node, downs[0]
+    node = downs[0].node
+    first = downs[0]
     retries = wording.retries(first.why, first.failed_starts)
     reason = f"{wording.reason(first.why)} {retries}".strip()
     stages = []
@@ -158,11 +160,13 @@ def _shut_down_by(down: Down) -> str:
 def _shutdowns(downs: Sequence[Down]) -> list[list[Down]]:
     """Group the guests of each shutdown, which lasts until one of them runs again."""
     groups: list[list[Down]] = []
-    by, until_s = "", 0.0
+    by = ""
+    until_s = 0.0
     for down in sorted(filter(_shut_down_by, downs), key=lambda d: d.outage.began_s):
         if _shut_down_by(down) != by or down.outage.began_s > until_s:
             groups.append([])
-            by, until_s = _shut_down_by(down), math.inf
+            by = _shut_down_by(down)
+            until_s = math.inf
         groups[-1].append(down)
         until_s = min(until_s, down.outage.ended_s or math.inf)
     return groups

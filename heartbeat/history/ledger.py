@@ -88,7 +88,9 @@ class Ledger:
 
     def _parsed(self) -> tuple[list[Line], tuple[BadRecord, ...], bool]:
         """Return the lines, what cannot be read, and whether every file was read."""
-        lines, unreadable, is_whole = [], {}, True
+        lines = []
+        unreadable = {}
+        is_whole = True
         for name in self._files():
             path = os.path.join(self._folder, name)
             try:

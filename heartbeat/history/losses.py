@@ -197,7 +197,8 @@ def by_partition(losses: Sequence[Loss]) -> list[list[Loss]]:
     """Group the losses of nodes that have lost each other; any other stays alone."""
     groups: list[list[Loss]] = []
     for loss in losses:
-        own, others = [loss], []
+        own = [loss]
+        others = []
         for group in groups:
             if any(_are_mutual(loss, one) for one in group):
                 own += group

@@ -176,7 +176,9 @@ class Life:
         if not event.is_ok:
             self._fail_to_start(event)
             return
-        self._left, self._command, self._unmoved = ("", 0.0), None, None
+        self._left = ("", 0.0)
+        self._command = None
+        self._unmoved = None
         self._silence = None
         self._handover = None
         self._is_booting = True
@@ -294,7 +296,8 @@ class Life:
     def _end_unseen(self, loss: Loss) -> None:
         """End an outage whose end only the lost node has on record."""
         if self._is_down:
-            down, ended_s = self.downs[-1], self._down_since_s()
+            down = self.downs[-1]
+            ended_s = self._down_since_s()
             if self._node == loss.node:  # it was down there, and no record ends that
                 ended_s = max(ended_s, loss.began_s)
             outage = down.outage._replace(ended_s=ended_s, error_s=STARTS_S)
@@ -405,7 +408,8 @@ class Life:
             if self._is_up_on(event.node):
                 self._handover = event
         elif self._is_up_on(event.node):
-            cause, failure = causes.ENDS.get(event.result, UNKNOWN), self._suspicion
+            cause = causes.ENDS.get(event.result, UNKNOWN)
+            failure = self._suspicion
             # libvirt reports the stop of a failed guest like an administrator's.
             is_recent = failure and event.at_s - failure.at_s < FOLLOWS_S
             if failure and is_recent and (cause == ADMIN or not failure.is_reported):
@@ -452,7 +456,8 @@ class Life:
         began_s = min([loss.struck_on(self._node), *seen])
         outage = Outage(self._guest, began_s, None, HOST, error_s=loss.error_s)
         self.downs.append(Down(outage, loss.node, loss=loss))
-        self._node, self._suspicion = "", None
+        self._node = ""
+        self._suspicion = None
         self._is_booting = True
 
     def _down(self, why: Event, cause: str, first: Event | None = None) -> None:

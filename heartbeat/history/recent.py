@@ -15,7 +15,8 @@ from vmha.heartbeat.history.incident import Incident
 if TYPE_CHECKING:
     from vmha.heartbeat.records.gathering import Gathered
 
-WEEK_S, BEFORE_S = 7 * 86400.0, 86400.0
+WEEK_S = 7 * 86400.0
+BEFORE_S = 86400.0
 
 
 class Recent(NamedTuple):

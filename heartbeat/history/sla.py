@@ -20,7 +20,8 @@ from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.times import moment
 
 DAY_S = 86400.0
-DAYS, TARGET = 30.0, 99.95
+DAYS = 30.0
+TARGET = 99.95
 MET, MISSED, UNPROVEN = "met", "missed", "unproven"
 STALE_S = 7500.0
 """The nodes exchange their lines each hour; later than that something is wrong."""

@@ -88,7 +88,8 @@ def hosts(cib: Configuration) -> list[str]:
 
 
 def _node(name: str, cib: Configuration) -> Node:
-    offers, attributes = cib.capacity(name), cib.node_attributes(name)
+    offers = cib.capacity(name)
+    attributes = cib.node_attributes(name)
     rack = next((attributes[key] for key in RACKS if attributes.get(key)), name)
     memory = next(
         (offers[key] for key in (memory_name(cib), *MEMORY) if key in offers), "0"
@@ -126,7 +127,8 @@ def _rules(
     unread = list(_unread(cib, guests))
     prefers: dict[str, tuple[str, ...]] = {}
     outside = host_groups.outside(cib)
-    found, everywhere = locations(cib), set(hosts(cib))
+    found = locations(cib)
+    everywhere = set(hosts(cib))
     for guest in sorted(guests & found.keys()):
         # A copy that is stale today is no rule of the file.
         found[guest] = [

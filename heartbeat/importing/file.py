@@ -191,7 +191,8 @@ def _node(
 ) -> Node:
     cpu, memory_mib = node.cpu, node.memory_mib
     if not (cpu and memory_mib) and capacity is not None:
-        cpu, memory_mib = cpu or capacity[0], memory_mib or capacity[1]
+        cpu = cpu or capacity[0]
+        memory_mib = memory_mib or capacity[1]
     if not (cpu and memory_mib):
         left_out.append(
             f"node {node.name}: the cluster does not have its capacity (cpu, "
@@ -215,7 +216,8 @@ def _guest(
     sizes: Sizes,
     left_out: list[str],
 ) -> Guest:
-    name, meta = guest.name, asked.meta(guest.name)
+    name = guest.name
+    meta = asked.meta(guest.name)
     parameters = asked.parameters(name)
     if parameters is None:
         left_out.append(f"guest {name}: its parameters depend on a rule")

@@ -23,7 +23,8 @@ from vmha.heartbeat.storage.mirror_status import MirrorStatus
 
 def ask(nodes: Nodes, node: str, request: Request) -> Reply:
     """Let a node take a step."""
-    text, deadline = steps.REQUEST.text(request), Deadline(steps.LOOK_S + steps.STEP_S)
+    text = steps.REQUEST.text(request)
+    deadline = Deadline(steps.LOOK_S + steps.STEP_S)
     answer = nodes.run(node, "vmha node-mirror", deadline, text)
     reply = steps.REPLY.read(answer, f"the answer of {node}")
     if reply.refused:

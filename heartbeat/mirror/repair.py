@@ -80,7 +80,9 @@ def _refused(code: str, text: str) -> Repair:
 
 def keeping(copies: Copies, node: str, is_peer_off: bool) -> Repair:
     """Return the repair that makes the copy on ``node`` the valid one."""
-    guest, kept, state = copies.guest, copies.sides[node], copies.judged.state
+    guest = copies.guest
+    kept = copies.sides[node]
+    state = copies.judged.state
     peer, other = next(pair for pair in copies.sides.items() if pair[0] != node)
     if not kept.state.is_up or is_diskless(kept):
         why = kept.problem or kept.state
@@ -114,7 +116,9 @@ def keeping(copies: Copies, node: str, is_peer_off: bool) -> Repair:
 
 def _trusting(copies: Copies, node: str, peer: str, is_peer_off: bool) -> Repair:
     """Return the repair that runs a guest on data that may be old."""
-    guest, kept, other = copies.guest, copies.sides[node], copies.sides[peer]
+    guest = copies.guest
+    kept = copies.sides[node]
+    other = copies.sides[peer]
     is_beaten = other.state.is_connected and not other.state.is_up_to_date
     is_useless = is_diskless(other) or _is_torn(other) or is_beaten
     if other.state.is_primary or not (other.problem or is_useless):

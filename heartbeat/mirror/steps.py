@@ -28,7 +28,8 @@ LOOK, PARTS, REBUILD, ADOPT = "look", "parts", "rebuild", "adopt"
 DISCARD, CONNECT, OVERWRITE, TRUST = "discard", "connect", "overwrite", "trust"
 INVALIDATE = "invalidate"
 VERIFY, VERIFIED = "verify", "verified"
-LOOK_S, STEP_S = 45.0, 180.0
+LOOK_S = 45.0
+STEP_S = 180.0
 
 
 class Request(NamedTuple):
@@ -189,7 +190,8 @@ def _rebuild(parts: Iterable[LogicalVolume], mirror: Mirror, limit: Deadline) ->
 
 def _adopt(request: Request, limit: Deadline) -> None:
     """Make an empty half. The file comes last, so nothing attaches former metadata."""
-    name, theirs = request.name, resource.parse(request.name, request.peer_file)
+    name = request.name
+    theirs = resource.parse(request.name, request.peer_file)
     mirror = theirs._replace(own=theirs.peer, peer=theirs.own)
     secret = resource.secret_in(name, request.peer_file)
     if local_mirror.link() != (mirror.own, mirror.peer):

@@ -45,14 +45,17 @@ def _in_sync(context: Context, copies: Copies) -> Copies:
 
 
 def _await_end(context: Context, copies: Copies) -> None:
-    patience, read_bytes = context.deadline(STALLED_S), -1
+    patience = context.deadline(STALLED_S)
+    read_bytes = -1
     while not patience.expired():
         (side,) = steps.sides_of(context, [context.nodes.own], copies.name).values()
         if not (side.state.is_verifying and side.report):
             return
         if side.read_bytes != read_bytes:
-            patience, read_bytes = context.deadline(STALLED_S), side.read_bytes
-        done, left = side.report.percent or 0, duration(side.report.remaining_s or 1)
+            patience = context.deadline(STALLED_S)
+            read_bytes = side.read_bytes
+        done = side.report.percent or 0
+        left = duration(side.report.remaining_s or 1)
         text = f"verifying {copies.guest}: {done}%, about {left} left"
         context.progress(text, done=done, count=100)
         patience.sleep(PAUSE_S)

@@ -125,7 +125,8 @@ def batches(
     left = dict(sorted(moves.items()))
     found: list[dict[str, str]] = [{}]
     while left:
-        unit, pending = {}, [next(iter(left))]
+        unit = {}
+        pending = [next(iter(left))]
         while pending:
             guest = pending.pop()
             if guest not in left:
@@ -232,7 +233,8 @@ class Mover:
         guest whose constraint expires during its migration.
         """
         groups = list(groups)
-        done, count = 0, sum(map(len, groups))
+        done = 0
+        count = sum(map(len, groups))
         kept_s = until_s - self._context.now_s()
         for group in groups:
             now_s = self._context.now_s()

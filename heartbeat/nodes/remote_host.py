@@ -41,7 +41,8 @@ def reconnect(context: Context, cib: Configuration, host: str) -> None:
     record of that.
     """
     state = context.state(context.deadline())
-    node, connection = state.nodes.get(host), state.resources.get(host)
+    node = state.nodes.get(host)
+    connection = state.resources.get(host)
     is_waiting = node and node.word == "offline" and connection and not connection.nodes
     if is_waiting and listens(cib, host):
         _change(context, host, "--cleanup")

@@ -11,7 +11,8 @@ from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.operation.context import Context
 
-REPORTS_S, PAUSE_S = 120.0, 1.0
+REPORTS_S = 120.0
+PAUSE_S = 1.0
 CURRENT = (
     Condition.IN_SYNC,
     Condition.DIFFERS,
@@ -42,12 +43,14 @@ def look(context: Context, wait_s: float = REPORTS_S) -> tuple[Stranded, ...]:
 
 
 def _advice(mirror: GuestMirror) -> Stranded:
-    guest, whole = mirror.guest, mirror.nodes(Condition.UNCONFIRMED, Condition.OUTDATED)
+    guest = mirror.guest
+    whole = mirror.nodes(Condition.UNCONFIRMED, Condition.OUTDATED)
     absent = [node for node, report in mirror.reports.items() if report is None]
     if not (whole and absent):
         command = shlex.join(["vmha", "mirror", "show", guest])
         return Stranded(guest, command, f"{guest} may stay down: {mirror.reason}.")
-    node, peer = whole[0], absent[0]
+    node = whole[0]
+    peer = absent[0]
     loss = mirrors.loss(guest, node, peer, bool(mirror.nodes(Condition.UNCONFIRMED)))
     text = f"{guest} stays down until {peer} is back, or you keep the copy on {node}."
     command = shlex.join(["vmha", "mirror", "keep", guest, node])

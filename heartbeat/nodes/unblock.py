@@ -143,7 +143,8 @@ def _power(cib: Configuration, node: str, deadline: Deadline) -> Absent:
         for name in names
     }
     answers = together(questions, limit) if questions else {}
-    powers, said = {}, []
+    powers = {}
+    said = []
     for name, answer in answers.items():
         if isinstance(answer, AgentError):
             powers[name] = UNKNOWN

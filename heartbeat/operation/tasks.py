@@ -28,7 +28,8 @@ FOLDER = Path("/var/lib/vmha/tasks")
 SYSTEMD = "/run/systemd/system"  # sd_booted(3)
 STARTING, RUNNING, LOST = "starting", "running", "lost"
 STARTS_S = 60.0
-KEPT_S, MOST_KEPT = 30 * 86400.0, 100
+KEPT_S = 30 * 86400.0
+MOST_KEPT = 100
 # KillMode: the guard that thaws a guest is a child, and must outlive a killed command.
 # After: at a shutdown the task can still clean up in the cluster.
 BY_SYSTEMD = (
@@ -134,7 +135,8 @@ def execute(ident: str, run: Callable[[Sequence[str], TextIO], tuple[str, int]])
 
 def listed() -> TaskReport:
     """Return all tasks, the oldest first; raises OSError."""
-    tasks, unreadable = [], []
+    tasks = []
+    unreadable = []
     for path in FOLDER.glob("*.json"):
         try:
             tasks.append(_current(path))

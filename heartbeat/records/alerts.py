@@ -71,7 +71,8 @@ def parsed(text: bytes, node: str) -> Records:
     What is no news is left out: probes, successful monitors, cancelled operations,
     attributes.
     """
-    events, mangled = [], 0
+    events = []
+    mangled = 0
     for line in text.decode(errors="replace").split("\n"):
         if not line:
             continue
@@ -159,7 +160,8 @@ def read(
     node: str, since_s: float, folders: Iterable[str] = FOLDERS, steps: Steps = NO_STEPS
 ) -> Records:
     """Return this node's records since a time, in their order."""
-    events, mangled = [], 0
+    events = []
+    mangled = 0
     for path, status in files(folders).items():
         if status.st_mtime >= steps.earliest_s(since_s):
             found = parsed(content(path), node)

@@ -15,7 +15,8 @@ from typing import NamedTuple
 from vmha.heartbeat.text.record import Record
 
 PATH = "/var/lib/vmha/failed-backups.json"
-SOON_S, SELDOM_S = 240.0, 3600.0
+SOON_S = 240.0
+SELDOM_S = 3600.0
 
 
 class Attempt(NamedTuple):

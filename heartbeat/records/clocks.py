@@ -35,7 +35,8 @@ def of_answer(
 
     The first and the last moment are by this clock, the others by the node's.
     """
-    most_s, least_s = began_s - asked_s, ended_s - answered_s
+    most_s = began_s - asked_s
+    least_s = ended_s - answered_s
     return Comparison(ended_s, (most_s + least_s) / 2, abs(most_s - least_s) / 2)
 
 

@@ -75,7 +75,8 @@ def read(
             began_s = line.at_s - int(silence[1] or silence[2]) / 1000
             if silent_s is None or line.at_s - noticed_s > ONE_LOSS_S:
                 silent_s = began_s
-            silent_s, noticed_s = min(silent_s, began_s), line.at_s
+            silent_s = min(silent_s, began_s)
+            noticed_s = line.at_s
         elif formed := _MEMBERSHIP.search(line.text):
             rings[formed[1]] = line.at_s, line.error_s
             is_recent = silent_s is not None and line.at_s - noticed_s < ONE_LOSS_S
@@ -97,12 +98,14 @@ def _with_silence(
     yet logs only the missing leave message.
     """
     silent: set[tuple[float, str]] = set()
-    formed_s, has_timed_out = 0.0, False
+    formed_s = 0.0
+    has_timed_out = False
     for line in lines:
         numbers = ""
         if formed := _MEMBERSHIP.search(line.text):
             numbers = (formed[3] or "") if has_timed_out else ""
-            formed_s, has_timed_out = line.at_s, False
+            formed_s = line.at_s
+            has_timed_out = False
         elif missing := _NO_LEAVE.search(line.text):
             numbers = missing[1]
         elif _TIMED_OUT in line.text:

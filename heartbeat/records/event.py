@@ -103,13 +103,11 @@ stop, somebody ordered it."""
 WITH_ITS_NODE = "with-its-node"
 """Result of ENDED: Pacemaker recovers the guest from a node that it fences."""
 
-AGENT, ALERT, CLUSTER, LOG, CONTROLLER = (
-    "agent",
-    "alert",
-    "cluster",
-    "log",
-    "controller",
-)
+AGENT = "agent"
+ALERT = "alert"
+CLUSTER = "cluster"
+LOG = "log"
+CONTROLLER = "controller"
 """Sources: vmha's agents, Pacemaker's alerts, its state, log files, a BMC's log."""
 SOURCES = (AGENT, LOG, ALERT, CONTROLLER, CLUSTER)  # of equal times the first counts
 
@@ -199,7 +197,8 @@ def _is_same(one: Event, other: Event) -> bool:
 def _both(one: Event, other: Event) -> Event:
     """Return the more exact one, with what only the other one knows."""
     best, rest = sorted((one, other), key=_rank)
-    took_s, text = best.took_s or rest.took_s, best.text or rest.text
+    took_s = best.took_s or rest.took_s
+    text = best.text or rest.text
     operations = (MIGRATE_TO, MIGRATE_FROM, START, STOP, MONITOR)
     if best.source == ALERT and best.kind in operations:
         text = rest.text or text  # an alert has only the word for the exit code

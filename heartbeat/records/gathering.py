@@ -145,7 +145,8 @@ def by_one_clock(answers: Mapping[str, NodeRecords], own: str) -> list[Event]:
         known = [answer.clock, *clocks.of_rings(rings, answer.written.rings)]
         for event in events:
             clock = clocks.nearest(event.at_s, known)
-            at_s, error_s = event.at_s - clock.offset_s, event.error_s + clock.error_s
+            at_s = event.at_s - clock.offset_s
+            error_s = event.error_s + clock.error_s
             found.append(event._replace(at_s=at_s, error_s=error_s))
     return merged(found)
 
@@ -190,7 +191,8 @@ def _asked(
 def parse(text: str, name: str, asked_s: float) -> NodeRecords:
     """Read a node's answer that came now; raises Refused for what is none."""
     answered_s = time.time()
-    answer, events = node.FORMAT.read(text, "its answer"), []
+    answer = node.FORMAT.read(text, "its answer")
+    events = []
     for raw in answer.events:
         try:
             events.append(read(raw, "an event in its answer", name, LOG))

@@ -123,7 +123,8 @@ def _shift_s(last: Line, written_s: float) -> float:
 
 def _skip(file: BinaryIO, since_s: float, written_s: float) -> None:
     """Go to a place shortly before the first line of a time, by halving the file."""
-    low, high = 0, os.fstat(file.fileno()).st_size
+    low = 0
+    high = os.fstat(file.fileno()).st_size
     while high - low > NEAR_BYTES:
         middle = (low + high) // 2
         file.seek(middle)

@@ -113,10 +113,12 @@ def look(
 
     Each folder may take ``limit_s``. What was known of one that cannot be read stays.
     """
-    before, now_s = read(path), time.time()
+    before = read(path)
+    now_s = time.time()
     notes = dict(before)
     for folder in sorted(set(folders)):
-        known, deadline = before.get(folder, Place()), Deadline(limit_s)
+        known = before.get(folder, Place())
+        deadline = Deadline(limit_s)
         try:
             _check_mount(folder, deadline)
             found, unreadable = copies.survey(folder, deadline, through=once(folder))
@@ -126,7 +128,8 @@ def look(
             continue
         guests = {}
         for guest, owner in owners.items():
-            every, bad = found.get(guest, []), unreadable.get(name_for(guest), [])
+            every = found.get(guest, [])
+            bad = unreadable.get(name_for(guest), [])
             count = len(bad)
             bad = [*bad, *bad_drills.get(name_for(guest), ())]
             if not (every or bad):
@@ -144,7 +147,8 @@ def note(
     folder: str, guest: str, owner: Owner, found: Sequence[Copy], path: str = NOTES
 ) -> None:
     """Note the copies of one guest, as they are after a backup; raises OSError."""
-    notes, now_s = read(path), time.time()
+    notes = read(path)
+    now_s = time.time()
     place = notes.get(folder)
     if place is not None:  # else the next look is due
         before = place.guests.get(guest, Newest())
@@ -224,7 +228,8 @@ def newest(every: Sequence[Copy], owner: Owner, before: Newest, now_s: float) ->
     if owner.uuid is None:
         return Newest(is_unknown=True)
     found = [one for one in every if owner.owns(one)]
-    foreign, until_s = len(every) - len(found), now_s + copies.AHEAD_S
+    foreign = len(every) - len(found)
+    until_s = now_s + copies.AHEAD_S
     is_same = before.owner == str(owner) if before.owner else not foreign
     before = before if is_same else Newest()
     last = copies.newest_verified(found, now_s)

@@ -214,7 +214,8 @@ def read(paired: Pairing, deadline: Deadline) -> tuple[list[Replica], list[str]]
         texts[path] = texts.get(path, "") + text
     if texts.pop(str(paired.root / MARK), None) is None:
         raise unmounted(paired)
-    replicas, unreadable = [], result.stderr.splitlines()
+    replicas = []
+    unreadable = result.stderr.splitlines()
     for path, text in sorted(texts.items()):
         try:
             replicas.append(FORMAT.read(text, path))

@@ -200,7 +200,8 @@ class Revisions:
     def _ask(
         self, cib: etree._Element, script: str, stdin: str = ""
     ) -> dict[str, str | AgentError]:
-        nodes, deadline = self._nodes(), Deadline(ASKS_S)
+        nodes = self._nodes()
+        deadline = Deadline(ASKS_S)
         online = set(connections.online(Configuration(cib)))
         questions = {
             node: partial(nodes.run, node, script, deadline, stdin)

@@ -113,7 +113,8 @@ def read(
     unreadable = {}
     texts = copies.texts(folder, FILE, DEPTH, deadline, guest, through)
     for path, text in texts.items():
-        history, own = History(text, path), Path(path).parent.name
+        history = History(text, path)
+        own = Path(path).parent.name
         unreadable[own] = history.unreadable
         for trial in history.trials:
             drills.setdefault(trial.guest, []).append(trial)

@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 from vmha.agents.protocol.notes import Notes
 
-FIRST_S, LONGEST_S = 10.0, 300.0
+FIRST_S = 10.0
+LONGEST_S = 300.0
 POSTPONED_S = 60.0
 CALM_S = 3600.0
 """After so long without a retry, the next failure is a new one."""

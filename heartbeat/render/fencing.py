@@ -91,7 +91,8 @@ def _names(users: Mapping[Key, Plugs]) -> dict[Key, str]:
     for key, plugs in users.items():
         is_own = len(plugs) == 1
         stem = next(iter(plugs)) if is_own else key[0].removeprefix("fence_")
-        name, number = f"{PREFIX}{stem}", 1
+        name = f"{PREFIX}{stem}"
+        number = 1
         while name in taken:
             number += 1
             name = f"{PREFIX}{stem}-{number}"

@@ -228,7 +228,8 @@ def _colocation(guest: str, primary: str, score: int, across: str = HOST) -> Col
     kind = "apart" if score < 0 else "beside"
     attribute = None
     if across != HOST:
-        kind, attribute = f"{kind}-{across}", scores.RACK_ATTRIBUTE
+        kind = f"{kind}-{across}"
+        attribute = scores.RACK_ATTRIBUTE
     ident = f"{PREFIX}{kind}-{guest}-{primary}"
     return Colocation(ident, guest, primary, score, attribute)
 

@@ -74,7 +74,8 @@ def route(given: Mapping[str, str], transport: str = SSH) -> dict[str, str]:
 
 def with_defaults(guest: Primitive) -> Primitive:
     """Return a guest's resource with the settings of its policy; its own ones stay."""
-    chosen, given = policy(guest.meta), guest.parameters
+    chosen = policy(guest.meta)
+    given = guest.parameters
     hypervisor = given.get("hypervisor")
     threshold = {} if chosen == MANUAL else {THRESHOLD: CRASHES}
     operations = guest.operations

@@ -61,7 +61,8 @@ TRANSITION_DELAY = "100ms"
 Without it the controller asks for the configuration while its own updates are still
 under way, and then pauses for a whole second in many failures (docs/timing.md).
 """
-MANY_GUESTS, MANY_GUESTS_DELAY = 100, "500ms"
+MANY_GUESTS = 100
+MANY_GUESTS_DELAY = "500ms"
 """With remote hosts and more guests, one update of the CIB can outlast that delay. A
 lost host causes three for each of its guests, and the controller would fetch the whole
 CIB after each one.
@@ -80,7 +81,8 @@ def configuration(file: ClusterFile) -> Configuration:
     placed = placement(file)
     defaults = {STICKINESS: str(scores.STICKINESS)}
     fences = fencing.of(file)
-    delays_s, kept = start_order.delays_s(file), start_order.attributes(file)
+    delays_s = start_order.delays_s(file)
+    kept = start_order.attributes(file)
     guests = [
         _guest(
             guest,

@@ -82,7 +82,8 @@ def _controllers(text: str) -> dict[str, dict[str, str]]:
 
 def sites(cib: Configuration) -> dict[str, OtherSite]:
     """Return the sites of the cluster file. One that only receives needs none."""
-    options, others = cib.options, {}
+    options = cib.options
+    others = {}
     for name in sorted(options):
         if name.startswith(PROPERTY) and name.endswith(_HOSTS):
             stem = name.removesuffix(_HOSTS)

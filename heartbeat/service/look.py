@@ -28,7 +28,8 @@ from vmha.heartbeat.text import answers
 
 STEP_S = 3.0
 PROBE_S = 3.0
-IDLE_S, POLL_S = 1.0, 0.25  # another member may just have published
+IDLE_S = 1.0  # another member may just have published
+POLL_S = 0.25
 AT_ONCE = 200
 RESTART_S = 60.0
 
@@ -104,7 +105,8 @@ class Look:
             with suppress(ValueError):
                 if answers.parse(self.texts[guest]).host:
                     continue
-            note, published = self.notes[guest], self.observed[guest]
+            note = self.notes[guest]
+            published = self.observed[guest]
             sources = [note.observation, *published.values()]
             if guest not in self.decides:
                 decider = remedy.decider(self.cib, run)
@@ -126,8 +128,10 @@ class Look:
         }
         deadline = self.context.deadline(PROBE_S + STEP_S)
         for guest, answer in together(questions, deadline, AT_ONCE).items():
-            note, is_host = self.notes[guest], self.runs[guest].node == self.own
-            reply, gateway = Reply(services.NOT_PROBED, note.observation.address), ""
+            note = self.notes[guest]
+            is_host = self.runs[guest].node == self.own
+            reply = Reply(services.NOT_PROBED, note.observation.address)
+            gateway = ""
             if not isinstance(answer, AgentError):
                 reply, gateway = answer
             address = reply.address if guest in addresses else ""
@@ -144,7 +148,8 @@ class Look:
             wanted = answers.parse(self.texts[guest])
         except ValueError:
             return Reply(services.INVALID), ""
-        deadline, node = self.context.deadline(PROBE_S), self.runs[guest].node
+        deadline = self.context.deadline(PROBE_S)
+        node = self.runs[guest].node
         if wanted.kind == answers.COMMAND:
             address = addresses[0] if addresses else ""
             environ = {"VMHA_GUEST": guest, "VMHA_NODE": node, "VMHA_ADDRESS": address}
@@ -178,7 +183,8 @@ class Look:
         due = {}
         for guest in silent:
             policy = recovery.policy(self.cib.meta(guest))
-            service, note = self._service(guest), self.notes[guest]
+            service = self._service(guest)
+            note = self.notes[guest]
             if action := remedy.decide(service, self.observed[guest], note, policy):
                 due[guest] = action
         return {} if operations else due
@@ -214,7 +220,8 @@ class Look:
         """Write only just after Pacemaker was idle; the next look writes the rest."""
         if not self._is_idle():
             return
-        tools, moment = self.context.tools, self.context.deadline(IDLE_S)
+        tools = self.context.tools
+        moment = self.context.deadline(IDLE_S)
         for name, value in changes.items():
             if value:
                 tools.set_attribute(name, value, self.context.deadline(STEP_S))
@@ -245,7 +252,9 @@ class Look:
 
         The mark comes first: the next host must know that the guest has moved.
         """
-        context, note, run = self.context, self.notes[guest], self.runs[guest]
+        context = self.context
+        note = self.notes[guest]
+        run = self.runs[guest]
         marked = note.observation._replace(moved_run=run.id, moved_s=int(note.looked_s))
         self.notes[guest] = note._replace(observation=marked)
         name = services.ATTRIBUTE + guest
@@ -261,7 +270,8 @@ class Look:
 
     def _restart(self, guest: str) -> None:
         """Report a failure, so that the threshold and the slow-down apply."""
-        context, why = self.context, self._service(guest).why
+        context = self.context
+        why = self._service(guest).why
         self.notes[guest] = self.notes[guest]._replace(waiting_s=0.0)
         with context.claim("restart", claim.Terms(RESTART_S)):
             domain = running.find(context, guest)

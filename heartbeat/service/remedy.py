@@ -17,7 +17,8 @@ from vmha.heartbeat.records.event import SERVICE_RESTART
 from vmha.heartbeat.render import recovery
 from vmha.heartbeat.service.notes import Note
 
-MOVE, RESTART = "service-move", SERVICE_RESTART
+MOVE = "service-move"
+RESTART = SERVICE_RESTART
 CUT_OFF_S = 60.0
 """Longer than a spanning tree needs, and than a dead gateway's ARP entry lasts."""
 BOOTS_S = 300.0

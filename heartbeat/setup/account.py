@@ -197,7 +197,9 @@ class Account:
 
     def _users(self, channel: int) -> list[User]:
         """Return all slots but those whose names are fixed, and the anonymous first."""
-        slot, last, found = 1, 1, []
+        slot = 1
+        last = 1
+        found = []
         while slot <= last:
             access = self._ask(APPLICATION, GET_USER_ACCESS, (channel, slot))
             last = access[0] & SIX_BITS

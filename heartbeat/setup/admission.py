@@ -89,7 +89,8 @@ class Admission:
 
     def forget_old_server(self) -> None:
         """Delete its ssh keys on the others; the caller's ssh has accepted the new."""
-        site, own = self._site, self._machine.keys.own
+        site = self._site
+        own = self._machine.keys.own
         keep = rf"\#{own}#b" if own else ""  # this run may log in with that key
         script = FORGET.format(name=self._name, keep=shlex.quote(keep))
         stale = [m.name for m in site.machines if m.knows_another(self._machine)]
@@ -97,7 +98,8 @@ class Admission:
 
     def renew_account(self, given: Controller | None) -> None:
         """Make sure that a survivor can log in to its controller, which may be new."""
-        name, file = self._name, self._fencing_file()
+        name = self._name
+        file = self._fencing_file()
         own = replace(file, nodes=tuple(n for n in file.nodes if n.name == name))
         devices = fencing.Fencing(self._nodes, [self._survivor], own)
         try:
@@ -123,7 +125,8 @@ class Admission:
 
     def copy_files(self) -> None:
         """Give it the keys and passwords, and the definitions that its probes need."""
-        name, cib = self._name, self._site.configuration
+        name = self._name
+        cib = self._site.configuration
         if self._site.witness and QDEVICE not in self._machine.packages:
             self._steps.install({name: [QDEVICE]})
         self._steps.run([name], CLEAR, Deadline(CLUSTER_S))
@@ -134,7 +137,9 @@ class Admission:
 
     def enter(self) -> None:
         """Let it join on standby; the old server's proof no longer counts."""
-        name, site, run = self._name, self._site, self._steps.run
+        name = self._name
+        site = self._site
+        run = self._steps.run
         remote_hosts.reach(site, self._steps)
         hold = STANDBY.format(name)
         if len(ways(site.configuration, name)) == 1:
@@ -146,7 +151,8 @@ class Admission:
 
     def release(self) -> None:
         """Let guests and mirrors run there; that ends the replacement."""
-        run, deadline = self._steps.run, Deadline(SHORT_S)
+        run = self._steps.run
+        deadline = Deadline(SHORT_S)
         run([self._survivor], RELEASE.format(self._name), deadline)
         run([self._name], f"rm -f {REPLACING} && sync /var/lib/vmha", deadline)
 

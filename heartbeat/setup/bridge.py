@@ -54,13 +54,16 @@ def lacking(site: Site) -> list[Machine]:
     """Return the machines that need the bridge: none if all have one in common."""
     if frozenset.intersection(*(m.network.bridges for m in site.machines)):
         return []
-    link, name = _link(site), _name(site)
+    link = _link(site)
+    name = _name(site)
     return [m for m in site.machines if m.network.holder(link[m.name]) != name]
 
 
 def change(site: Site, machine: Machine) -> trial.Change:
     """Return what gives a machine the bridge; raises Refused with the reason."""
-    network, address, name = machine.network, _link(site)[machine.name], _name(site)
+    network = machine.network
+    address = _link(site)[machine.name]
+    name = _name(site)
     if not address:
         raise Refused("the nodes share no IPv4 network")
     theirs = frozenset.intersection(*(m.network.bridges for m in site.machines[:-1]))
@@ -79,7 +82,8 @@ def _is_member(machine: Machine) -> bool:
 
 def in_use(site: Site, machine: Machine) -> str:
     """Say why a machine must keep its network now, "" if it need not."""
-    name, advice = machine.name, "stop its guests"
+    name = machine.name
+    advice = "stop its guests"
     if _is_member(machine):
         members = plan.cluster_of(machine) or ()
         away = [
@@ -159,7 +163,8 @@ def is_ours(machine: Machine) -> bool:
 
 def reversal(site: Site, machine: Machine) -> trial.Change | None:
     """Return what removes vmha's bridge; None if it is in use, or was edited since."""
-    network, kept = machine.network, machine.network.kept
+    network = machine.network
+    kept = machine.network.kept
     if not is_ours(machine) or machine.guests or "before" not in kept:
         return None
     card, _, name = kept["names"].strip().partition(" ")

@@ -47,7 +47,8 @@ def is_open(site: Site) -> bool:
 
 def fit(nodes: Nodes, site: Site) -> None:
     """Measure, and lengthen the timers if necessary; raises Refused, Unreachable."""
-    first, deadline = site.names[0], Deadline(CLUSTER_S)
+    first = site.names[0]
+    deadline = Deadline(CLUSTER_S)
     load = "" if any(one.guests for one in site.machines) else "--load"
     said = nodes.run(first, MEASURE.format(load), deadline)
     try:

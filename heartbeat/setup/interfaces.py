@@ -81,7 +81,8 @@ class Network(NamedTuple):
 
 def read(parts: Mapping[str, str]) -> Network:
     """Return what the script has printed."""
-    files, kept = {}, {}
+    files = {}
+    kept = {}
     for line in parts.get("interfaces", "").splitlines():
         path, _, encoded = line.rpartition(":")
         text = base64.b64decode(encoded).decode(BYTES)
@@ -177,7 +178,8 @@ def _option(key: str, line: str, card: str, bridge: str) -> str:
     """Return an option of the card as the bridge needs it, "" if that is unknown."""
     if not _HOOK.fullmatch(key):
         return line if _OF_ADDRESS.fullmatch(key) else ""
-    sets_card, sets_address = _SETS_CARD.search(line), _SETS_ADDRESS.search(line)
+    sets_card = _SETS_CARD.search(line)
+    sets_address = _SETS_ADDRESS.search(line)
     if sets_card:
         return "" if sets_address else re.sub(r"\$(IFACE\b|\{IFACE\})", card, line)
     if sets_address:

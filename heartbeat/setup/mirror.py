@@ -236,7 +236,8 @@ def obstacles(servers: Mapping[str, Server], link: Mapping[str, str]) -> Iterato
         if link and server.mirrors and server.addresses not in ({}, link):
             used = listed([*server.addresses.values()])
             yield f"the mirrors of {name} use {used}: their network cannot change"
-    (first, second), both = servers.values(), listed([*servers])
+    (first, second) = servers.values()
+    both = listed([*servers])
     if "" != first.wwn == second.wwn or "" != first.group == second.group:
         yield f"{both} see the same disk: a mirror needs a disk in each server"
     if "" != first.sector != second.sector != "":

@@ -33,17 +33,15 @@ SYSTEMS = {"debian 12": "3.16.1", "debian 13": "3.20.0"}
 """Each with the feature set of the Pacemaker that it would install."""
 WATCHERS = ("GuestWatch", "Mirror", "NodeCapacity", "NodeHealth", "StorageGuard")
 WITNESSED = "a witness needs an even number of nodes: first run vmha setup --no-witness"
-INSTALL, NAMES, KEYS, TRUST, GUESTS, CLUSTER, JOIN, START, FENCING = (
-    "install",
-    "names",
-    "keys",
-    "trust",
-    "guests",
-    "cluster",
-    "join",
-    "start",
-    "fencing",
-)
+INSTALL = "install"
+NAMES = "names"
+KEYS = "keys"
+TRUST = "trust"
+GUESTS = "guests"
+CLUSTER = "cluster"
+JOIN = "join"
+START = "start"
+FENCING = "fencing"
 
 
 class Step(NamedTuple):
@@ -266,7 +264,8 @@ def workload(machine: Machine) -> Iterator[str]:
 
 def steps(site: Site) -> list[Step]:
     """Return what is missing, in the order in which it is to be done."""
-    machines, is_one = site.machines, is_whole(site.machines)
+    machines = site.machines
+    is_one = is_whole(site.machines)
     newcomers = [name for name in site.newcomers if name in site.member_names]
     missing = {
         INSTALL: [one.name for one in machines if lacking(one)],

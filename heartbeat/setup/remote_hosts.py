@@ -142,7 +142,8 @@ def among(steps: list[Step], site: Site) -> list[Step]:
     """Add the steps of remote hosts, before that of the fencing."""
     if not site.remote_hosts:
         return steps
-    key, cib = site.machines[0].remote_key, site.configuration
+    key = site.machines[0].remote_key
+    cib = site.configuration
     missing = {
         SHARE: [m.name for m in site.machines if not key or m.remote_key != key],
         LISTEN: [
@@ -163,7 +164,8 @@ def among(steps: list[Step], site: Site) -> list[Step]:
 
 def take(step: Step, site: Site, steps: Steps) -> None:
     """Do one of these steps; raises Refused."""
-    first, deadline = site.names[0], Deadline(CLUSTER_S)
+    first = site.names[0]
+    deadline = Deadline(CLUSTER_S)
     if step.kind == SHARE:
         if not site.machines[0].remote_key:
             steps.run([first], _NEW_KEY, deadline)
@@ -185,9 +187,12 @@ def reach(site: Site, steps: Steps, given: dict[str, str] | None = None) -> None
     """Raise Refused unless each member reaches each host, at ``given`` addresses."""
     if not site.remote_hosts:
         return
-    cib, addresses, lines = site.configuration, site.addresses, ""
+    cib = site.configuration
+    addresses = site.addresses
+    lines = ""
     for name in (host.name for host in site.remote_hosts):
-        server, port = addresses[name][0], PORT
+        server = addresses[name][0]
+        port = PORT
         if name in cib.remote_hosts:
             server, port = address(cib, name)
         lines += f"{name} {(given or {}).get(name, server)} {port}\n"
@@ -215,7 +220,9 @@ def is_leaver(site: Site) -> bool:
 
 def remove(site: Site, steps: Steps) -> None:
     """Take the last machine, which is empty, out of the cluster; raises Refused."""
-    first, name, deadline = site.names[:1], site.names[-1], Deadline(CLUSTER_S)
+    first = site.names[:1]
+    name = site.names[-1]
+    deadline = Deadline(CLUSTER_S)
     if name in site.configuration.remote_hosts:
         steps.run(first, _DISCONNECT.format(shlex.quote(name)), deadline)
     if site.machines[-1].remote_key == site.machines[0].remote_key:

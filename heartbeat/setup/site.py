@@ -102,7 +102,8 @@ class Site(NamedTuple):
     @property
     def addresses(self) -> Mapping[str, tuple[str, ...]]:
         """The members' rings, and one address of each remote host: ring 0 is best."""
-        addresses, first = dict(self.rings), self.names[0]
+        addresses = dict(self.rings)
+        first = self.names[0]
         ring = addresses.get(first, ())[:1]
         for host in self.remote_hosts:
             shared = links.common([*self.members, host])

@@ -203,7 +203,8 @@ class Steps:
         if plan.is_whole(machines) or not shared:
             return Site(machines, shared, self._newcomer)
         every = shlex.join(address for link in shared for address in link.values())
-        script, limit = PING.format(every), Deadline(SHORT_S)
+        script = PING.format(every)
+        limit = Deadline(SHORT_S)
         answers = self.run(self._names, script, limit)
         reached = {name: frozenset(text.split()) for name, text in answers.items()}
         return Site(machines, links.reached(shared, reached), self._newcomer)
@@ -237,7 +238,8 @@ class Steps:
     def install(self, packages: Mapping[str, Sequence[str]]) -> None:
         """Install each machine's packages; vmha from its files, if there are any."""
         deadline = Deadline(INSTALL_S)
-        scripts, archives = {}, {}
+        scripts = {}
+        archives = {}
         for node, lacking in packages.items():
             files = self._debs if "vmha" in lacking else ()
             names = [name for name in lacking if not (name == "vmha" and files)]
@@ -292,8 +294,10 @@ class Steps:
 
         It may also ask the machines ``outside``, which it knows by their addresses.
         """
-        deadline, rings = Deadline(PCS_S), site.rings
-        token, (first, *_) = secrets.token_urlsafe(48), site.names
+        deadline = Deadline(PCS_S)
+        rings = site.rings
+        token = secrets.token_urlsafe(48)
+        (first, *_) = site.names
         every = [*site.member_names, *outside]
         self.run(every, ACCEPT, deadline, dict.fromkeys(every, token))
         known = [word for name in rings for word in (name, f"addr={rings[name][0]}")]
@@ -371,7 +375,8 @@ def cluster_words(cluster: str, site: Site) -> list[str]:
 
     The timers are those that ``vmha render`` writes for the file of this cluster.
     """
-    rings, timers = site.rings, first_timers(site)
+    rings = site.rings
+    timers = first_timers(site)
     words = [cluster]
     for name, addresses in rings.items():
         words += [name, *(f"addr={address}" for address in addresses)]

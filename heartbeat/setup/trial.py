@@ -157,7 +157,8 @@ def run(nodes: Nodes, change: Change, peer: str, stops_cluster: bool = False) ->
         text = f"{peer} cannot log in to {node} at {change.address}, to test the bridge"
         raise Refused(f"{text}: {error}") from error
     begin(nodes, change, stops_cluster)
-    deadline, state = Deadline(WHOLE_S), ""
+    deadline = Deadline(WHOLE_S)
+    state = ""
     while state != DONE:
         if state.startswith(FAILED):
             advice = '"journalctl -u vmha-bridge" there has details'

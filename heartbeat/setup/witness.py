@@ -103,7 +103,8 @@ def obstacles(
     site: Site, votes: Mapping[str, Votes], host: Host | None
 ) -> Iterator[Refusal]:
     """Yield why the votes cannot be changed; without ``host`` the witness is to go."""
-    names, count = listed([*site.names]), len(site.names)
+    names = listed([*site.names])
+    count = len(site.names)
     if not plan.is_whole(site.machines):
         text = f"{names} are not one cluster: run vmha setup {' '.join(site.names)}"
         yield Refusal("other-cluster", text)
@@ -121,7 +122,8 @@ def unfit(site: Site, host: Host) -> Iterator[Refusal]:
     if (count := len(site.names)) % 2:
         text = f"{count} nodes cannot split into halves, so they need no witness"
         yield Refusal("odd", text)
-    own, present = host.machine, site.witness
+    own = host.machine
+    present = site.witness
     if host.is_guest or own.ident in {one.ident for one in site.machines}:
         yield Refusal(
             "inside",

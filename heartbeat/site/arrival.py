@@ -70,7 +70,8 @@ def planned(
     paired: Pairing, cib: Configuration, replica: Replica, networks: Mapping[str, str]
 ) -> Arrival:
     """Look, and change nothing; ``networks`` are the sender's. Raises AgentError."""
-    guest, place = replica.guest, paired.place(replica.uuid)
+    guest = replica.guest
+    place = paired.place(replica.uuid)
     parameters = cib.parameters(guest) or {"config": str(place / CONFIG)}
     if not replica.moment:
         raise Refused("its first transfer has not ended")
@@ -81,7 +82,8 @@ def planned(
     networks = {**networks, **{there: here for here, there in named.items()}}
     local_images = {i.target: (i.path, i.kind) for i in replica.images}
     xml, lacks = definition.localized(sent, local_images, str(place / NVRAM), networks)
-    warnings, is_changed = [f"it lacks {what} here" for what in lacks], True
+    warnings = [f"it lacks {what} here" for what in lacks]
+    is_changed = True
     if parameters.get("config") != str(place / CONFIG):
         own = definition_of(guest, parameters)
         had = {disk.target: disk.source for disk in disks.chosen(own)[0]}
@@ -100,7 +102,8 @@ def planned(
 
 def _effects(place: Path, arrival: Arrival) -> Iterator[str]:
     """Name what is overwritten outside the replica's folder, and what must stay."""
-    replaced, config = [*arrival.firmware], arrival.parameters.get("config", "")
+    replaced = [*arrival.firmware]
+    config = arrival.parameters.get("config", "")
     if arrival.is_changed:
         replaced.append(config or "its definition in libvirt")
     if outside := [path for path in replaced if Path(path).parent != place]:
@@ -138,7 +141,8 @@ def _firmware(
     if NVRAM not in replica.files:  # an earlier failover may have left them
         variables.require_self_contained(local, place / NVRAM)
     for name in sorted({*replica.files} - {DEFINITION}):
-        file, path = place / FILES / replica.files[name], ""
+        file = place / FILES / replica.files[name]
+        path = ""
         if name == NVRAM and not nvram_device(local):
             path = firmware.nvram_path(local)
             variables.require_self_contained(local, file)
@@ -162,8 +166,10 @@ def install(place: Path, arrival: Arrival, hosts: Hosts) -> list[str]:
 
     From then on its images count as changed by the guest.
     """
-    files, warnings = dict(arrival.firmware), list[str]()
-    config, steps = arrival.parameters.get("config", ""), FirmwareSteps(hosts)
+    files = dict(arrival.firmware)
+    warnings = list[str]()
+    config = arrival.parameters.get("config", "")
+    steps = FirmwareSteps(hosts)
     with store.refusing(place):
         if arrival.is_changed:
             write_atomically(str(place / CONFIG), arrival.xml)

@@ -42,7 +42,8 @@ def assignments(context: Context, guests: Sequence[str] = ()) -> dict[str, Assig
     servers = [paired for paired in replicas.pairings().values() if paired.is_single]
     if servers:
         owned = [own for paired in servers for own in sender.of_server(context, paired)]
-        known, held = {own.guest: Assignment(own, "") for own in owned}, {}
+        known = {own.guest: Assignment(own, "") for own in owned}
+        held = {}
     else:
         cib = Configuration(context.cluster.read(context.deadline()))
         known = _of_cluster(context, cib)
@@ -60,7 +61,8 @@ def assignments(context: Context, guests: Sequence[str] = ()) -> dict[str, Assig
 def _of_cluster(context: Context, cib: Configuration) -> dict[str, Assignment]:
     if not (replicated := sender.of_cluster(cib)):
         return {}
-    state, known = context.state(context.deadline()), {}
+    state = context.state(context.deadline())
+    known = {}
     for outgoing in replicated:
         node = sender.sending_node(cib, state, outgoing.guest)
         is_here = not node or node == context.nodes.own

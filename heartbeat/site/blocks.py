@@ -42,7 +42,9 @@ class Writer:
     """Writes a disk; every method raises Refused or OSError."""
 
     def __init__(self, disk: nbd.Disk, descriptor: int, tick: Tick) -> None:
-        self.disk, self._descriptor, self._tick = disk, descriptor, tick
+        self.disk = disk
+        self._descriptor = descriptor
+        self._tick = tick
         self._written: list[tuple[int, int, int | None]] = []
         self._end = self._unverified_bytes = 0
 
@@ -70,7 +72,9 @@ class Writer:
             if not self._has(at, length, checksum):
                 raise Refused(f"{self.disk.name} does not read back as written")
             self._tick()
-        self._written, self._end, self._unverified_bytes = [], 0, 0
+        self._written = []
+        self._end = 0
+        self._unverified_bytes = 0
 
     def _has(self, at: int, length: int, checksum: int | None) -> bool:
         if checksum is not None:
@@ -139,7 +143,8 @@ def as_overlay(image: Image, tick: Tick) -> Image:
         qemu_img(["rebase", "-u", "-f", COPIED, "-b", below, "-F", kind, path], tick)
         with open(path, "rb") as file:
             flush(file.fileno())
-        below, kind = path, COPIED
+        below = path
+        kind = COPIED
     qemu_img(["info", "--backing-chain", "-f", kind, below], tick)
     return Image(image.target, below, kind, image.size_bytes)
 

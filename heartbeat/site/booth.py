@@ -52,7 +52,8 @@ def acquire_after_s(site: str) -> int:
 
 def stops_within_s(cib: Configuration, guest: str) -> int:
     """Return the time until a guest is stopped or its node fenced; 0: unknown."""
-    options, meta = cib.options, cib.meta(guest)
+    options = cib.options
+    meta = cib.meta(guest)
     in_maintenance = [cib.node_attributes(n).get("maintenance") for n in cib.hosts]
     holds = (options.get("maintenance-mode"), meta.get("maintenance"), *in_maintenance)
     fences = options.get("fencing-enabled", options.get("stonith-enabled"))

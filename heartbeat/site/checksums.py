@@ -50,7 +50,8 @@ def differing(
 
 def pieces(part: Part, most: int) -> Iterator[Part]:
     """Cut a part into pieces of at most so many bytes."""
-    start, end = part[0], sum(part)
+    start = part[0]
+    end = sum(part)
     return ((at, min(most, end - at)) for at in range(start, end, most))
 
 

@@ -38,10 +38,13 @@ OPTIONS = (
     "IdentityAgent=none",
     "LogLevel=ERROR",
 )
-PATIENCE_S, CONNECTS_S, PAUSE_S = 60.0, 10.0, 1.0
+PATIENCE_S = 60.0
+CONNECTS_S = 10.0
+PAUSE_S = 1.0
 RETRIES = 5
 """A cycle ends after so many times the patience without any progress."""
-FRAME_BYTES, WINDOW_BYTES = 256 * 1024, 64 * 1024**2
+FRAME_BYTES = 256 * 1024
+WINDOW_BYTES = 64 * 1024**2
 _NO_HOST = ("ssh: ", "Connection timed out")
 
 Result = TypeVar("Result")
@@ -78,14 +81,18 @@ class SiteConnection:
         patience_s: float = PATIENCE_S,
     ) -> None:
         self.watch: Callable[[], None] = lambda: None
-        self._paired, self._rate, self._patience_s = paired, bytes_per_s, patience_s
+        self._paired = paired
+        self._rate = bytes_per_s
+        self._patience_s = patience_s
         self._hosts = list(dict.fromkeys([*hosts, *paired.hosts]))
-        self._ssh, self._is_left = ExitStack(), False
+        self._ssh = ExitStack()
+        self._is_left = False
         self._channel: wire.Channel | None = None
         self._cycle: Cycle | None = None
         self._unconfirmed: list[tuple[Message, bytes]] = []
         self._unconfirmed_bytes = self._closed_bytes = self._before_bytes = 0
-        self._window_bytes, self._watched_s = 4 * FRAME_BYTES, 0.0
+        self._window_bytes = 4 * FRAME_BYTES
+        self._watched_s = 0.0
 
     def __enter__(self) -> SiteConnection:
         return self
@@ -111,7 +118,9 @@ class SiteConnection:
 
     def begin(self, cycle: Cycle) -> None:
         """Begin a cycle; one that was not committed is given up."""
-        self._cycle, self._unconfirmed, self._unconfirmed_bytes = None, [], 0
+        self._cycle = None
+        self._unconfirmed = []
+        self._unconfirmed_bytes = 0
         self._before_bytes = self.counted_bytes
         self.ask("begin", wire.CYCLE.as_json(cycle))
         self._cycle = cycle
@@ -183,7 +192,8 @@ class SiteConnection:
         count = sent_bytes = 0
         for request, data in self._unconfirmed:
             self._send(request, data)
-            count, sent_bytes = count + 1, sent_bytes + _weight(data)
+            count = count + 1
+            sent_bytes = sent_bytes + _weight(data)
             if sent_bytes >= self._window_bytes:
                 break
         self._call(Message("verify"))
@@ -193,10 +203,12 @@ class SiteConnection:
 
     def _retried(self, attempt: Callable[[], Result]) -> Result:
         """Try each host; within a cycle go on while the line is only broken."""
-        deadline, errors = None, {}
+        deadline = None
+        errors = {}
         while True:
             for _ in range(len(self._hosts) + (self._channel is not None)):
-                host, was_open = self._hosts[0], self._channel is not None
+                host = self._hosts[0]
+                was_open = self._channel is not None
                 try:
                     if not was_open:
                         self._connect(host)
@@ -270,7 +282,8 @@ class SiteConnection:
             raise Refused("the line was closed")
 
     def _close(self) -> None:
-        self._closed_bytes, self._channel = self.counted_bytes, None
+        self._closed_bytes = self.counted_bytes
+        self._channel = None
         self._ssh.close()
 
     def _send(self, request: Message, payload: bytes) -> None:

@@ -129,12 +129,10 @@ class _Transfer:
         connection: SiteConnection,
         pace: Callable[[], None],
     ) -> None:
-        self._order, self._moment, self._connection, self._pace = (
-            order,
-            moment,
-            connection,
-            pace,
-        )
+        self._order = order
+        self._moment = moment
+        self._connection = connection
+        self._pace = pace
         sizes = {target: disk.size_bytes for target, disk in moment.disks.items()}
         is_resumed = state.staged_bytes > RESUMED_SHARE * sum(sizes.values())
         recorded = () if order.proves or is_resumed else moment.recorded

@@ -133,7 +133,8 @@ def _without_disks(root: etree._Element, images: Images) -> Iterator[str]:
 
 def _built(sent: etree._Element, path: str, lacks: list[str]) -> etree._Element:
     """Return a new element with the listed parts; ``lacks`` gets the others."""
-    element, listed = etree.Element(str(sent.tag)), vocabulary.elements()[path].split()
+    element = etree.Element(str(sent.tag))
+    listed = vocabulary.elements()[path].split()
     for name in listed:
         value = _value(sent, path, name)
         if name == TEXT:

@@ -47,7 +47,8 @@ from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Watch
 from vmha.heartbeat.text.sizes import size
 
-ANSWERS_S, WAITS_S = 30.0, 10.0
+ANSWERS_S = 30.0
+WAITS_S = 10.0
 READ = """\
 for file in {files}; do
     [ ! -s "$file" ] ||
@@ -136,7 +137,8 @@ def due(context: Context, paired: Pairing) -> list[str]:
 
 def turn_round(context: Context, paired: Pairing, guest: str) -> Path | None:
     """Do what is ``due``, under ``alone``; return the copy of the unsent changes."""
-    owners, kept = Owners(context, paired), None
+    owners = Owners(context, paired)
+    kept = None
     if guest not in due(context, paired):
         return None
     cib = owners.cib()
@@ -179,7 +181,8 @@ def _keep_and_adopt(
         if (moment, lost_at) == (former.moment, epoch):  # a later step has failed
             return Path(folder)
     replica = as_replica(paired, guest, own, None)
-    kept, number = place / f"{UNSENT}{epoch}", 1
+    kept = place / f"{UNSENT}{epoch}"
+    number = 1
     while kept.exists():
         number += 1
         kept = place / f"{UNSENT}{epoch}-{number}"
@@ -219,7 +222,8 @@ def _require_stopped(context: Context, paired: Pairing, guest: str) -> None:
 
 def _keep(context: Context, paired: Pairing, own: Document, kept: Path) -> None:
     """The folder gets its name when all of it has been read back."""
-    new, chosen = kept.with_name(images.NEW), paths.writable(own)
+    new = kept.with_name(images.NEW)
+    chosen = paths.writable(own)
     shutil.rmtree(new, ignore_errors=True)
     needed_bytes = SPARE_BYTES + sum(used_bytes(disk.source) for disk in chosen)
     if shutil.disk_usage(kept.parent).free < needed_bytes:
@@ -248,7 +252,8 @@ def _newest_firmware(
     context: Context, paired: Pairing, own: Document
 ) -> dict[str, bytes]:
     """Each node may have its own files, and nobody knows where the guest ran last."""
-    nvram, tpm = firmware.nvram_path(own), firmware.tpm_path(own)
+    nvram = firmware.nvram_path(own)
+    tpm = firmware.tpm_path(own)
     if not (nvram or tpm):
         return {}
     inside = [f"{shlex.quote(tpm)}/{d}{state.SWTPM_FILES}" for d in ("", "*/") if tpm]

@@ -15,7 +15,8 @@ from vmha.heartbeat.site.checksums import READ_BYTES, Part, pieces
 from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.nbd import Disk
 
-FINE, COARSE = 4096, 256 * 1024
+FINE = 4096
+COARSE = 256 * 1024
 BATCH_BYTES = 64 * 1024**2  # for one round trip
 BATCH_PARTS = 1024
 
@@ -30,7 +31,9 @@ class Differences:
         connection: SiteConnection,
         advance: Callable[[int], None],
     ) -> None:
-        self._target, self._disk, self._connection = target, disk, connection
+        self._target = target
+        self._disk = disk
+        self._connection = connection
         self._advance = advance
         self.changed_bytes = 0
 
@@ -92,7 +95,8 @@ def _batches(parts: Iterable[Part]) -> Iterator[list[Part]]:
         for piece in pieces(part, BATCH_BYTES):
             if total + piece[1] > BATCH_BYTES or len(batch) == BATCH_PARTS:
                 yield batch
-                batch, total = [], 0
+                batch = []
+                total = 0
             batch.append(piece)
             total += piece[1]
     if batch:

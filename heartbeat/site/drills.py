@@ -34,7 +34,8 @@ from vmha.heartbeat.site import blocks, definition, store, variables
 from vmha.heartbeat.site.owners import Owners
 from vmha.heartbeat.storage.images import COPIED, pad
 
-POLL_S, YEAR_S = 1.0, 365 * 86400
+POLL_S = 1.0
+YEAR_S = 365 * 86400
 
 
 class Candidate(NamedTuple):
@@ -104,7 +105,9 @@ class _Drill:
     def __init__(
         self, context: Context, candidates: Sequence[Candidate], sign: Sign
     ) -> None:
-        self._context, self._candidates, self._sign = context, candidates, sign
+        self._context = context
+        self._candidates = candidates
+        self._sign = sign
         self._clock = context.deadline(YEAR_S)  # each guest has its own limit
         self._enclosure = SharedEnclosure()
         self._engine = Trials(connect(SYSTEM, context.deadline()), self._enclosure)

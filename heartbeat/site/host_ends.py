@@ -78,7 +78,8 @@ def _connect(card: etree._Element, networks: Mapping[str, str]) -> None:
     if "network" in given:  # a running guest shows the bridge of its network
         card.set("type", "network")
     key = _NETWORK[str(card.get("type"))]
-    name, detail = given.get(key, ""), "mode" if key == "dev" else "portgroup"
+    name = given.get(key, "")
+    detail = "mode" if key == "dev" else "portgroup"
     source = card.makeelement("source", {key: networks.get(name, name)})
     if detail in given:
         source.set(detail, given[detail])
@@ -88,7 +89,8 @@ def _connect(card: etree._Element, networks: Mapping[str, str]) -> None:
 
 def _ports(sent: etree._Element, logs: str) -> Iterator[str]:
     for port in at(sent, " | ".join(f"devices/{tag}" for tag in PORTS)):
-        kind, usual = port.get("type", "pty"), "pty"
+        kind = port.get("type", "pty")
+        usual = "pty"
         if port.tag == "channel":
             usual = "unix"
         if kind in ("spiceport", "qemu-vdagent"):  # their source is in QEMU itself

@@ -18,7 +18,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.process import PATH
 from vmha.heartbeat.storage.progress import STALLS_S
 
-MOST_BYTES, MOST_ZEROED = 4 * 1024**2, 1024**3
+MOST_BYTES = 4 * 1024**2
+MOST_ZEROED = 1024**3
 CLOSES_S = 30.0
 # The listening socket is passed as by systemd. The server must not outlive us, for it
 # locks the image; $0 shows whether we have died before setpriv could arrange that.
@@ -30,7 +31,9 @@ _SERVE = (
 _READ, _WRITE, _DISCONNECT, _FLUSH, _ZERO, _STATUS = 0, 1, 2, 3, 6, 7
 _GO, _STRUCTURED, _SET_CONTEXT = 7, 8, 10
 _ACK, _INFO = 1, 3
-_DATA, _EXTENTS, _FAILED = 1, 5, 1 << 15
+_DATA = 1
+_EXTENTS = 5
+_FAILED = 1 << 15
 _REQUEST, _SIMPLE = 0x25609513, 0x67446698
 _READS_ZERO = 2
 _ERRORS = {1: "it is read-only", 5: "input/output error", 28: "no space left"}
@@ -40,7 +43,8 @@ class Disk:
     """One connection; every method raises Refused."""
 
     def __init__(self, server: socket.socket, export: str, name: str) -> None:
-        self._server, self.name = server, name
+        self._server = server
+        self.name = name
         server.settimeout(STALLS_S)
         self._take(18)
         self._put(struct.pack(">I", 1))  # fixed newstyle
@@ -107,7 +111,9 @@ class Disk:
         self, verb: int, at: int, count: int, data: bytes = b""
     ) -> list[bytearray]:
         self._put(struct.pack(">IHH8xQI", _REQUEST, 0, verb, at, count) + data)
-        chunks, is_done, error = [], False, 0
+        chunks = []
+        is_done = False
+        error = 0
         while not is_done:
             magic, flags, kind = struct.unpack(">IHH8x", self._take(16))
             if magic == _SIMPLE:

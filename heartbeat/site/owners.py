@@ -53,8 +53,10 @@ class Owners:
     """The guests that this site shares with one peer. All methods raise AgentError."""
 
     def __init__(self, context: Context, paired: Pairing) -> None:
-        self._context, self._paired = context, paired
-        self._site, self._peer = paired.own, paired.site
+        self._context = context
+        self._paired = paired
+        self._site = paired.own
+        self._peer = paired.site
 
     def cib(self) -> Configuration:
         """Return the CIB; on a single server an empty one with its records."""
@@ -78,7 +80,9 @@ class Owners:
         if self._paired.is_single:
             return PeerStatus(records, tuple(self.domains()), (self._site,))
         self._quorate(cib)
-        granted, active, unproven = tickets.granted(cib), [], {}
+        granted = tickets.granted(cib)
+        active = []
+        unproven = {}
         # A resource of another name has no ticket, so it outlasts the loss of one.
         leaving = {
             guest: record
@@ -310,7 +314,8 @@ class Owners:
         self, make: Callable[[etree._Element], etree._Element]
     ) -> Configuration:
         self._of_server()  # the lock must not create a folder that is not mounted
-        path, deadline = self._paired.root / FILE, self._context.deadline()
+        path = self._paired.root / FILE
+        deadline = self._context.deadline()
         try:
             with locks.locked(f"{path}.lock", f"{path} is locked", deadline=deadline):
                 before = self._of_server()

@@ -36,7 +36,8 @@ STORED_CIB = "/var/lib/pacemaker/cib/cib.xml"
 """A machine with it is no single server, even while Pacemaker is stopped."""
 EXAMPLE = "debian", ("node1",)
 """The cluster that Debian starts when it installs Pacemaker, which vmha depends on."""
-LEARNS_S, TRIES_S = 600.0, 20.0
+LEARNS_S = 600.0
+TRIES_S = 20.0
 
 
 class Facts(NamedTuple):
@@ -70,10 +71,12 @@ def _on(
     context: Context, name: str, request: Keys, nodes: Iterable[str]
 ) -> list[Facts]:
     def ask(node: str) -> Facts:
-        words, text = ["node-site", name], REQUEST.text(request)
+        words = ["node-site", name]
+        text = REQUEST.text(request)
         return FACTS.read(context.nodes.call(node, words, deadline, text).stdout, node)
 
-    deadline, answers = context.deadline(), []
+    deadline = context.deadline()
+    answers = []
     for node, facts in together({n: partial(ask, n) for n in nodes}, deadline).items():
         if isinstance(facts, AgentError):
             raise Refused(f"{node}: {facts}")
@@ -139,7 +142,8 @@ def _share(paired: Pairing) -> shares.Share | None:
 
 def _prepare(context: Context, request: Keys) -> Facts:
     """Make the folder, prove that all nodes share it, and return the public key."""
-    paired, folder = request.paired, Path(request.paired.folder)
+    paired = request.paired
+    folder = Path(request.paired.folder)
     if paired.site in replicas.pairings():
         store.require_mounted(paired)
     with ExitStack() as undo:
@@ -248,7 +252,8 @@ def catch_up(context: Context) -> list[str]:
 
 
 def _catch_up(context: Context, paired: Pairing) -> None:
-    own, notes = keys.stored(paired), _notes(paired)
+    own = keys.stored(paired)
+    notes = _notes(paired)
     if (paired.root / MARK).read_text("latin-1").strip() != own.revision:
         return  # this node has missed a pairing, and gets it from another one
     keys.authorize(replicas.pairings().values())

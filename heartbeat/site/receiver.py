@@ -29,7 +29,9 @@ SILENT_S = 120.0
 YIELDS_S = 10.0
 """A connection that is silent for so long gives way to another sender."""
 BEATS_S = 1.0
-LEAST_BLOCK, MOST_BLOCK, MOST_SUMS = 4096, 64 * 1024**2, 2**20
+LEAST_BLOCK = 4096
+MOST_BLOCK = 64 * 1024**2
+MOST_SUMS = 2**20
 
 
 def _state(_: Context, paired: Pairing, uuid: object) -> object:
@@ -102,7 +104,8 @@ class Receiver:
     """Serves the key of ``site`` on two descriptors."""
 
     def __init__(self, context: Context, site: str, ends: tuple[int, int]) -> None:
-        self._context, self._site = context, site
+        self._context = context
+        self._site = site
         self._channel = wire.Channel(ends, SILENT_S, self._tick)
         self._held = ExitStack()
         self._turn: tuple[Path, str] | None = None  # the locked folder, and its moment
@@ -160,7 +163,8 @@ class Receiver:
         self._channel.send(Message(wire.DONE, body), payload)
 
     def _sums(self, staged: staging.Staging, request: Message, packed: bytes) -> bytes:
-        block, sums = request.block, []
+        block = request.block
+        sums = []
         if len(packed) % wire.PART.size or not LEAST_BLOCK <= block <= MOST_BLOCK:
             raise Refused("the request for checksums is not valid")
         parts = list(wire.PART.iter_unpack(packed))
@@ -226,7 +230,8 @@ class Receiver:
         # The sender measured the age after our last answer. Counted from that answer,
         # any delay on the line makes the replica look older.
         age = self._answered._replace(then_s=max(0.0, end.age_s))
-        replica, folder = staged.finished(end, age), paired.place(cycle.uuid)
+        replica = staged.finished(end, age)
+        folder = paired.place(cycle.uuid)
         with store.locked(folder, self._tick):
             if replicas.pairing(self._site).root != paired.root:
                 raise Refused("the sites were paired anew during this cycle")

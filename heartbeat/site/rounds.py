@@ -82,7 +82,8 @@ def agree(context: Context, paired: Pairing) -> None:
     def decided(guest: str, held: Holding) -> Holding:
         if held.record != before.get(guest):  # the answer is older than that change
             return held
-        theirs, is_active = peer_status.guests.get(guest), guest in peer_status.active
+        theirs = peer_status.guests.get(guest)
+        is_active = guest in peer_status.active
         record, is_granted = agreement.agreed(
             new.get(guest, held), theirs, is_active, guest in peer_status.unproven
         )

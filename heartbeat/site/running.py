@@ -47,7 +47,10 @@ class RunningGuest:
     """A guest of this node. ``stored`` is the definition from which it starts."""
 
     def __init__(self, guest: str, record: Record, stored: str, say: Say) -> None:
-        self._guest, self._record, self._stored, self._say = guest, record, stored, say
+        self._guest = guest
+        self._record = record
+        self._stored = stored
+        self._say = say
         self._scratch = Scratch(os.uname().nodename, Path(REPLICA_JOBS))
 
     @contextmanager
@@ -64,7 +67,8 @@ class RunningGuest:
             guard = Safeguard(self._guest, self._record, self._scratch.mark)
             stack.callback(guard.close)
             stack.callback(lambda: guard.done() if job.end() else None)
-            firmware, name = job.firmware(self._say), secrets.token_hex(12)
+            firmware = job.firmware(self._say)
+            name = secrets.token_hex(12)
             require_whole([*job.left_out, *firmware.left_out])
             with guard.unfrozen(lock):  # a migration copies bitmaps and note
                 since = self._prepared(backups, job, base, name)
@@ -88,7 +92,8 @@ class RunningGuest:
                 yield Moment(name, age, opened, files, recorded, changes, self._check)
 
     def _connected(self, stack: ExitStack) -> Backups:
-        record, deadline = self._record, Deadline(ANSWERS_S)
+        record = self._record
+        deadline = Deadline(ANSWERS_S)
         connection = connect(record.uri, deadline)
         stack.callback(lambda: connection.close(Deadline(ANSWERS_S)))
         who = record.name, record.uuid

@@ -51,12 +51,15 @@ class Outgoing(NamedTuple):
 
 def of_cluster(cib: Configuration) -> list[Outgoing]:
     """Return a cluster's replicated guests, whichever site owns them."""
-    sites, guests = replica.sites(cib), []
+    sites = replica.sites(cib)
+    guests = []
     groups = guest_clusters.groups(cib)
     for guest, how in replica.replicated(cib).items():
         group = next((name for name in groups if guest in groups[name]), "")
-        other, meta = sites.get(how.site, OtherSite()), cib.meta(guest)
-        parameters, needs = cib.parameters(guest) or {}, cib.utilization(guest) or {}
+        other = sites.get(how.site, OtherSite())
+        meta = cib.meta(guest)
+        parameters = cib.parameters(guest) or {}
+        needs = cib.utilization(guest) or {}
         role = meta.get(BEFORE if is_held(meta) else "target-role", "")
         entry = {
             "parameters": parameters,
@@ -85,14 +88,13 @@ def of_server(context: Context, paired: replicas.Pairing) -> list[Outgoing]:
     stored, unreadable = replicas.read(paired, context.deadline())
     for sentence in unreadable:
         context.notice(sentence)
-    owners, guests = Owners(context, paired).all(), []
+    owners = Owners(context, paired).all()
+    guests = []
     for taken in stored:
         if taken.is_promoted and taken.guest in owners and owners[taken.guest].is_ours:
             every_s = number(str(taken.entry.get("every_s", 0))) or Replication.every_s
-            how, entry = (
-                Replication(paired.site, every_s),
-                {**taken.entry, "networks": {}},
-            )
+            how = Replication(paired.site, every_s)
+            entry = {**taken.entry, "networks": {}}
             config = {"config": str(paired.place(taken.uuid) / replicas.CONFIG)}
             guests.append(Outgoing(taken.guest, how, OtherSite(), config, entry))
     return guests
@@ -126,7 +128,8 @@ def send_here(
     context: Context, outgoing: Outgoing, is_due: bool, proves: bool = False
 ) -> cycle.Sent:
     """Run a cycle on this node, and note how it has ended; raises AgentError."""
-    guest, paired = outgoing.guest, replicas.pairing(outgoing.how.site)
+    guest = outgoing.guest
+    paired = replicas.pairing(outgoing.how.site)
     with turns.turn(guest, is_due, context.progress) as check:
         sending = _Sending(context, outgoing, paired)
         try:
@@ -151,8 +154,11 @@ class _Sending:
     def __init__(
         self, context: Context, outgoing: Outgoing, paired: replicas.Pairing
     ) -> None:
-        self._context, self._outgoing, self._paired = context, outgoing, paired
-        self._guest, self._owners = outgoing.guest, Owners(context, paired)
+        self._context = context
+        self._outgoing = outgoing
+        self._paired = paired
+        self._guest = outgoing.guest
+        self._owners = Owners(context, paired)
         self.uuid = ""  # until the definition has been read
 
     def run(self, is_due: bool, proves: bool, check: Callable[[], None]) -> cycle.Sent:
@@ -213,7 +219,8 @@ class _Sending:
         """Raise GaveWay unless the guest runs nowhere and its disks belong together."""
         if self._paired.is_single:  # QEMU's locks and the files' times show a start
             return []
-        cib, state = self._owners.cib(), self._context.state(self._context.deadline())
+        cib = self._owners.cib()
+        state = self._context.state(self._context.deadline())
         now = state.resources.get(self._guest)
         if now is None or now.nodes or now.pending:
             raise GaveWay("the cluster is starting, moving or stopping it")

@@ -19,13 +19,15 @@ def start_on_server(context: Context, paired: Pairing, guest: str) -> None:
 
     It is transient: no autostart and no libvirt-guests can start it unasked.
     """
-    owners, replica = Owners(context, paired), departure.stored(paired)[0].get(guest)
+    owners = Owners(context, paired)
+    replica = departure.stored(paired)[0].get(guest)
     if why := ownership.why_held(owners.cib(), guest):
         raise Refused(why)
     if replica is None or not replica.is_promoted:
         raise Refused("it has not been started from a replica here")
     if guest not in owners.domains():
-        place, settings = paired.place(replica.uuid), {**replica.entry}
+        place = paired.place(replica.uuid)
+        settings = {**replica.entry}
         if settings.pop("is_stopped", False):  # after a failback it is to run too
             store.adopt(place, replica._replace(entry=settings))
         owners.run(virsh.create(SYSTEM, str(place / CONFIG)), STARTS_S)

@@ -29,7 +29,9 @@ from vmha.heartbeat.text.sizes import size
 
 MOST_DELTAS = 190
 """libvirt follows a chain of at most 200 images."""
-MOST_DISKS, LARGEST_BYTES, SECTOR = 256, 2**50, 512
+MOST_DISKS = 256
+LARGEST_BYTES = 2**50
+SECTOR = 512
 _NAME, _TARGET = r"\w[\w.:-]{0,199}", r"[a-z0-9]{1,32}"
 _FILE = rf"{_NAME}(/{_NAME}){{0,3}}"
 _LEAKS = 3  # of qemu-img check: a killed receiver leaves them, and they lose nothing
@@ -65,7 +67,9 @@ class Staging(ExitStack):
 
     def __init__(self, folder: Path, cycle: Cycle, tick: Tick) -> None:
         super().__init__()
-        self._folder, self._cycle, self._tick = folder, cycle, tick
+        self._folder = folder
+        self._cycle = cycle
+        self._tick = tick
         self._stored = store.load(folder)
         self._replica = self._stored or Replica(cycle.uuid, cycle.guest, ())
         self._below = {image.target: image for image in self._replica.images}
@@ -94,7 +98,8 @@ class Staging(ExitStack):
             self._writers[image.target] = self.enter_context(writing)
 
     def _check_base(self) -> None:
-        cycle, what = self._cycle, f"the replica of {self._cycle.guest}"
+        cycle = self._cycle
+        what = f"the replica of {self._cycle.guest}"
         if self._replica.is_promoted:
             raise Refused(f"{what} was started here, and takes no changes")
         if cycle.base != self._replica.moment:
@@ -125,7 +130,8 @@ class Staging(ExitStack):
 
     def _renew(self) -> None:
         """Record this cycle's images; those of compared disks are used again."""
-        cycle, kept = self._cycle, {}
+        cycle = self._cycle
+        kept = {}
         for image in self._staged.images:
             is_same = cycle.sizes.get(image.target) == image.size_bytes
             if is_same and image.target in cycle.compared:
@@ -139,7 +145,8 @@ class Staging(ExitStack):
         write_atomically(str(self._folder / store.STAGED), text)
 
     def _new(self, target: str) -> Image:
-        path, unique = self._folder / f"{target}.qcow2", os.urandom(6).hex()
+        path = self._folder / f"{target}.qcow2"
+        unique = os.urandom(6).hex()
         if target in self._below:
             path = self._folder / f"{target}-{unique}{DELTA}"
         elif path.exists() or str(path) in self._replica.dropped:
@@ -151,7 +158,8 @@ class Staging(ExitStack):
         return ["-b", below.top[0], "-F", below.top[1]] if below else []
 
     def _create(self, image: Image) -> None:
-        new, below = f"{self._folder}/new{DELTA}", self._below.get(image.target)
+        new = f"{self._folder}/new{DELTA}"
+        below = self._below.get(image.target)
         words = ["create", "-q", "-u", "-f", COPIED, *self._backing(image), new]
         with images.written(new):
             blocks.qemu_img([*words, str(image.size_bytes)], self._tick)
@@ -211,7 +219,9 @@ class Staging(ExitStack):
         self.close()
         if names := self.lacking(commit.files):
             raise Refused(f"{names[0]} does not read back as it was sent")
-        after, removed, cycle = [], dict(self._below), self._cycle
+        after = []
+        removed = dict(self._below)
+        cycle = self._cycle
         for image in self._staged.images:
             self._check_tables(image)
             if below := removed.pop(image.target, None):

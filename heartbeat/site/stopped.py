@@ -44,9 +44,11 @@ class StoppedGuest(NamedTuple):
     @contextmanager
     def moment(self, base: str) -> Iterator[Moment]:
         """Be a ``cycle.Source``."""
-        age, chosen = aged(0.0), self._disks()
+        age = aged(0.0)
+        chosen = self._disks()
         chains = {d.target: images.chain(d.source, d.kind, True) for d in chosen}
-        stamp, pause = _stamp(chains), Deadline(LOOKS_S)
+        stamp = _stamp(chains)
+        pause = Deadline(LOOKS_S)
         files = self._files(bool(base) and not self.ran_here)
         plain = [t for t, chain in chains.items() if all(map(os.path.isfile, chain))]
 

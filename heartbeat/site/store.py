@@ -253,7 +253,8 @@ def _merge(folder: Path, tick: Tick) -> None:
 def _sweep(folder: Path) -> None:
     """Delete the deltas and small files that no record names; no merge is pending."""
     durable.sync_folder(folder)  # the record's writer may have died before this
-    replica, cycle = load(folder), staged(folder)
+    replica = load(folder)
+    cycle = staged(folder)
     needed = {Path(image.path).name for image in cycle.images}
     needed.update(replica.files.values() if replica else ())
     patterns = [f"*{DELTA}", f"{RECORD}.*.new", f"{STAGED}.*.new"]

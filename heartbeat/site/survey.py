@@ -37,7 +37,9 @@ from vmha.heartbeat.render.model import OtherSite
 from vmha.heartbeat.site import arrival, entry, identities, store
 from vmha.heartbeat.site.connection import SiteConnection
 
-FOLDER_S, PATIENCE_S, ALL_S = 10.0, 12.0, 45.0
+FOLDER_S = 10.0
+PATIENCE_S = 12.0
+ALL_S = 45.0
 IDENTITIES_S = 3.0
 NO_CIB = "<cib><configuration/></cib>"
 FUTURE = "its time is in the future: check the clocks of the site that keeps it"
@@ -78,7 +80,8 @@ def ask(cib: Configuration) -> Notes:
         hosts = settings.sites(cib).get(site, OtherSite()).hosts
         questions[f"the folder for {site}"] = partial(_here, site, cib)
         questions[f"site {site}"] = partial(_there, site, hosts)
-    answers, before = together(questions, Deadline(ALL_S)), lags.read()
+    answers = together(questions, Deadline(ALL_S))
+    before = lags.read()
 
     def sighting(asked: str, last: Sighting) -> Sighting:
         answer = answers[asked]
@@ -156,7 +159,8 @@ def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:
     )
     notes = (paired.root / lags.FAILURES).glob("*.json")
     failures = list(filter(None, map(lags.FAILURE.cached, notes)))
-    guests, unsent = {r.uuid: r.guest for r in stored}, dict[str, list[str]]()
+    guests = {r.uuid: r.guest for r in stored}
+    unsent = dict[str, list[str]]()
     for kept in sorted(paired.root.glob(f"*/{replicas.UNSENT}*[0-9]")):
         unsent.setdefault(guests.get(kept.parent.name, ""), []).append(str(kept))
     return Inventory(

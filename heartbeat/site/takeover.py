@@ -26,8 +26,10 @@ from vmha.heartbeat.site.owners import Owners
 
 HANDED_OVER, POWERED_OFF, LEASE = "handed-over", "powered-off", "lease"
 UNPROVEN, ALIVE = "unproven", "alive"
-PATIENCE_S, CONTROLLERS_S = 15.0, 30.0
-NOTES_S, ASKS_EVERY_S = 45.0, 5.0  # the peer's timer asks every 15 seconds
+PATIENCE_S = 15.0
+CONTROLLERS_S = 30.0
+NOTES_S = 45.0  # the peer's timer asks every 15 seconds
+ASKS_EVERY_S = 5.0
 
 
 class Proof(NamedTuple):
@@ -133,7 +135,9 @@ def _of_booth_and_controllers(
     guests: Collection[str],
     error: AgentError,
 ) -> dict[str, Proof]:
-    records, peer, ended = Owners(context, paired).all(cib), paired.site, {}
+    records = Owners(context, paired).all(cib)
+    peer = paired.site
+    ended = {}
     for guest in guests:
         if (record := records.get(guest)) and record.lease and not record.own_lease:
             ended[guest] = _of_lease(context, cib, record)
@@ -171,7 +175,8 @@ def _unleased(
 def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
     """Read the controller of each host, and switch nothing; "" if all are off."""
     given = replica.sites(cib).get(site, OtherSite()).controllers
-    hosts, deadline = ownership.hosts_of(cib, site), context.deadline(CONTROLLERS_S)
+    hosts = ownership.hosts_of(cib, site)
+    deadline = context.deadline(CONTROLLERS_S)
     if not given:
         return "its controllers are not configured"
     if not hosts:
@@ -180,7 +185,8 @@ def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
         return f"sites.{site}.controllers lacks {', '.join(missing)}"
 
     def status(host: str) -> int:
-        options, action = dict(given[host]), {"action": fence_agent.STATUS}
+        options = dict(given[host])
+        action = {"action": fence_agent.STATUS}
         agent = options.pop("agent", "")
         return fence_agent.call(host, agent, options, action, deadline).exit_code
 

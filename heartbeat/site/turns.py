@@ -29,7 +29,8 @@ from vmha.heartbeat.storage.progress import Say
 FOLDER = "/run/vmha/sending"
 EARLY_S = 5.0  # the timer's beat is not exact
 LOOKS_S = 10.0
-AT_ONCE, YOUNG_S = 4, 10.0
+AT_ONCE = 4
+YOUNG_S = 10.0
 """So many cycles begin together. One that takes longer leaves its place to the next."""
 SHARES_S = 1.0
 
@@ -42,7 +43,8 @@ def turn(guest: str, is_due: bool, say: Say) -> Iterator[Callable[[], None]]:
 
     The timer's cycle gives way to one for which somebody waits, as in a move.
     """
-    busy, signal = "another cycle of it is under way", f"{guest}@send"
+    busy = "another cycle of it is under way"
+    signal = f"{guest}@send"
 
     def check() -> None:
         if is_due and precedence.is_wanted(signal):
@@ -82,7 +84,8 @@ def side_by_side(
     The timer does not start its service again meanwhile, so this asks again itself.
     """
     running: dict[str, tuple[Future[Result], Deadline]] = {}
-    waiting, pause = dict(due()), Deadline(LOOKS_S)
+    waiting = dict(due())
+    pause = Deadline(LOOKS_S)
     while waiting or running:
         young = sum(not youth.expired() for _, youth in running.values())
         for guest in [*waiting][: AT_ONCE - young]:

@@ -24,7 +24,8 @@ PART = struct.Struct(">QQ")  # start and length
 MAGIC = b"vmha"
 MOST_BYTES = 128 * 1024**2
 """Of a frame. The UEFI variables of an ARM guest have 64 MiB."""
-CHUNK, SAMPLE = 64 * 1024, 512
+CHUNK = 64 * 1024
+SAMPLE = 512
 LOOKS_S = 0.25
 DONE, BUSY, REFUSED = "done", "busy", "refused"
 
@@ -106,9 +107,11 @@ class Channel:
         bytes_per_s: float = 0,
     ) -> None:
         self._source, self._sink = ends
-        self._patience_s, self._watch = patience_s, watch
+        self._patience_s = patience_s
+        self._watch = watch
         self.limit(bytes_per_s)
-        self._incoming, self._outgoing = bytearray(), bytearray()
+        self._incoming = bytearray()
+        self._outgoing = bytearray()
         self._free_s = 0.0
         self.counted_bytes = 0
         os.set_blocking(self._sink, False)

@@ -243,7 +243,8 @@ def opened(
     guest: str, others: OtherDisks = dict, is_node: bool = False
 ) -> Iterator[RunningGuest | RunningContainer]:
     """Connect to a guest that runs on this node; raises NotHere, or AgentError."""
-    record, node = RecordStore().read(guest), os.uname().nodename
+    record = RecordStore().read(guest)
+    node = os.uname().nodename
     if record is None:
         raise NotHere(f"guest {guest} does not run on {node}")
     deadline = Deadline(ANSWERS_S)

@@ -22,7 +22,10 @@ from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 LINK_FILE = "/var/lib/vmha/mirror.json"
 FOLDER = "/var/lib/libvirt/images/vmha"  # on each node, for definitions and seeds
-STEP_S, TURN_S, CONNECTS_S, POLL_S = 300.0, 10.0, 60.0, 0.2
+STEP_S = 300.0
+TURN_S = 10.0
+CONNECTS_S = 60.0
+POLL_S = 0.2
 COMMAND, STEP = "command", "step"  # locks
 LISTENS = "0A"  # in /proc/net/tcp
 
@@ -100,7 +103,8 @@ def primary(mirror: Mirror) -> Iterator[None]:
 
 def answered(request: Request) -> Reply:
     """Carry out a step; a failure is part of the answer."""
-    step, deadline = request.step, Deadline(STEP_S)
+    step = request.step
+    deadline = Deadline(STEP_S)
     if step.startswith("_") or step not in vars(LocalMirror):
         return Reply(refused=f"there is no step {step}: {SAME_VERSION}")
     if not resource.NAME.fullmatch(request.name):
@@ -118,7 +122,9 @@ class LocalMirror:
     """Each public method is a step."""
 
     def __init__(self, request: Request, deadline: Deadline) -> None:
-        self._request, self._name, self._deadline = request, request.name, deadline
+        self._request = request
+        self._name = request.name
+        self._deadline = deadline
 
     def look(self) -> Reply:
         """Change nothing."""
@@ -141,12 +147,15 @@ class LocalMirror:
 
     def zero(self) -> Reply:
         """Zero a new logical volume for one turn; a killed command leaves no work."""
-        path, turn = self._request.parts[0].path, self._deadline.part(TURN_S)
+        path = self._request.parts[0].path
+        turn = self._deadline.part(TURN_S)
         return Reply(offset=volumes.zero(path, self._request.offset, turn))
 
     def define(self) -> Reply:
         """Write the file of a new mirror, and bring it up."""
-        request, (minors, ports), ends = self._request, _used(), link()
+        request = self._request
+        (minors, ports) = _used()
+        ends = link()
         if ends is None:
             raise Refused("it is not set up for mirrors: run vmha setup --mirror again")
         if self._mirror():
@@ -199,7 +208,8 @@ class LocalMirror:
 
     def withdraw(self) -> None:
         """Take a volume out of the file again; refused while it is open."""
-        mirror, (volume,) = resource.read(self._name), self._request.volumes
+        mirror = resource.read(self._name)
+        (volume,) = self._request.volumes
         if volume in mirror.volumes:
             alone = mirror._replace(volumes=(volume,))
             if state.read(alone).is_primary:
@@ -226,8 +236,10 @@ class LocalMirror:
 
     def resize(self) -> None:
         """Let DRBD use the new size; it does that only with a primary."""
-        mirror, (volume,) = resource.read(self._name), self._request.volumes
-        wanted, now = self._request.parts[0].size_bytes, state.read(mirror)
+        mirror = resource.read(self._name)
+        (volume,) = self._request.volumes
+        wanted = self._request.parts[0].size_bytes
+        now = state.read(mirror)
         if not now.is_in_sync:
             raise Refused(f"the mirror {self._name} is no longer in sync ({now})")
         has_primary = now.is_primary or now.is_peer_primary

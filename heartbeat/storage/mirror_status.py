@@ -46,7 +46,8 @@ class MirrorStatus(NamedTuple):
 def look(name: str) -> MirrorStatus:
     """Describe a mirror without touching its disk, which may hang."""
     try:
-        mirror, file = resource.read(name), Path(resource.path_of(name))
+        mirror = resource.read(name)
+        file = Path(resource.path_of(name))
         # The files differ in the order of the hosts, and in their names.
         lines = [w for w in file.read_bytes().splitlines() if b"# node " not in w]
         digest = hashlib.sha256(b"\n".join(sorted(lines))).hexdigest()

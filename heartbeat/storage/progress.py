@@ -89,8 +89,10 @@ class Watch:
             raise Refused(f"{self._folder} has less than {size(SPARE_BYTES)} left")
         now_s = self.clock()
         if step != self._step or done_bytes < self._first[2]:
-            self._step, self._first = step, (now_s, share, done_bytes)
-            self._share, self._end_s = share, 0.0
+            self._step = step
+            self._first = (now_s, share, done_bytes)
+            self._share = share
+            self._end_s = 0.0
         first_s, first_share, first_bytes = self._first
         spent_s = now_s - first_s
         if share > self._share:

@@ -24,7 +24,8 @@ EXTENT_BYTES = 16 * 1024  # UEFI variables must have exactly 128 or 528 KiB
 DATA, METADATA, GROWTH = "disk", "meta", "more"
 UNFINISHED = "vmha-unfinished"  # a tag: no guest has ever used it
 BYTES_PER_BITMAP_BYTE = 8 * 4096
-BLKZEROOUT, ZEROED_BYTES = 0x127F, 64 * MIB  # linux/fs.h
+BLKZEROOUT = 0x127F  # linux/fs.h
+ZEROED_BYTES = 64 * MIB
 _NAME = re.compile(rf"({DATA}|{METADATA}|{GROWTH})(\d+)-(.+)")
 
 

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
     from vmha.heartbeat.storage.progress import Watch
 
-MOVED_BYTES, MOVED_S = 32 * 1024, 0.03
+MOVED_BYTES = 32 * 1024
+MOVED_S = 0.03
 """Less I/O and processor time are no progress: QEMU counts 8 bytes for a wake-up."""
 LOOKS_S = 0.25
 KILLED_S = 1.0
@@ -61,7 +62,10 @@ class Work:
 
     def __init__(self, task: Callable[[Work], None]) -> None:
         self.done_bytes = self.device = 0
-        self._step, self._total_bytes, self._files, self._share = "", 0, 1, 0.0
+        self._step = ""
+        self._total_bytes = 0
+        self._files = 1
+        self._share = 0.0
         self._own_progress = 0
         self._program: tuple[subprocess.Popen[bytes], IO[bytes]] | None = None
         self._lock = threading.Lock()
@@ -79,7 +83,8 @@ class Work:
 
     def wait(self, watch: Watch) -> None:
         """Wait for the task; raises Stalled, or what the task or ``watch`` raises."""
-        last, moved_s = None, watch.clock()
+        last = None
+        moved_s = watch.clock()
         try:
             while self._goes_on():
                 counters = self._look()
@@ -140,8 +145,11 @@ class Work:
         ``files`` says how often the kernel counts each byte: twice from file to file.
         """
         with self._lock:
-            self._step, self._total_bytes, self._files = step, total_bytes, files
-            self.done_bytes, self._share = 0, 0.0
+            self._step = step
+            self._total_bytes = total_bytes
+            self._files = files
+            self.done_bytes = 0
+            self._share = 0.0
 
     def advance(self, done_bytes: int = 0) -> None:
         """Count a step that the task has made itself; raises Stalled if it must end."""

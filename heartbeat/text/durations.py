@@ -8,7 +8,12 @@ from __future__ import annotations
 import math
 import re
 
-MILLISECOND, SECOND, MINUTE, HOUR, DAY, WEEK = 0.001, 1, 60, 3600, 86400, 604800
+MILLISECOND = 0.001
+SECOND = 1
+MINUTE = 60
+HOUR = 3600
+DAY = 86400
+WEEK = 604800
 _NAMES = {
     WEEK: "w week weeks",
     DAY: "d day days",
@@ -58,12 +63,14 @@ def _with_units(text: str) -> float:
     unsigned = text.strip().removeprefix("-")
     if not re.fullmatch(f"(?:{_PART}){{1,{len(_NAMES)}}}", unsigned):
         raise _no_duration(text)
-    seconds, former_unit = 0.0, math.inf
+    seconds = 0.0
+    former_unit = math.inf
     for number, name in re.findall(_PART, unsigned):
         unit = next((u for u in _NAMES if name.lower() in _NAMES[u].split()), math.inf)
         if unit >= former_unit or name == "M":  # which is a month to systemd
             raise _no_duration(text)
-        seconds, former_unit = seconds + float(number) * unit, unit
+        seconds = seconds + float(number) * unit
+        former_unit = unit
     return round(seconds if unsigned == text.strip() else -seconds, 6)
 
 
@@ -77,7 +84,8 @@ def duration(seconds: float, exact: bool = False) -> str:
     With ``exact`` the unit is one that needs no rounding, as in 100 s, down to a
     millisecond: for what is configured, and for what a person is to type.
     """
-    sign, length = "-" if seconds < 0 else "", abs(seconds)
+    sign = "-" if seconds < 0 else ""
+    length = abs(seconds)
     for name, unit, least_s in _PRINTED:
         number = f"{length / unit:.1f}" if length >= 1 else "1"
         is_exact = abs(float(number) * unit - length) < MILLISECOND / 2

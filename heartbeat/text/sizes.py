@@ -8,7 +8,10 @@ from __future__ import annotations
 
 import re
 
-KIB, MIB, GIB, TIB = 1024, 1024**2, 1024**3, 1024**4
+KIB = 1024
+MIB = 1024**2
+GIB = 1024**3
+TIB = 1024**4
 MEANT_AS_GIB = 64  # no guest lives on so few MiB
 _UNITS = {"TiB": TIB, "GiB": GIB, "MiB": MIB, "KiB": KIB, "B": 1}
 _BY_LETTER = {name[0]: length for name, length in _UNITS.items()}

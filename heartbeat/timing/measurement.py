@@ -74,7 +74,8 @@ def of_this_node(
     note = ""
     if is_busy and not has_priority:
         # Full processors could then cost this node its membership.
-        is_busy, note = False, "no load: Corosync has no realtime priority"
+        is_busy = False
+        note = "no load: Corosync has no realtime priority"
     programs = [*load.processors(), *load.traffic(receivers)] if is_busy else []
     work = Load(programs, environ)
     before = running.downs(settings, running.statistics(Deadline(ANSWERS_S)))
@@ -122,14 +123,16 @@ def _watched(
     process_id: int | None, token_ms: int, deadline: Deadline, is_busy: bool
 ) -> tuple[float | None, bool]:
     """Return the longest pause until the deadline, and whether the load must end."""
-    longest_ms, before_ms = 0.0, waited_ms(process_id)
+    longest_ms = 0.0
+    before_ms = waited_ms(process_id)
     look = deadline.part(LOOK_S)
     while not deadline.expired():
         deadline.sleep(STEP_S)
         now_ms = waited_ms(process_id)
         if before_ms is None or now_ms is None:
             return None, False
-        longest_ms, before_ms = max(longest_ms, now_ms - before_ms), now_ms
+        longest_ms = max(longest_ms, now_ms - before_ms)
+        before_ms = now_ms
         if is_busy and longest_ms > token_ms / ALARM:
             return longest_ms, True
         if is_busy and look.expired():

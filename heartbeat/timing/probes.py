@@ -115,7 +115,8 @@ def read(text: str) -> tuple[float, float] | None:
     )
     if not found:
         return None
-    first, last = found[0][0], found[-1][0]
+    first = found[0][0]
+    last = found[-1][0]
     sent, lasted_ms = map(int, (_SENT.findall(text) or [(last, 0)])[0])
     interval_ms = max(INTERVAL_MS, lasted_ms / sent)
     silences = [took_ms for _, _, took_ms in found]

@@ -234,7 +234,8 @@ def _stops_guests(configuration: Configuration, score: int) -> bool:
 
 def _log(operation: Operation, before: State, after: State, node: str) -> None:
     """Log a changed verdict with its reasons, and why guests that should leave stay."""
-    old, new = before.health, after.health
+    old = before.health
+    new = after.health
     if not new.says_the_same(old):
         reasons = "; ".join(one.text for one in new.findings) or "nothing is wrong"
         text = f"health of {node}: {new.verdict}, because {reasons}"

@@ -124,7 +124,8 @@ def parsed(text: str) -> Health:
         findings = [
             Finding(*(str(one[n]) for n in fields)) for one in record["findings"]
         ]
-        words, waits = (record["verdict"], record["wants"]), record.get("waits", "")
+        words = (record["verdict"], record["wants"])
+        waits = record.get("waits", "")
         health = Health(*words, findings, map(str, record["unknown"]), str(waits))
     except (KeyError, TypeError) as error:
         raise FORMAT.damaged(where, "a field is missing or has a wrong type") from error

@@ -37,7 +37,8 @@ def start(operation: Operation, guard: list[str]) -> Outcome:
     at once, and Pacemaker would keep its "degraded" as a failed action.
     """
     require_storage(operation.values)
-    name, began_s = _name(operation), time.monotonic()
+    name = _name(operation)
+    began_s = time.monotonic()
     if not daemon.holder(folder_of(name, GUARD)):
         daemon.begin(guard)
     while _said(name)[0] < began_s:

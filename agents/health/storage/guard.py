@@ -165,7 +165,8 @@ class Guard:
 
     def _note(self, seen: Round) -> None:
         """Write the note of this round; log the sentence if it is new."""
-        lost_s, condition = self._state.lost_s, seen.condition
+        lost_s = self._state.lost_s
+        condition = seen.condition
         sentence = f"{title(self._values)} {condition.value}"
         if condition is seen.probe.condition and seen.probe.detail:
             sentence += f" ({seen.probe.detail})"
@@ -206,7 +207,8 @@ def remembered(notes: Notes) -> State:
 
     Later, the storage may have failed on the other nodes as well.
     """
-    said, now_s = notes.read(VERDICT) or {}, time.monotonic()
+    said = notes.read(VERDICT) or {}
+    now_s = time.monotonic()
     is_new = 0 <= now_s - float(said.get("at") or 0) < LEAVES_S
     lost_s = float(said["since"]) if is_new and said.get("since") else None
     return State(now_s, lost_s)

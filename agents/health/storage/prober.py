@@ -54,7 +54,8 @@ def probe(environ: Mapping[str, str]) -> None:
             return probes.of_volume_group(group)
         return probes.of_directory(directory, own)
 
-    notes, found = notes_of(name), Probe()
+    notes = notes_of(name)
+    found = Probe()
     guard = daemon.holder(folder_of(name, GUARD))
     while guard and guard == daemon.holder(folder_of(name, GUARD)):
         turn = Deadline(EVERY_S)

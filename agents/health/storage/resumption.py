@@ -157,7 +157,8 @@ class Resumption:
         """Ask Pacemaker about these guests; drop the times of all others."""
         if not resources:
             return
-        seen, now_s = self._cluster.overview(deadline), time.monotonic()
+        seen = self._cluster.overview(deadline)
+        now_s = time.monotonic()
         is_gap = now_s - self._confirmed_s > MOST_GAP_S
         before = {} if is_gap else self._since_s
         self._confirmed_s = now_s

@@ -57,7 +57,8 @@ def _said(operation: Operation) -> str:
         return ""
     bound = operation.deadline.part(ANSWERS_S)
     cluster = Cluster(operation.environ)
-    name, node = _name(operation), operation.migrate_source
+    name = _name(operation)
+    node = operation.migrate_source
     return cluster.private_attribute(name, node, bound)
 
 

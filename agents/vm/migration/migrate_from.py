@@ -82,7 +82,8 @@ def _thaw(operation: Operation, store: RecordStore, seen: Observation) -> None:
     """Thaw a guest that has arrived; a failure is reported, and does not restart it."""
     with suppress(OSError):
         store.mark(operation.instance, FROZEN)
-    frozen, problem = Frozen(operation.instance, store, operation.environ), seen.silence
+    frozen = Frozen(operation.instance, store, operation.environ)
+    problem = seen.silence
     if seen.connection is not None:
         problem = frozen.thaw(seen.connection, seen.sight.domain, operation.deadline)
     if problem:
@@ -110,7 +111,8 @@ def _another(
     if not uuid:
         return _failed(f"{problem}{_unnamed(operation, observer, store)}")
     values = operation.values
-    uri, source = identities.uri_if_any(values), identities.source_if_any(values)
+    uri = identities.uri_if_any(values)
+    source = identities.source_if_any(values)
     came = Identity("", uuid, uris.driver(uri), uri, source)
     seen = observer.look(came, operation.deadline)
     if seen.presence is Presence.NOT_RUNNING:
@@ -132,7 +134,8 @@ def _another(
 def _unnamed(operation: Operation, observer: Observer, store: RecordStore) -> str:
     """Note that an unknown guest may have arrived; return a clause for the message."""
     store.mark(operation.instance, UNNAMED)
-    ours, uri = claims.of(operation, store), identities.uri_if_any(operation.values)
+    ours = claims.of(operation, store)
+    uri = identities.uri_if_any(operation.values)
     try:
         seen = observer.recent_arrivals(uri, ours, operation.deadline)
     except AgentError as error:

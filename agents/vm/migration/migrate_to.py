@@ -290,7 +290,8 @@ class _Migration:
         """Carry out a step; if libvirt refuses it, the job continues unchanged."""
         if step is Step.GO_ON:
             return
-        limit, allowed_ms = self.deadline.part(ANSWERS_S), convergence.allowed_ms
+        limit = self.deadline.part(ANSWERS_S)
+        allowed_ms = convergence.allowed_ms
         try:
             if step is Step.ALLOW and job.allow_downtime(limit, allowed_ms):
                 self._log(

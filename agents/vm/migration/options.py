@@ -104,7 +104,8 @@ class MigrationOptions:
 
     def explained(self, failure: str) -> str:
         """Add what to check if TLS failed: QEMU does not report on which node."""
-        words, text = ("tls", "credentials", "certificate"), failure.lower()
+        words = ("tls", "credentials", "certificate")
+        text = failure.lower()
         if not self.tls or not any(word in text for word in words):
             return failure
         return (

@@ -116,7 +116,8 @@ class Target:
         if self.loss:
             return Sight(State.SILENT, self.loss)
         try:
-            guest, limit = self._guest, self.limit()
+            guest = self._guest
+            limit = self.limit()
             return domains.look(self.connect(), limit, guest.name, guest.uuid)
         except AgentError as error:
             self._connection = None
@@ -125,7 +126,8 @@ class Target:
     def look_again(self, limit: Deadline) -> Sight:
         """Ask a lost target once more, over a new connection."""
         try:
-            guest, connection = self._guest, connections.connect(self._address(), limit)
+            guest = self._guest
+            connection = connections.connect(self._address(), limit)
             return domains.look(connection, limit, guest.name, guest.uuid)
         except AgentError as error:
             return Sight(State.SILENT, str(error))
@@ -264,9 +266,11 @@ class Preflight:
 
     def _settle_autostart(self, there: Sight) -> None:
         """Remove the guest's autostart mark on the target, or refuse it."""
-        name, uuid = there.name or self._guest.name, self._guest.uuid
+        name = there.name or self._guest.name
+        uuid = self._guest.uuid
         try:
-            limit, connection = self._target.limit(), self._target.connect()
+            limit = self._target.limit()
+            connection = self._target.connect()
             for definition in definitions.find(connection, limit, name, uuid):
                 leftovers.settle_autostart(
                     self._operation, connection, definition, self._target.node
@@ -295,7 +299,8 @@ class Preflight:
 
     def _start_resources(self, needed: Needs) -> None:
         """Start the guest's networks and pools there, or check that they are active."""
-        connection, limit = self._target.connect(), self._operation.deadline
+        connection = self._target.connect()
+        limit = self._operation.deadline
         networks, pools = needed.networks, needed.pools
         is_started = self._starts_resources()
         if is_started and not self._is_rehearsal:
@@ -343,7 +348,8 @@ class Preflight:
 
     def _missing_secret(self, needed: Needs) -> str:
         """Return the problem if the target's libvirt lacks a key of the guest."""
-        there, limit = self._target.connect(), self._target.limit()
+        there = self._target.connect()
+        limit = self._target.limit()
         problem = hosting.missing_secret(there, limit, needed.secrets)
         return problem and f"its {problem} there; define it, and set its value"
 
@@ -366,7 +372,8 @@ class Preflight:
         processor before the migration begins, and a wrong refusal here would restart
         the guest.
         """
-        there, limit = self._target.connect(), self._target.limit()
+        there = self._target.connect()
+        limit = self._target.limit()
         for ask in (
             lambda: hosting.impossible_machine(there, limit, machine),
             lambda: suitability.processor_problem(there, limit, machine, wanted.cpu),

@@ -34,7 +34,8 @@ from vmha.agents.vm.presence.states import Presence
 
 TARGET_S = 5.0
 RELEASES_S = 20.0  # a libvirtd that has just started examines QEMU first
-HT_SHOWN, HT_ACCEPTED = (10, 0), (11, 10)
+HT_SHOWN = (10, 0)
+HT_ACCEPTED = (11, 10)
 """Since this QEMU a guest with sibling processors has the feature "ht". Before this
 libvirt it is then refused for an "extra feature" (libvirt's NEWS of 11.10.0)."""
 
@@ -112,7 +113,8 @@ def _check_releases(
     own: Connection, target: Target, parsed: document.Document, limit: Deadline
 ) -> None:
     """Raise Refused if the guest cannot go to the target's release of QEMU."""
-    there, wanted = target.connect(), Features(parsed)
+    there = target.connect()
+    wanted = Features(parsed)
     old, new = (suitability.releases(one, limit) for one in (own, there))
     if old.hypervisor == new.hypervisor:
         return

@@ -88,4 +88,5 @@ class Standstill:
         return f"took no data and gave no answer for {silent_s:.0f} s"
 
     def _alive(self, elapsed_s: float) -> None:
-        self._alive_s, self._asked_s = elapsed_s, None
+        self._alive_s = elapsed_s
+        self._asked_s = None

@@ -101,7 +101,8 @@ class Claims:
             record = record or self.left_behind(identity.source_if_any(values))
         if record is not None:
             guests = identity.with_record(guests, record)
-        ours, taken = [], []
+        ours = []
+        taken = []
         for guest in guests:
             holder = self.holder(guest)
             if holder:
@@ -321,7 +322,8 @@ def of(operation: Operation, store: RecordStore) -> Claims:
     """Return the claims for the resource of an operation."""
     from vmha.agents.pacemaker import Cluster, is_remote_host
 
-    cluster, values = Cluster(operation.environ), operation.values
+    cluster = Cluster(operation.environ)
+    values = operation.values
 
     def about_guest(deadline: Deadline) -> Configuration:
         definition = values.text("domain" if values.given("domain") else "config")

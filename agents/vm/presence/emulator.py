@@ -96,8 +96,11 @@ class ProcessTable:
             pids = [int(name) for name in os.listdir(self._folder) if name.isdigit()]
         except OSError:
             return [], False
-        containers, is_reliable = Containers(self._folder), True
-        found, controllers, inside = [], {}, []
+        containers = Containers(self._folder)
+        is_reliable = True
+        found = []
+        controllers = {}
+        inside = []
         for pid in pids:
             if containers.is_inside(pid):
                 inside.append(pid)

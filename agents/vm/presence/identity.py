@@ -97,7 +97,8 @@ def recorded(values: Values, store: RecordStore, instance: str) -> Identity | No
     if record is None:
         return None
     try:
-        source, uri = source_of(values), values.text("hypervisor")
+        source = source_of(values)
+        uri = values.text("hypervisor")
     except AgentError:
         return None
     same = (record.source, record.uri) == (source, uri)

@@ -120,7 +120,8 @@ class Observer:
         and libvirt then shows the container as running for ever.
         """
         bound = deadline.part(LIBVIRT_ANSWERS_S)
-        sight, silence = Sight(State.SILENT), ""
+        sight = Sight(State.SILENT)
+        silence = ""
         try:
             connection = self.connect(identity.uri, bound)
             sight = domains.look(connection, bound, identity.name, identity.uuid)

@@ -39,7 +39,8 @@ def require_fenced(operation: Operation, ours: Claims) -> None:
     The first answer is kept for as long as this Pacemaker runs, which joins only once.
     """
     parent = int(operation.environ.get(PARENT) or os.getppid())
-    age_s, life = pacemaker_age_s(parent), f"{EXECUTOR} {parent}"
+    age_s = pacemaker_age_s(parent)
+    life = f"{EXECUTOR} {parent}"
     if age_s is None or ours.store.is_marked(life, SETTLED):
         return
     was_open = ours.store.is_marked(life, OPEN)

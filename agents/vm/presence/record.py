@@ -126,7 +126,8 @@ class RecordStore:
         A damaged one is kept beside it: then the result is a warning, else "". Raises
         OSError, and Newer.
         """
-        path, warning = self._path(instance), ""
+        path = self._path(instance)
+        warning = ""
         pairs = self._pairs(path)
         if _record(pairs) == record:
             return ""
@@ -248,7 +249,8 @@ class RecordStore:
     def _claim(self, path: str) -> Claim | None:
         """Return the record in a file, with its resource."""
         pairs = self._pairs(path)
-        record, since_ns = _record(pairs), _written_ns(path)
+        record = _record(pairs)
+        since_ns = _written_ns(path)
         if record is None or since_ns is None:
             return None
         name = os.path.basename(path).removesuffix(f".{GUEST}")

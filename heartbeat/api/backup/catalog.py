@@ -41,7 +41,8 @@ class Catalog(NamedTuple):
 
 def catalogs(context: Context, guests: Sequence[str]) -> Iterator[Catalog]:
     """Yield the backups of each guest."""
-    stores, now_s = named_stores(context, guests), context.now_s()
+    stores = named_stores(context, guests)
+    now_s = context.now_s()
     for store in stores.values():
         every = store.read(LISTS_S)
         own = [copy for copy in every if store.owner.owns(copy)]
@@ -122,7 +123,8 @@ def _verify_all(context: Context, store: Store) -> list[Copy]:
 def _verify_due(context: Context, store: Store, every: Sequence[Copy]) -> list[Copy]:
     from vmha.heartbeat.backup.create.node import runs_here
 
-    here, now_s = runs_here(store.guest), context.now_s()
+    here = runs_here(store.guest)
+    now_s = context.now_s()
     is_due = partial(schedule.is_due_for_reading, runs_here=here, now_s=now_s)
     own = [copy for copy in every if is_due(copy) and store.owner.owns(copy)]
     return store.reread_all(own, is_due, context.progress)

@@ -57,7 +57,8 @@ def announce(
     """Report what ``create`` would do; return each guest's node, None if it is down."""
     if not guests:
         _name_omitted(context)
-    stores, state = named_stores(context, guests), context.state(context.deadline())
+    stores = named_stores(context, guests)
+    state = context.state(context.deadline())
     nodes = {guest: state.where(guest) for guest in stores}
     what = "all its data" if is_full else "its changes, or all if that is necessary,"
     for guest, where in nodes.items():

@@ -27,9 +27,11 @@ class Transfers(NamedTuple):
 
 def send(context: Context, guests: Sequence[str], only_due: bool = False) -> Transfers:
     """Send the newest verified backups of guests."""
-    stores, say = _with_repository(context, guests, only_due), context.notice
+    stores = _with_repository(context, guests, only_due)
+    say = context.notice
     settings = {guest: store.settings for guest, store in stores.items()}
-    waiting, sent = list(stores), Transfers({}, {})
+    waiting = list(stores)
+    sent = Transfers({}, {})
     if only_due and stores:
         from vmha.heartbeat.backup.create import node
 

@@ -85,7 +85,8 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         guest = self.guest
         self._store = selection.named_stores(context, [guest])[guest]
         others = partial(disks_of_others, selection.configuration(context), guest)
-        downtime, nodes = Downtime(context, guest), hosts.of_cluster(context)
+        downtime = Downtime(context, guest)
+        nodes = hosts.of_cluster(context)
         self._online = nodes.online
         self._files = GuestFiles(guest, "", ())
         kind = MirroredRestoring if self._store.parameters.get(PARAMETER) else Restoring
@@ -148,7 +149,8 @@ class _Ending(_RestoreOperation):
         loses += f" It was restored from {self._shown.copy}."
         if lost.of_snapshots:
             sentence = f"That deletes {lost.of_snapshots}."
-            question, loses = f"{sentence}\n{question}", f"{loses} {sentence}"
+            question = f"{sentence}\n{question}"
+            loses = f"{loses} {sentence}"
         uuid = self._store.owner.uuid or self._shown.uuid or ""
         disks, firmware = self._needed(self._shown)
         are_folders = any(p.kind is restores.Kind.FOLDER for p in self._shown.parts)
@@ -227,7 +229,8 @@ class RevertRestore(_Ending):
     def _needed(self, restore: restores.Restore) -> tuple[list[str], list[str]]:
         if restore.is_open and not restore.may_have_run:
             return [], []  # only the backup's data goes, and the guest waits for it
-        disks, firmware = [], []
+        disks = []
+        firmware = []
         for part in restore.parts:
             if part.step is restores.Step.OLD:
                 continue
@@ -327,10 +330,8 @@ class Restore(_RestoreOperation):
         return selection.named_backup(self._store, *self.wanted).name == name
 
     def _question(self, context: Context, copy: Copy) -> str:
-        age, is_own = (
-            duration(context.now_s() - copy.at_s),
-            self._store.owner.owns(copy),
-        )
+        age = duration(context.now_s() - copy.at_s)
+        is_own = self._store.owner.owns(copy)
         foreign = "" if is_own else f" It is a backup of {whose(copy)}."
         snapshots = self._lost.of_snapshots
         dropped = f"\nThe restore drops {snapshots}." if snapshots else ""

@@ -86,7 +86,8 @@ class Leave(ServerOperation[None]):
 
     def plan(self, context: Context) -> Plan[Checklist]:
         """Forecast the cluster without the node."""
-        name, path = self.node, self.path
+        name = self.node
+        path = self.path
         self._others = accounts.others(path, name)
         if name == checklist.own_name():
             text = f"run this on another machine: {name} is to leave"
@@ -146,7 +147,8 @@ class SetWitness(ServerOperation[None]):
         site = steps.look()
         self._witness = witness.Witness(steps, site)
         host = self._host = None if name is None else self._witness.look(name)
-        votes, device = self._witness.votes(), reading.read(self.path).qdevice
+        votes = self._witness.votes()
+        device = reading.read(self.path).qdevice
         if refusals := list(witness.obstacles(site, votes, host)):
             return Checklist(site).planned(refusals)
         todo = witness.missing(site, votes, host, device.host if device else None)

@@ -94,7 +94,8 @@ def join(
         raise BadUsage(text, "--join")
 
     def work(path: str) -> Outcome[Checklist, Built]:
-        names, given = (*accounts.others(path, name), name), options._replace(path=path)
+        names = (*accounts.others(path, name), name)
+        given = options._replace(path=path)
         return SetUp(names, name, given, person, consent).run(context)
 
     return private_copy.run_with(context, options.path, consent, work)
@@ -127,7 +128,8 @@ class SetUp(ServerOperation[Built]):
 
     def _find_roles(self) -> None:
         """Add the file's remote hosts to the names; raises BadUsage."""
-        path, newcomer = self.options.path, self.newcomer
+        path = self.options.path
+        newcomer = self.newcomer
         remote = accounts.remote_hosts(path)
         if self.options.is_remote:
             if newcomer in accounts.members(path):
@@ -182,7 +184,8 @@ class SetUp(ServerOperation[Built]):
         return self._steps.look()
 
     def _plan_replacement(self, context: Context, site: Site) -> Plan[Checklist]:
-        options, given = self.options, {}
+        options = self.options
+        given = {}
         if options.controllers is not None:
             given = controllers.read(
                 options.controllers, site.names, context.deadline()
@@ -275,7 +278,9 @@ class SetUp(ServerOperation[Built]):
 
     def _find_accounts(self, context: Context, site: Site) -> accounts.Accounts:
         """Find out what fencing will need; raises CannotDo."""
-        path, listing, given = self.options.path, self.options.controllers, {}
+        path = self.options.path
+        listing = self.options.controllers
+        given = {}
         if listing is not None:
             given = controllers.read(listing, site.names, context.deadline())
         file = accounts.existing(path, site) if os.path.exists(path) else None

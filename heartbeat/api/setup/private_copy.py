@@ -61,7 +61,8 @@ def handed_over(
     if outcome.state != EXECUTED or not os.path.exists(path):
         return outcome
     node, printed = _printed(context, outcome.plan.details.site.names)
-    text, nodes = reading.read_text(path), Shells(own_name(), context.environ)
+    text = reading.read_text(path)
+    nodes = Shells(own_name(), context.environ)
     if node and printed.text != comments.without_secrets(text)[0]:
         try:
             if fencing.is_applied(nodes, node, text):

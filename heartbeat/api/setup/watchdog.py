@@ -75,7 +75,8 @@ class Watchdogs:
 
     def obstacles(self, context: Context, site: Site) -> Iterator[Refusal]:
         """Yield what a person must decide or repair first."""
-        name, states = self.request.witness, self._states(site)
+        name = self.request.witness
+        states = self._states(site)
         if name:
             host = witness.Witness(self.steps, site).look(name)
             yield from witness.unfit(site, host)
@@ -94,7 +95,8 @@ class Watchdogs:
                 f"watchdog.timeout_s to {timeout_s} with vmha edit",
             )
         if os.path.exists(self.path) and not timeout_in(self.path):
-            text, first = reading.read_text(self.path), site.machines[0]
+            text = reading.read_text(self.path)
+            first = site.machines[0]
             self.completed(site, text)
             is_used = any(plan.workload(first))
             if is_used and not fencing.is_applied(self.nodes, first.name, text):
@@ -102,14 +104,16 @@ class Watchdogs:
 
     def among(self, steps: list[Step], site: Site) -> list[Step]:
         """Return the steps with the missing ones of the watchdogs, before fencing."""
-        states, name = self._states(site), self.request.witness
+        states = self._states(site)
+        name = self.request.witness
         timeout_s = self._timeout_s(site, states)
         is_voting = all(m.at_boot(QDEVICE) == "enabled" for m in site.machines)
         missing = {
             VOTE: [name] if name and not (site.witness and is_voting) else [],
             RESET: watchdog.unproven(site, states, timeout_s),
         }
-        own, kinds = plan.steps_of(missing, TEXTS), [step.kind for step in steps]
+        own = plan.steps_of(missing, TEXTS)
+        kinds = [step.kind for step in steps]
         if FENCING not in kinds and watchdog.waits_s(site) != wait_s(timeout_s):
             own += plan.steps_of({FENCING: site.names}, plan.TEXTS)
         at = kinds.index(FENCING) if FENCING in kinds else len(steps)
@@ -137,7 +141,8 @@ class Watchdogs:
     def _reset(self, context: Context, name: str, consent: Consent) -> bool:
         site = self.steps.look()
         states = self._states(site)
-        timeout_s, needed_s = self._timeout_s(site, states), self._least_s(site, states)
+        timeout_s = self._timeout_s(site, states)
+        needed_s = self._least_s(site, states)
         if timeout_s < needed_s:
             text = f"these nodes need a watchdog.timeout_s of {needed_s} or more"
             raise CannotDo(text, "--file")

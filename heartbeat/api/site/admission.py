@@ -125,7 +125,8 @@ def warn_of_guest_clusters(
     for incoming in arriving:
         name, partners = guest_cluster(cib, incoming.guest)
         if not name and incoming.entry.guest_cluster:
-            name, partners = incoming.entry.guest_cluster, [*incoming.entry.partners]
+            name = incoming.entry.guest_cluster
+            partners = [*incoming.entry.partners]
             incoming.warnings.append(keyless(name, paired.own))
         incoming.warnings += split(name, {*partners} - here)
 
@@ -136,7 +137,8 @@ def forecast(
     """Find each guest's node; return what speaks against all of them."""
     view = context.view(FORECAST_S)
     refusals = [r for r in view.refusals("", is_idle=True) if r.code != "not-whole"]
-    cib, owned = view.document, Holding(Ownership(paired.own, 1, paired.site), True)
+    cib = view.document
+    owned = Holding(Ownership(paired.own, 1, paired.site), True)
     for incoming in guests:
         try:
             cib = registered(_without_move(cib, incoming.guest), paired, incoming)
@@ -207,9 +209,12 @@ def _size(entry: Entry, planned: Arrival) -> tuple[int, int]:
 def _added(
     live: etree._Element, paired: Pairing, incoming: Incoming, planned: Arrival
 ) -> etree._Element:
-    name, entry, cib = incoming.guest, incoming.entry, Configuration(live)
+    name = incoming.guest
+    entry = incoming.entry
+    cib = Configuration(live)
     identities.require_free_id(name, identities.used_ids(cib))
-    sent, config = entry.guest(name), planned.parameters["config"]
+    sent = entry.guest(name)
+    config = planned.parameters["config"]
     guest = replace(
         sent,
         memory_mib=_size(entry, planned)[1],

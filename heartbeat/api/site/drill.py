@@ -109,7 +109,8 @@ def _candidates(context: Context, are_named: bool) -> Iterator[Candidate]:
         stored, unreadable = replicas.read(paired, context.deadline())
         if unreadable and not are_named:
             raise Refused(unreadable[0])
-        owners, arrived = Owners(context, paired), replicas.by_guest(stored)
+        owners = Owners(context, paired)
+        arrived = replicas.by_guest(stored)
         cib = owners.cib()
         records = owners.all(cib)
         for guest in sorted({*records, *arrived}):

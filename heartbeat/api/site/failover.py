@@ -61,7 +61,8 @@ def failover(
 
 def loss(incoming: Incoming, site: str) -> str:
     """Say what a guest loses."""
-    guest, age_s = incoming.guest, _age_s(incoming)
+    guest = incoming.guest
+    age_s = _age_s(incoming)
     if incoming.is_ours:
         return f"{guest} belongs to this site already."
     if age_s is None:
@@ -209,7 +210,8 @@ class SiteFailover(Operation[FailoverPlan, Report]):
             if taken := [i for i in guests if i.proof and not i.problems]:
                 with transition.at_once(transition.Urgent.FAILOVER):
                     self._take(context, paired, taken)
-            ready, waited_s = [i for i in guests if not i.problems], math.inf
+            ready = [i for i in guests if not i.problems]
+            waited_s = math.inf
             for incoming in ready:
                 try:
                     if not paired.is_single:
@@ -285,8 +287,10 @@ def _look(
 
 def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
     """Do all but give the guest its ticket. A cycle may have come since the plan."""
-    guest, cib = incoming.guest, Owners(context, paired).cib()
-    hosts, shown = arrival.hosts_of(context, paired), incoming.arrival
+    guest = incoming.guest
+    cib = Owners(context, paired).cib()
+    hosts = arrival.hosts_of(context, paired)
+    shown = incoming.arrival
     replica = _bootable(paired, cib, guest, departure.stored(paired)[0])
     if shown is None or shown.replica.uuid != replica.uuid:
         raise Refused("its replica was replaced meanwhile: try again")
@@ -307,7 +311,8 @@ def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
 
 
 def _await_start(context: Context, incoming: Incoming) -> None:
-    guest, incoming.node = incoming.guest, None
+    guest = incoming.guest
+    incoming.node = None
     cib = Configuration(context.cluster.read(context.deadline()))
     if why := ownership.why_held(cib, guest) or lifecycle.why_held(cib, guest):
         raise Refused(why)

@@ -110,7 +110,8 @@ class ForgetGuest(Forgetting):
         return Plan(details, question, None, refusals, facts, loses=loses)
 
     def _against(self, owners: Owners, paired: Pairing) -> Iterator[Refusal]:
-        guest, record = self.guest, owners.get(self.guest)
+        guest = self.guest
+        record = owners.get(self.guest)
         how = replicated(owners.cib()).get(guest)
         if why := owners.against_release(guest):
             yield Refusal("owned-elsewhere", why)
@@ -150,7 +151,8 @@ def _forgotten(
     folders = {paired.place(replica.uuid) for replica in own}
     folders.update(folder for folder in begun if store.sender(folder) == guest)
     used = disks_of_others(cib, guest)
-    deleted, merged = [], []
+    deleted = []
+    merged = []
     for replica in (replica for replica in own if not replica.is_promoted):
         for image in replica.images:
             is_inside = Path(image.path).parent == paired.place(replica.uuid)
@@ -206,8 +208,10 @@ class ForgetSite(Forgetting):
 
     def plan(self, context: Context) -> Plan[Forgotten]:
         """Refuse while the sites share a guest."""
-        paired, refusals = replicas.pairing(self.site), []
-        is_mounted, guests = (paired.root / replicas.MARK).exists(), set()
+        paired = replicas.pairing(self.site)
+        refusals = []
+        is_mounted = (paired.root / replicas.MARK).exists()
+        guests = set()
         if is_mounted:
             guests = {r.guest for r in replicas.read(paired, context.deadline())[0]}
         else:

@@ -141,7 +141,8 @@ class SiteMove(Operation[MovePlan, MoveResult]):
     def plan(self, context: Context) -> Plan[MovePlan]:
         """Ask this site's scheduler, and the other site for its plan."""
         plan = self._chosen(context)
-        site, refusals = plan.paired.site, list(self._against_stop(context, plan))
+        site = plan.paired.site
+        refusals = list(self._against_stop(context, plan))
         if plan.leaving and all(refusal.can_force for refusal in refusals):
             refusals += self._against_start(context, plan)
         cib = Owners(context, plan.paired).cib()
@@ -339,7 +340,8 @@ def _there(context: Context, paired: Pairing, words: Sequence[str]) -> Report:
     """Run ``vmha site failover`` on the first host there that answers; repeatable."""
     other = replica.sites(Owners(context, paired).cib()).get(paired.site, OtherSite())
     command = ["site", "failover", "--json", f"--site={paired.own}", *words]
-    nodes, failures = Nodes("", context.environ), []
+    nodes = Nodes("", context.environ)
+    failures = []
     for host in dict.fromkeys([*other.hosts, *paired.hosts]):
         limit = context.deadline(LONGEST_S)
         try:
@@ -368,7 +370,8 @@ class AbortMove(Operation[list[str], None]):
         paired = choice.other_site(context, self.site, self.guests)
         cib = Owners(context, paired).cib()
         held = [guest for guest in ownership.guests(cib) if _is_moving(cib, guest)]
-        guests, refusals = list(self.guests) or held, []
+        guests = list(self.guests) or held
+        refusals = []
         for guest in guests:
             if paired.is_single or ownership.is_away(cib, guest):
                 text = f"to start {guest} here again, run vmha site failover {guest}"

@@ -107,8 +107,10 @@ class PairSites(Operation[Sides, None]):
                 )
 
     def _both(self, context: Context, step: str, sides: Sides) -> tuple[Facts, Facts]:
-        own, host = pairing.step(context, step, sides.here), self.hosts[0]
-        words, text = ["node-site", step], REQUEST.text(sides.there)
+        own = pairing.step(context, step, sides.here)
+        host = self.hosts[0]
+        words = ["node-site", step]
+        text = REQUEST.text(sides.there)
         try:
             result = Nodes("", context.environ).call(
                 destination(host), words, context.deadline(STEP_S), text

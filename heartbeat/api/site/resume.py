@@ -122,7 +122,8 @@ class ResumeSite(Operation[Steps, Result]):
     def _steps(
         self, context: Context, paired: Pairing, refusals: list[Refusal]
     ) -> Steps:
-        owners, peer = Owners(context, paired), paired.site
+        owners = Owners(context, paired)
+        peer = paired.site
         cib = owners.cib()
         records = {
             g: r for g, r in owners.all(cib).items() if g in (self.guests or [g])
@@ -145,7 +146,8 @@ class ResumeSite(Operation[Steps, Result]):
             return list(steps.values())
         steps = {guest: GuestStep(guest, peer, AGREE) for guest in records}
         for guest in held:
-            proof, record = takeover.of_answer(peer_status, peer, guest), records[guest]
+            proof = takeover.of_answer(peer_status, peer, guest)
+            record = records[guest]
             if proof.needs_confirmation:
                 steps[guest] = GuestStep(guest, peer, TAKE, proof.text)
                 if self.off != peer:

@@ -12,10 +12,13 @@ from vmha.heartbeat.operation import tasks
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.node import PACEMAKER_LOG
 
-TICK_S, SIGN_S = 0.2, 5.0
+TICK_S = 0.2
+SIGN_S = 5.0
 QUIET_S = 1.0  # before a forecast: it must not take the processors from a failover
 # The CIB does not show all: the ages of backups, a witness's vote, a failed fencing.
-UNCLEAN_S, SHORTEST_REST_S, LONGEST_REST_S = 3.0, 30.0, 300.0
+UNCLEAN_S = 3.0
+SHORTEST_REST_S = 30.0
+LONGEST_REST_S = 300.0
 REST_PER_READING = 200
 
 
@@ -30,7 +33,9 @@ def watch(context: Context) -> Iterator[Reading | None]:
         context.environ.get("CIB_file", PACEMAKER_LOG),
         [str(tasks.FOLDER)],
     )
-    memory, forecaster, shown = Memory(), Forecaster(context), ""
+    memory = Memory()
+    forecaster = Forecaster(context)
+    shown = ""
     rest = sign = quiet = context.deadline(0.0)
     while True:
         revision = changes.revision()
@@ -38,7 +43,8 @@ def watch(context: Context) -> Iterator[Reading | None]:
             if shown and revision != shown:
                 quiet = context.deadline(QUIET_S)
             began_s = context.now_s()
-            reading, shown = read(context, memory, forecaster, revision), revision
+            reading = read(context, memory, forecaster, revision)
+            shown = revision
             rest = context.deadline(_rest_s(reading, context.now_s() - began_s))
             sign = context.deadline(SIGN_S)
             yield reading

@@ -91,7 +91,8 @@ class Forecaster:
         return True
 
     def _work(self, basis: object, view: ClusterView, wanted: int) -> None:
-        outlook, kept_s = _unknown(wanted, "the forecast has failed"), RETRY_S
+        outlook = _unknown(wanted, "the forecast has failed")
+        kept_s = RETRY_S
         try:
             outlook, kept_s = forecast(self._context, view, wanted), margin.OLDEST_S
         except AgentError as error:
@@ -110,7 +111,8 @@ def forecast(context: Context, view: ClusterView, wanted: int) -> Outlook:
     limit_s = time_limit_s(len(view.cib.hosts), len(view.guests), count)
     scheduler = Forecast(view.document, view.votes, context.deadline(limit_s))
     plan = scheduler.promise(count)
-    noticed_s, locked = None, {}
+    noticed_s = None
+    locked = {}
     if not context.is_saved:  # this node's timers and mounts are not a saved CIB's
         noticed_s = detection_s(view.votes, context.deadline())
         locked = disks.of_guests(view.cib, view.guests, context.deadline())

@@ -110,7 +110,8 @@ def read(
     book = None if context.is_saved else Ledger().read()
     now = Status(overview, book.last(FAILOVER) if book else None, unproven.nodes())
     fenced = proofs.proven(book.incidents if book else ())
-    warnings, maintenance = [*now.warnings, *_assumptions(view, now)], []
+    warnings = [*now.warnings, *_assumptions(view, now)]
+    maintenance = []
     try:
         maintenance = record.records(view.document)
     except Refused as error:
@@ -149,7 +150,8 @@ def _assumptions(view: ClusterView, now: Status) -> Iterator[Problem]:
 
 
 def _proof(cib: Configuration, node: str, last: proofs.Proof | None) -> FencingProof:
-    at_s, remedy = last.at_s if last else None, f"To prove it: vmha drill power {node}"
+    at_s = last.at_s if last else None
+    remedy = f"To prove it: vmha drill power {node}"
     if proof.is_outdated(cib, node):
         text = f"Its proof has failed, or was for other addresses. {remedy}"
         return FencingProof(False, at_s, text)

@@ -93,7 +93,8 @@ def _network(
         yield "the IP addresses in the original's definition"
     if network and network.address != DHCP:
         own = ip_interface(network.address)
-        family, prefix = f"ipv{own.version}", str(own.network.prefixlen)
+        family = f"ipv{own.version}"
+        prefix = str(own.network.prefixlen)
         words = {"family": family, "address": str(own.ip), "prefix": prefix}
         etree.SubElement(cards[0], "ip", words)
         if network.gateway:

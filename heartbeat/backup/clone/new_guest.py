@@ -200,7 +200,9 @@ def _check_free(name: str, files: Sequence[File]) -> None:
 
 def _image(copy: Copy, place: Path, disk: CopiedDisk, options: CloneOptions) -> File:
     """Return the file of a disk, next to the original's image."""
-    folder, target, original = options.folder, disk.target, disk.source
+    folder = options.folder
+    target = disk.target
+    original = disk.source
     if not folder and not (original and os.path.isfile(original)):
         raise Refused(
             f"disk {target} of the original is {original or 'on the network'}: no "

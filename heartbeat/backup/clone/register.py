@@ -93,7 +93,8 @@ def planned(
     parameters = {"domain": options.name}
     if former := given.get("config"):
         path = os.path.join(os.path.dirname(former), f"{options.name}.xml")
-        place, parameters = File(path, former), {"config": path}
+        place = File(path, former)
+        parameters = {"config": path}
     if given.get(PARAMETER):
         parameters[PARAMETER] = options.name
     own = sizes.of_xml(guest.xml, "the new definition")
@@ -126,7 +127,8 @@ def join(
 def _join_in_folders(
     new: Newcomer, cluster: Cluster, nodes: Nodes, say: Callable[[str], None]
 ) -> str:
-    name, copy = new.wanted.name, new.guest.place
+    name = new.wanted.name
+    copy = new.guest.place
     cib = Configuration(cluster.read(Deadline(ANSWERS_S)))
     if name in cib.primitives:  # or its files would be taken back
         raise Refused(f"there is already a guest {name}")
@@ -168,7 +170,9 @@ def _join_mirrored(
     nodes: Nodes,
     say: Callable[[str], None],
 ) -> str:
-    name, unchanged, xml = new.wanted.name, UNCHANGED, ""
+    name = new.wanted.name
+    unchanged = UNCHANGED
+    xml = ""
     pair.discard()  # it refuses a mirror that another command has finished meanwhile
     try:
         made = mirrored.make(new.guest, new.copy, pair, say)

@@ -17,7 +17,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.identity import Renewed, at, parsed, remove, strip, written
 
 KIB = 1024
-LEAST_BEYOND_MIB, BEYOND = 1024, 0.25
+LEAST_BEYOND_MIB = 1024
+BEYOND = 0.25
 """What a hard limit must leave to QEMU beyond the guest's memory; else it is killed."""
 _LEVELS = ("sockets", "dies", "clusters", "threads")
 _OF_ONE_CPU = {

@@ -31,7 +31,8 @@ def copy(
 
     ``taken`` has the paths of other guests.
     """
-    guest, definition = standstill.guest, backups.definition()
+    guest = standstill.guest
+    definition = backups.definition()
     running = document.parse(backups.running_definition(), guest)
     own, left_out = folders.to_copy(guest, running, taken)
     with moment.staged(own), hold.begun(site.folder, site.owner, known) as place:

@@ -129,7 +129,9 @@ class Copier:
         return chain.Base(last)
 
     def _made(self, base: chain.Base, place: Path) -> Copy:
-        name, at_s, job = place.name, time.time(), self._job
+        name = place.name
+        at_s = time.time()
+        job = self._job
         parent = base.copy.name if base.copy else ""
         try:
             self._site.scratch.prepare()
@@ -146,7 +148,8 @@ class Copier:
         return self._record(place, at_s, copied, files | self._state.contents, base)
 
     def _copy_disk(self, disk: Disk, place: Path, parent: str) -> CopiedDisk:
-        file, shown = _file(disk), Export(self._job.socket, disk.target)
+        file = _file(disk)
+        shown = Export(self._job.socket, disk.target)
         if parent and disk.records_changes:
             shown = shown._replace(bitmap=place.name, previous=f"../{parent}/{file}")
         what = f"{self._guest}: {disk.target}"

@@ -62,7 +62,8 @@ def due_here(stores: Mapping[str, Store], say: Callable[[str], None]) -> Iterato
     looked_s = -math.inf
     while True:
         if time.monotonic() - looked_s > schedule.SLACK_S:
-            waiting, looked_s = _due(stores, say), time.monotonic()
+            waiting = _due(stores, say)
+            looked_s = time.monotonic()
         waiting = [one for one in waiting if one not in done and runs_here(one)]
         if not waiting:
             return

@@ -58,7 +58,8 @@ def fetch(store: Store, wanted: Wanted, say: Say) -> Fetched:
     repository = Repository(store.settings.offsite_file)
     snapshots = _candidates(repository, store, wanted)
     stage = store.folder.with_name(f".fetched-{store.folder.name}")
-    way, failures = _Way(repository, store, stage, say), []
+    way = _Way(repository, store, stage, say)
+    failures = []
     with exclusive(stage.with_name(f"{stage.name}.lock"), "fetches its backups"):
         for snapshot in snapshots:
             try:
@@ -135,7 +136,8 @@ class _Way:
 
     def _staged(self, snapshot: Snapshot, place: str) -> Path:
         """Restore one copy to the stage, verify it, and return its folder there."""
-        guest, staged = self._store.guest, self._stage / place.lstrip("/")
+        guest = self._store.guest
+        staged = self._stage / place.lstrip("/")
         record = self._repository.text(snapshot, f"{place}/{RECORD}")
         where = f"the record of the off-site backup {staged.name}"
         size_bytes = copies.FORMAT.read(record, where).size_bytes

@@ -202,7 +202,8 @@ class Repository:
     def _answer(self, words: Sequence[str], show: Show | None) -> str:
         with TemporaryFile("a+b") as output, TemporaryFile("a+b") as errors:
             child = self._begun(words, output, errors)
-            seen, moved_s = 0, time.monotonic()
+            seen = 0
+            moved_s = time.monotonic()
             try:
                 while not _has_ended(child, LOOKS_S):
                     if show:
@@ -210,7 +211,8 @@ class Repository:
                     said = sum(os.fstat(f.fileno()).st_size for f in (output, errors))
                     moved = io_bytes(child.pid) - said
                     if moved >= seen + MOVED_BYTES:
-                        seen, moved_s = moved, time.monotonic()
+                        seen = moved
+                        moved_s = time.monotonic()
                     if time.monotonic() - moved_s > self._stalls_s:
                         raise Unreachable(
                             f"{self._place} has taken no data for "

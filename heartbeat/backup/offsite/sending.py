@@ -92,7 +92,8 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
 
     ``backups`` are the settings of all guests that are sent. Raises AgentError.
     """
-    guest, known = store.guest, store.own()
+    guest = store.guest
+    known = store.own()
     copy = due(backups, {guest: known}).get(guest)
     if copy is None:
         if not known:
@@ -100,7 +101,8 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
                 store.unknown or f"it has no backup yet: vmha backup create {guest}"
             )
         return []
-    lasts_s, every_h = expected_s(copy, known), store.settings.every_h
+    lasts_s = expected_s(copy, known)
+    every_h = store.settings.every_h
     if lasts_s > 3600 * every_h:
         warn(
             f"{guest}: sending this backup takes about {duration(lasts_s)}, as fast "

@@ -18,7 +18,8 @@ from vmha.heartbeat.records.restores import FILE, RestoreRecord
 
 def give_up(record: RestoreRecord, plan: RestorePlan) -> list[str]:
     """Rename the previous images and the record; return notes. Raises OSError."""
-    suffix, folder = f"given-up-{name_of(time.time())}", record.folder.parent
+    suffix = f"given-up-{name_of(time.time())}"
+    folder = record.folder.parent
     moves = {
         Path(one.part.former): Path(f"{one.part.path}.vmha-{suffix}")
         for one in plan.sources

@@ -146,7 +146,8 @@ def _with_snapshots(
         answers = nodes.run(node, script, Deadline(ANSWERS_S)).split("\0")
     except AgentError as error:
         raise Refused(f"{node} cannot look at the guest's disks: {error}") from error
-    names, unreadable = [], []
+    names = []
+    unreadable = []
     for path, answer in zip(paths, answers):
         try:
             stored = json.loads(answer or "{}").get("snapshots", ())

@@ -106,7 +106,8 @@ class MirroredRestoring(Restoring):
             self._now = self._record.write(done)
 
     def _make(self, pair: Pair, copy: Copy, definition: str) -> None:
-        place, config = self._store.folder / copy.name, self._store.parameters["config"]
+        place = self._store.folder / copy.name
+        config = self._store.parameters["config"]
         usual, seed = local_mirror.files(pair.name)
         for path in sorted({config, usual, seed}):  # or they go with the old mirror
             self._on_both(pair, PUT_ASIDE, path)
@@ -143,7 +144,8 @@ class _Planner(Planner):
         )
 
     def _nvram(self, now: Document) -> Iterator[Source]:
-        device, file = nvram_device(now), self._place / NVRAM
+        device = nvram_device(now)
+        file = self._place / NVRAM
         if not device:
             yield from super()._nvram(now)
         elif (size := self._size_bytes(device)) == (

@@ -120,7 +120,8 @@ class Planner:
     def _folders(self, now: Document, taken: Mapping[str, str]) -> list[Source]:
         """Return the folders of the copy that are still the container's own."""
         own, _ = folders.chosen(now, taken)
-        paths, sources = dict(own) if folders.is_container(now) else {}, []
+        paths = dict(own) if folders.is_container(now) else {}
+        sources = []
         for copied in self._copy.disks:
             path = paths.pop(copied.target, "")
             if not path and copied.target != folders.ROOT:
@@ -282,7 +283,8 @@ class Planner:
         return Source(self._owned(part, file), self._place / file)
 
     def _nvram(self, now: Document) -> Iterator[Source]:
-        path, is_copied = firmware.nvram_path(now), (self._place / NVRAM).exists()
+        path = firmware.nvram_path(now)
+        is_copied = (self._place / NVRAM).exists()
         origin = self._copy.origins.get(NVRAM)
         # Where libvirt chooses the firmware, it also chooses the file's format.
         is_chosen = not (now.text_at("os/nvram") or now.parts("os/nvram/source"))

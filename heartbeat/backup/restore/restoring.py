@@ -257,14 +257,16 @@ class Restoring:
         with self._stopped(self._command_for(copy)):
             self._check_parts()
             if plan.lost:
-                online, limit = self._hosts.online, Deadline(SPREADS_S)
+                online = self._hosts.online
+                limit = Deadline(SPREADS_S)
                 nodes = self._hosts.nodes
                 definitions.spread(nodes, online, plan.lost, plan.definition, limit)
             self._write(phase=Phase.EXCHANGING)
             self._exchange()
 
     def _resume(self) -> None:
-        folder, copy = self._store.folder, self._now.copy
+        folder = self._store.folder
+        copy = self._now.copy
         with ExitStack() as stack:
             if any(one.kind is Kind.DEVICE for one in self._now.parts):
                 stack.enter_context(held(folder, copy))

@@ -96,7 +96,8 @@ def _unreadable(folder: Path) -> Refused:
 
 
 def _part(path: str) -> Part:
-    new, former = f"{path}.{NEW}", f"{path}.{FORMER}"
+    new = f"{path}.{NEW}"
+    former = f"{path}.{FORMER}"
     has_former = os.path.lexists(former)
     step = Step.KEPT if os.path.lexists(new) else Step.NEW
     part = Part(Kind.IMAGE, path, new, former)

@@ -71,7 +71,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 def _abort(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.site.move import abort
 
-    context, guests = terminal.context(arguments, streams), failover.guests(arguments)
+    context = terminal.context(arguments, streams)
+    guests = failover.guests(arguments)
     outcome = abort(
         context, guests, arguments.site, terminal.consent(arguments, streams)
     )

@@ -35,7 +35,8 @@ def _show(status: SiteStatus, streams: Streams) -> None:
     from vmha.heartbeat.command.tables import Table, paragraph, show
     from vmha.heartbeat.forecast.notes import listed
 
-    rows, remarks = [], dict[str, list[str]]()
+    rows = []
+    remarks = dict[str, list[str]]()
     for lag in status.replicas:
         state = lag.state if lag.is_current else lag.state.upper()
         rows.append((lag.guest, lag.place, state, lag.behind, lag.drilled))

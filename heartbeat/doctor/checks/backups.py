@@ -35,7 +35,9 @@ class BackupFacts(NamedTuple):
 
 
 def _seen(evidence: Evidence) -> BackupFacts:
-    notes, unreadable, answers = {}, {}, dict(evidence.parts(PART))
+    notes = {}
+    unreadable = {}
+    answers = dict(evidence.parts(PART))
     for node, part in answers.items():
         places = part.part("places")
         try:
@@ -93,7 +95,8 @@ def _gaps(evidence: Evidence) -> Iterator[Unknown]:
 def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
     """Compare the age of the newest verified copy with what is allowed."""
     yield from _gaps(evidence)
-    seen, now_s = _seen(evidence), time.time()
+    seen = _seen(evidence)
+    now_s = time.time()
     for one in _protected(evidence, seen):
         if not one.place.read_s or not one.is_late(now_s):
             continue  # the folder has a finding of its own
@@ -111,7 +114,8 @@ def backup_age(evidence: Evidence) -> Iterator[Finding | Unknown]:
 
 def _failure(one: Protection, seen: BackupFacts) -> str:
     """Return why the last try failed, if it was after the newest copy."""
-    last_s, text = one.newest.at_s, ""
+    last_s = one.newest.at_s
+    text = ""
     for node, part in seen.answers.items():
         for guest, failed in part.members("failed"):
             at_s = failed.number("at_s") or 0.0
@@ -208,7 +212,8 @@ def backup_drill(evidence: Evidence) -> Iterator[Finding]:
 )
 def backup_folder(evidence: Evidence) -> Iterator[Finding]:
     """Look at the folders as each node has seen them."""
-    seen, now_s = _seen(evidence), time.time()
+    seen = _seen(evidence)
+    now_s = time.time()
     for one in {o.backup.folder: o for o in _protected(evidence, seen)}.values():
         folder = one.backup.folder
         for node, notes in seen.notes.items():
@@ -250,10 +255,12 @@ def backup_beside_disks(evidence: Evidence) -> Iterator[Finding]:
 
     It is a hint for guests that have a recent off-site copy.
     """
-    seen, now_s = _seen(evidence), time.time()
+    seen = _seen(evidence)
+    now_s = time.time()
     guests = {one.guest: one for one in _protected(evidence, seen)}
     for guest, node, facts in evidence.hosted():
-        one, part = guests.get(guest), seen.answers.get(node)
+        one = guests.get(guest)
+        part = seen.answers.get(node)
         mounts = part.part("mounts") if part else None
         if one is None or mounts is None:
             continue

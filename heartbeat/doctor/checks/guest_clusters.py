@@ -65,13 +65,15 @@ def guest_cluster_spread(evidence: Evidence) -> Iterator[Finding]:
 def guest_cluster_fencing(evidence: Evidence) -> Iterator[CheckResult]:
     """Look at the groups, and at each host's authorized_keys."""
     cib = evidence.cib.configuration
-    groups, valid = guest_clusters.groups(cib), fence_keys.configured(cib)
+    groups = guest_clusters.groups(cib)
+    valid = fence_keys.configured(cib)
     for name, guests in groups.items():
         subject = f"guest cluster {name}"
         if len(guests) == 1:
             yield Finding(subject, f"{guests[0]} is its only guest", Severity.WARNING)
         for guest in guests:
-            meta, keys = cib.meta(guest), guest_clusters.keys(cib, guest)
+            meta = cib.meta(guest)
+            keys = guest_clusters.keys(cib, guest)
             if not keys:  # it may fence by other means, as Windows does
                 yield Finding(subject, f"no key may fence {guest}", Severity.INFO)
             elif any(valid.get(key) != name for key in keys):

@@ -112,7 +112,8 @@ def _subtracted(cib: Cib) -> Iterator[Finding]:
     }
     guests = {guest.id: guest for guest in cib.guests}
     for one in colocations(cib.configuration):
-        other, guest = guests.get(one.resource), one.with_resource
+        other = guests.get(one.resource)
+        guest = one.with_resource
         if other is None or guest not in guests or one.score > -INFINITY:
             continue
         if guest not in compensated and is_true(other.meta.get(CRITICAL, "true")):

@@ -73,7 +73,8 @@ def start_timeout(evidence: Evidence) -> Iterator[Finding]:
         for name in guests:
             waits_s[name] = max(waits_s[name], share.wait_s or 0)
     for guest in evidence.cib.guests:
-        wait_s, given_s = waits_s[guest.id], timeout_s(evidence.cib, guest, "start")
+        wait_s = waits_s[guest.id]
+        given_s = timeout_s(evidence.cib, guest, "start")
         needed_s = wait_s + timeouts.AFTER_LOCKS_S
         if wait_s and given_s < needed_s:
             yield Finding(

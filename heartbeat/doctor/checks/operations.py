@@ -123,7 +123,8 @@ def _holds(
         if one.tag == "rule":
             parts.append(_holds(one, guest, name, operation))
         elif one.tag == "op_expression":
-            asked_s, has_s = one.get("interval"), operation.get("interval", "0")
+            asked_s = one.get("interval")
+            has_s = operation.get("interval", "0")
             is_timed = asked_s is None or seconds(asked_s) == seconds(has_s)
             parts.append(is_timed and one.get("name", name) == name)
         elif one.tag == "rsc_expression":

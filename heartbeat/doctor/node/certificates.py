@@ -56,7 +56,8 @@ def look(
         for device in cib.devices:
             if device.agent in REDFISH:
                 questions[device.id] = partial(_controller, device, deadline)
-    certificates, unknown = [], []
+    certificates = []
+    unknown = []
     for owner, answer in together(questions, deadline).items():
         if isinstance(answer, AgentError):
             unknown.append(f"the certificate of {owner} cannot be read: {answer}")

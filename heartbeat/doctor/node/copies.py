@@ -30,7 +30,8 @@ def tell(cib: Cib, deadline: Deadline) -> dict[str, object]:
     folders = {one.folder for one in backups.values()}
     files = {one.offsite_file for one in backups.values() if one.offsite_file}
     try:
-        failed, bad_records = attempts.read(), []
+        failed = attempts.read()
+        bad_records = []
     except BadRecord as error:
         failed, bad_records = {}, [str(error)]
     with open(MOUNTS, encoding="utf-8", errors="replace") as file:
@@ -54,7 +55,8 @@ def mounts(text: str) -> dict[str, str]:
     found = {}
     for line in text.splitlines():
         before, _, after = line.partition(" - ")
-        point, source = before.split()[4], after.split()[1]
+        point = before.split()[4]
+        source = after.split()[1]
         if "/" in source or ":" in source:
             found[unescaped(point)] = unescaped(source)
     return found

@@ -51,7 +51,8 @@ def key(path: str) -> dict[str, object]:
     """Return a fingerprint, "" without a key, and who can read it."""
     try:
         with open(path, "rb") as file:
-            content, status = file.read(), os.fstat(file.fileno())
+            content = file.read()
+            status = os.fstat(file.fileno())
         is_shared = status.st_gid == grp.getgrnam("haclient").gr_gid
     except FileNotFoundError:
         return {"key": ""}

@@ -111,7 +111,8 @@ def thin_pools(deadline: Deadline) -> Measured:
 
 def read_pools(status: str) -> Measured:
     """Read ``dmsetup status``. Source: Linux, device-mapper/thin-provisioning.rst."""
-    spaces, unknown = [], []
+    spaces = []
+    unknown = []
     for device, sectors, state in _POOL.findall(status):
         # LVM doubles the dashes within a name.
         words = device.replace("--", "\0").split("-")[:2]

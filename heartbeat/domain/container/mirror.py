@@ -98,7 +98,8 @@ class Mirror:
         work.advance()
         if path.count("/") > DEEPEST:
             raise Refused(f"{self._source} has more than {DEEPEST} levels of folders")
-        name, flags = os.path.basename(path) or self._source, os.O_PATH | os.O_NOFOLLOW
+        name = os.path.basename(path) or self._source
+        flags = os.O_PATH | os.O_NOFOLLOW
         with _ignoring(harmless), _opened(name, flags, parent) as handle:
             status = os.fstat(handle)
             if not stat.S_ISSOCK(status.st_mode):

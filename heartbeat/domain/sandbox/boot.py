@@ -197,7 +197,8 @@ def in_whole_sectors(file: str, spare_path: str) -> str:
     Older compressed increments lack the padding. They must keep their checksum, so
     they are copied to ``spare_path``.
     """
-    size_bytes, folder = os.path.getsize(file), os.path.dirname(spare_path)
+    size_bytes = os.path.getsize(file)
+    folder = os.path.dirname(spare_path)
     if size_bytes % images.SECTOR == 0:
         return file
     if shutil.disk_usage(folder).free < size_bytes + SPARE_BYTES:

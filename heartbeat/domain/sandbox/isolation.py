@@ -59,7 +59,8 @@ def isolated(definition: str, bridge: str, logs: str, chains: Chains) -> str:
 
 def with_addresses(definition: str, original: str) -> str:
     """Give the cards the original's MAC addresses, by which guests configure them."""
-    root, cards = parsed(definition), "devices/interface"
+    root = parsed(definition)
+    cards = "devices/interface"
     for card, former in zip(root.iterfind(cards), parsed(original).iterfind(cards)):
         for own, address in zip(card.findall("mac"), former.findall("mac")):
             card.replace(own, address)

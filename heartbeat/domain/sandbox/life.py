@@ -110,7 +110,8 @@ class Boot:
             is_well = succeeds(program, self._names, deadline.part(SCRIPT_S))
             who = os.path.basename(program)
         else:
-            is_well, who = self._has_agent and self._answers(), "its guest agent"
+            is_well = self._has_agent and self._answers()
+            who = "its guest agent"
         took = duration(round(deadline.elapsed_s()))
         return f"{who} answered after {took}" if is_well else ""
 

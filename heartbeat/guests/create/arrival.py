@@ -10,7 +10,8 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.domain import guest_details
 from vmha.heartbeat.operation.context import Context
 
-STARTS_S, POLL_S = 300.0, 2.0
+STARTS_S = 300.0
+POLL_S = 2.0
 
 
 class Arrival(NamedTuple):

@@ -147,10 +147,8 @@ def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
     used: Counter[str] = Counter()
 
     def drive(device: str, bus: str, boots: bool, **driver: str) -> etree._Element:
-        element, prefix = (
-            _add(devices, "disk", type="file", device=device),
-            _PREFIXES[bus],
-        )
+        element = _add(devices, "disk", type="file", device=device)
+        prefix = _PREFIXES[bus]
         _add(element, "driver", name="qemu", **driver)
         _add(element, "target", dev=prefix + _letters(used[prefix]), bus=bus)
         used[prefix] += 1
@@ -159,9 +157,12 @@ def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
         return element
 
     driver = {"type": "qcow2", "cache": "none", "discard": "unmap"}
-    kind, key = "file", "file"
+    kind = "file"
+    key = "file"
     if files.devices:
-        driver, kind, key = {**ON_MIRROR}, "block", "dev"
+        driver = {**ON_MIRROR}
+        kind = "block"
+        key = "dev"
     driver.update(error_policy="stop", rerror_policy="stop")
     for number, disk in enumerate(machine.disks):
         element = drive("disk", disk.bus, disk.boots, **driver)

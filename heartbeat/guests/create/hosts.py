@@ -111,9 +111,11 @@ def platform(context: Context, hosts: Hosts, machine: Machine) -> Platform:
             f"there is no KVM on {listed(emulating)}: enable virtualization in the "
             "server's firmware"
         )
-    kind, version = "qemu" if emulating else "kvm", machine_type(hosts, machine.chipset)
+    kind = "qemu" if emulating else "kvm"
+    version = machine_type(hosts, machine.chipset)
     offered = (etree.tostring(h.for_guests, encoding="unicode") for h in hosts.values())
-    script, nodes = virsh.baseline(kind, version), context.nodes
+    script = virsh.baseline(kind, version)
+    nodes = context.nodes
     try:
         processor = nodes.run(nodes.own, script, context.deadline(), "".join(offered))
     except Refused as error:

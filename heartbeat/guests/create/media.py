@@ -45,7 +45,8 @@ def usual(name: str, is_windows: bool) -> Machine:
     own = str(uuid.uuid4())
     if not is_windows:
         return Machine(name, own, 2, 2048, (Disk(20 * GIB),), (Card(mac(own, 0)),))
-    disks, cards = (Disk(64 * GIB, "sata"),), (Card(mac(own, 0), "e1000e"),)
+    disks = (Disk(64 * GIB, "sata"),)
+    cards = (Card(mac(own, 0), "e1000e"),)
     return Machine(name, own, 2, 4096, disks, cards)._replace(
         firmware=SECURE_BOOT, has_tpm=True, is_windows=True, clock="localtime"
     )
@@ -59,7 +60,8 @@ class Installer(NamedTuple):
 
     def offer(self, name: str) -> Offer:
         """Return a machine that suits the ISO."""
-        path, head = os.path.abspath(self.path), _head(self.path, "--iso")
+        path = os.path.abspath(self.path)
+        head = _head(self.path, "--iso")
         if not head.startswith(iso.SIGNATURES, iso.SIGNATURE_AT):
             raise CannotDo(f"{path} is not an ISO: give a disk with --image", "--iso")
         if obstacle := iso.obstacle(path):
@@ -85,7 +87,8 @@ class Image(NamedTuple):
 
     def offer(self, name: str) -> Offer:
         """Return a machine with this disk."""
-        path, kind = os.path.abspath(self.path), self._format()
+        path = os.path.abspath(self.path)
+        kind = self._format()
         size_bytes, needed_bytes = images.measure(path, kind)
         machine = usual(name, self.system == WINDOWS)
         machine = machine._replace(
@@ -106,7 +109,8 @@ class Image(NamedTuple):
 
     def fill(self, machine: Machine, files: Files, say: Say) -> Machine:
         """Copy the image, and write the seed."""
-        path, kind = os.path.abspath(self.path), self._format()
+        path = os.path.abspath(self.path)
+        kind = self._format()
         images.measure(path, kind)  # it may have been replaced since the plan
         if machine.has_seed:
             with images.written(files.seed):

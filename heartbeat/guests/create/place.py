@@ -36,7 +36,8 @@ class Folder:
     mirror = ""
 
     def __init__(self, context: Context, files: Files) -> None:
-        self._context, self.files = context, files
+        self._context = context
+        self.files = files
 
     def require(self, asked: hosts.Hosts, machine: Machine) -> None:
         """Refuse a machine whose files not all nodes could have."""
@@ -98,7 +99,8 @@ class Mirrored(Folder):
 
     def __init__(self, context: Context, name: str) -> None:
         super().__init__(context, Files(local_mirror.FOLDER, name))
-        self.mirror, self._pair = name, Pair(context.nodes, name, context.progress)
+        self.mirror = name
+        self._pair = Pair(context.nodes, name, context.progress)
         self._undo: Callable[[], None] = self._pair.discard
         self._lacks_iso = False
 
@@ -145,7 +147,8 @@ class Mirrored(Folder):
 
     def publish(self, attempt: Staging, machine: Machine, platform: Platform) -> None:
         """Make the mirror, fill it, and give both nodes the files."""
-        staged, say = Files(str(attempt.folder), machine.name), self._context.progress
+        staged = Files(str(attempt.folder), machine.name)
+        say = self._context.progress
         variables = staged.nvram if os.path.exists(staged.nvram) else platform.uefi[1]
         mirror = self._pair.make(_sizes(machine, variables))
         self._use(mirror)

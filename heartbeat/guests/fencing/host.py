@@ -19,14 +19,16 @@ from vmha.heartbeat.guests.fencing.decision import OFF, ON, UNABLE, UNKNOWN, Fen
 from vmha.heartbeat.operation.context import Context
 
 LOOK, STOP = "look", "stop"
-STEP_S, LOGIN_S = 10.0, 5.0
+STEP_S = 10.0
+LOGIN_S = 5.0
 
 
 def ask(
     context: Context, cib: Configuration, state: Observed, step: str, guest: str
 ) -> FenceAnswer:
     """Take a step on all hosts that may have the guest; return what that proves."""
-    deadline, nodes = context.deadline(STEP_S + LOGIN_S), context.nodes
+    deadline = context.deadline(STEP_S + LOGIN_S)
+    nodes = context.nodes
 
     def on(host: str) -> FenceAnswer:
         if not decision.is_up(state, host):
@@ -72,7 +74,8 @@ def _as_agent(
     except ImportError as absent:
         raise NotInstalled(f"vmha-agents is not installed: {absent}") from absent
     operation = operation_of(guest, given, "", deadline)
-    table, store = ProcessTable(), RecordStore()
+    table = ProcessTable()
+    store = RecordStore()
     observer = Observer(table)
     if step == STOP:
         with suppress(OSError):  # then a start cannot write its record either

@@ -160,7 +160,8 @@ def _run(folder: Path, environ: Mapping[str, str], say: Say) -> str:
 
 def _follow(child: subprocess.Popen[bytes], log: Path, say: Say) -> None:
     require_room = Watch("", lambda _: None, str(log.parent))
-    last, deadline = ("", 0), Deadline(STALLS_S)
+    last = ("", 0)
+    deadline = Deadline(STALLS_S)
     while child.returncode is None:
         require_room(0.0)
         steps = re.findall(

@@ -45,7 +45,8 @@ class Finder:
 
         It must be beside ``named_by``, or a volume of the Proxmox ``storage``.
         """
-        path, folder = named_by.parent / name, (storage or named_by.parent).resolve()
+        path = named_by.parent / name
+        folder = (storage or named_by.parent).resolve()
         names = f"{named_by.name} names {name!r}, which is"
         remedy = f": name the disk with --map {drive}=PATH" if drive else ""
         # To QEMU, what stands before a colon is a protocol.

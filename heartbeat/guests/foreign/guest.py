@@ -70,7 +70,8 @@ class ForeignGuest:
 
     def add_card(self, card: Card) -> None:
         """Add the next card; without a MAC address it gets a new one."""
-        cards, address = self.machine.cards, card.mac.lower().replace("-", ":")
+        cards = self.machine.cards
+        address = card.mac.lower().replace("-", ":")
         if not address.strip("0:"):
             address = mac(self.machine.uuid, len(cards))
             self.remarks.append(

@@ -27,7 +27,11 @@ from vmha.heartbeat.guests.foreign.guest import (
 from vmha.heartbeat.guests.foreign.package import Package
 from vmha.heartbeat.text.sizes import GIB, KIB, MIB, TIB, size
 
-PROCESSOR, MEMORY, IDE, CARD, DISKS = "3", "4", "5", "10", ("17", "31")
+PROCESSOR = "3"
+MEMORY = "4"
+IDE = "5"
+CARD = "10"
+DISKS = ("17", "31")
 # Carried over, or each guest here has its own: controllers, USB, the screen.
 REPLACED = (PROCESSOR, MEMORY, IDE, CARD, *DISKS, "6", "20", "23", "24")
 TPM = "vmware.vtpm"

@@ -40,7 +40,8 @@ class Package:
     """The package of an .ova or .ovf file; raises CannotDo if it is damaged."""
 
     def __init__(self, path: Path, finder: files.Finder) -> None:
-        self.path, self._finder = path, finder
+        self.path = path
+        self._finder = finder
         self.is_archive = path.suffix.lower() == ".ova"
         self._archived = self._listed() if self.is_archive else {}
         self._checksums: dict[str, tuple[str, str]] = {}
@@ -76,7 +77,8 @@ class Package:
     def blocks(self, member: Member) -> Iterator[bytes]:
         """Yield a member's bytes; at their end, raise if the manifest disagrees."""
         algorithm, expected = self._checksums.get(member.name, ("sha1", ""))
-        digest, left = hashlib.new(algorithm), member.size_bytes
+        digest = hashlib.new(algorithm)
+        left = member.size_bytes
         with member.path.open("rb") as file:
             file.seek(member.offset)
             while block := file.read(min(left, BLOCK_BYTES)):

@@ -98,7 +98,8 @@ def read(path: Path, finder: files.Finder) -> ForeignGuest:
 def _parsed(text: str) -> tuple[Settings, list[str]]:
     """Return the current settings, and the names of the sections after them."""
     current, *rest = re.split(r"(?m)^\[(.*)\]\s*$", text)
-    config, notes = {}, []
+    config = {}
+    notes = []
     for number, line in enumerate(map(str.strip, current.split("\n")), 1):
         if match := re.fullmatch(r"([a-z][\w.-]{0,60}):\s*(.*)", line):
             config[match[1]] = match[2]
@@ -180,16 +181,19 @@ class _Volumes:
     """Finds the file of a drive: by --map, or beside the configuration."""
 
     def __init__(self, config: Path, finder: files.Finder) -> None:
-        self._config, self._finder = config, finder
+        self._config = config
+        self._finder = finder
 
     def image(self, key: str, drive: Settings) -> images.Image:
-        volume, mapped = drive.pop("file", ""), self._finder.mapped
+        volume = drive.pop("file", "")
+        mapped = self._finder.mapped
         if key in mapped:
             return images.checked(Path(mapped[key]), self._finder)
         storage, _, name = ("" if volume.startswith("/") else volume).partition(":")
         folder = Path(mapped.get(storage, self._config.parent))
         # A linked clone's name begins with that of its template.
-        own, base = "/".join(name.split("/")[-2:]), name.rpartition("/")[2]
+        own = "/".join(name.split("/")[-2:])
+        base = name.rpartition("/")[2]
         names = {f"images/{own}", own, base, f"{base}.raw", f"{base}.qcow2"}
         names |= {f"disk-drive-{key}.raw", f"disk-drive-{key}-backup.raw"}  # of a VMA
         existing = [name for name in names if (folder / name).is_file()]
@@ -214,7 +218,8 @@ def _add_disks(
     order = boot.get("order", config.pop("bootdisk", "")).split(";")
     order = [key for key in order if key in keys] or keys
     for number, key in enumerate(keys):
-        drive, bus = drives[key], natural(key)[0]
+        drive = drives[key]
+        bus = natural(key)[0]
         image = volumes.image(key, drive)
         stated = drive.pop("size", "")
         is_size = re.fullmatch(r"[0-9]{1,20}[KMGT]?", stated)

@@ -44,7 +44,8 @@ class Foreign:
         converts: bool = True,
         system: str = "",
     ) -> None:
-        self._context, self._system = context, system
+        self._context = context
+        self._system = system
         self._path = Path(path).absolute()
         self._mapped = {
             name: place if place == LEAVE_OUT else os.path.abspath(place)

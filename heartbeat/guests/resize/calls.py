@@ -75,7 +75,8 @@ class Nodes:
 
     def __init__(self, context: Context) -> None:
         self.deadline = context.deadline
-        self._context, self._nodes = context, context.nodes
+        self._context = context
+        self._nodes = context.nodes
 
     def look(self, node: str, request: Request, deadline: Deadline) -> Presence:
         """Return what a node has of a guest; raises AgentError."""

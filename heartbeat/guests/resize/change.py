@@ -19,7 +19,8 @@ from vmha.heartbeat.text.sizes import of_mib
 
 MODULE_KIB = 128 * KIB
 """Linux takes memory in blocks of 128 MiB (memory-hotplug.rst in its documentation)."""
-LARGE_MODULE_KIB, LARGE_GUEST_KIB = 2 * KIB**2, 62 * KIB**2
+LARGE_MODULE_KIB = 2 * KIB**2
+LARGE_GUEST_KIB = 62 * KIB**2
 """If its memory at boot ends at 64 GiB or above, the blocks have up to 2 GiB (x86,
 probe_memory_block_size). QEMU leaves up to 2 GiB of the addresses below that free."""
 
@@ -145,7 +146,8 @@ def _container_after(asked: HardwareRequest, has: Hardware) -> Hardware:
     libvirt's lxc driver ignores <vcpu>, and its <quota> holds for the whole container
     (lxc_cgroup.c). So its processors are a quota: the time of so many of the node's.
     """
-    cpu, has = asked.cpu or has.cpu, asked.others(has)
+    cpu = asked.cpu or has.cpu
+    has = asked.others(has)
     if CPU in has.limits and (asked.cpu or asked.limits):
         each_us = has.limits[CPU].get(QUOTA, 0)
         if not asked.limits:
@@ -179,7 +181,8 @@ def later(guest: str, is_smaller: bool = False) -> str:
 
 
 def _of_cpu(guest: str, cpu: int, now: Running) -> Iterator[Refusal]:
-    most, least = now.hardware.most_cpu, now.least_cpu
+    most = now.hardware.most_cpu
+    least = now.least_cpu
     if cpu > most:
         yield Refusal(
             "cpu-needs-restart",

@@ -19,7 +19,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.guests.resize import cards, layout, limits
 from vmha.heartbeat.guests.resize.cards import Card
 
-KIB, MIB = 1024, 1024 * 1024
+KIB = 1024
+MIB = 1024 * 1024
 _HARD_LIMIT = "memtune/hard_limit"
 _DIMM = "devices/memory[@model='dimm']"
 
@@ -113,7 +114,8 @@ def parse(text: str, source: str) -> etree._Element:
 def hardware(root: etree._Element, source: str) -> Hardware:
     """Return the hardware in a definition; raises Refused if it has no memory."""
     domain = Document(root, "", source)
-    cpu, total_kib = allocation.cpu(domain), allocation.memory_kib(domain)
+    cpu = allocation.cpu(domain)
+    total_kib = allocation.memory_kib(domain)
     if not total_kib or not cpu:
         tag = "vcpu" if total_kib else "memory"
         raise Refused(f"{source} has no <{tag}> that can be read")
@@ -184,7 +186,8 @@ def _size_container(root: etree._Element, has: Hardware, to: Hardware) -> None:
             layout.append(root, etree.Element("vcpu"))
         _set_cpu(root, to.cpu, to.cpu)
         vcpu = root.findall("vcpu")[0]
-        vcpu.text, vcpu[:] = str(to.cpu), []
+        vcpu.text = str(to.cpu)
+        vcpu[:] = []
     if more_kib := to.memory_kib - has.memory_kib:
         for path in ("memory", "currentMemory", _HARD_LIMIT):
             amount = root.find(path)
@@ -209,7 +212,8 @@ def _set_modules(
     devices = root.find("devices")
     if devices is None:
         return
-    missing, left = list(wanted), []
+    missing = list(wanted)
+    left = []
     for one, kib in zip(root.findall(_DIMM), had):
         if kib in missing:
             missing.remove(kib)

@@ -243,7 +243,8 @@ def _undo_part(
     def send(edit: Edit) -> bool:
         return back.attempt(partial(_edit, change, back.nodes, kinds.UNDO, edit))
 
-    first, where = edits[0], cluster.where(change.guest)
+    first = edits[0]
+    where = cluster.where(change.guest)
     values = change.values if first.kind == kinds.SIZE else {}
     in_xml = (kinds.DISK, kinds.MEDIUM, kinds.SIZE)
     defined = [edit for edit in edits if edit.kind in in_xml and not edit.is_live]
@@ -289,7 +290,8 @@ def _undo_guest(change: Change, back: _Back, cluster: Pacemaker) -> None:
 
     A guest that keeps a processor or memory is still counted with it.
     """
-    where, running = cluster.where(change.guest), change.running
+    where = cluster.where(change.guest)
+    running = change.running
     is_larger = where is not None and running.differs
     if not is_larger or back.step(calls.RUN, str(where), running, GUEST_S):
         cluster.count(utilization.back(change.values))
@@ -322,7 +324,8 @@ def undo_last(context: Context, guest: str) -> list[str] | None:
 
     Waits for the end of another operation, because a guard calls this as well.
     """
-    deadline, cluster = context.deadline(CLAIM_S), Pacemaker(context)
+    deadline = context.deadline(CLAIM_S)
+    cluster = Pacemaker(context)
     while _of(guest, cluster) is not None:
         try:
             with context.claim("resize", terms(guest, context.environ)):

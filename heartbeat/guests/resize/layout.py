@@ -23,7 +23,8 @@ def append(parent: etree._Element, made: etree._Element) -> None:
 
 def remove(element: etree._Element) -> None:
     """Remove an element, and the white space that belongs to it."""
-    parent, before = element.getparent(), element.getprevious()
+    parent = element.getparent()
+    before = element.getprevious()
     if before is not None:
         before.tail = element.tail
     if parent is not None:

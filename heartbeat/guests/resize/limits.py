@@ -80,7 +80,8 @@ def differing(one: Limits, other: Limits) -> set[str]:
 
 def put(root: etree._Element, limits: Limits) -> None:
     """Give a definition these limits; what has them already stays untouched."""
-    now, places = read(root), _places(root)
+    now = read(root)
+    places = _places(root)
     for place, values in limits.items():
         if place not in now or now[place] == values:
             continue

@@ -60,7 +60,8 @@ class Live:
         if found.is_container:  # libvirt limits its cards only at the start
             path = f"metadata/{{{resizing.NOTES}}}cpu[@id='{root.get('id')}']"
             noted = root.findtext(path)
-            found, limited = found._replace(cpu=int(noted or found.cpu)), {}
+            found = found._replace(cpu=int(noted or found.cpu))
+            limited = {}
         shares = resizing.processor_shares(*self._guest)
         if shares is not None:
             limited[limits.CPU] = limits.scheduled(*shares)
@@ -136,7 +137,8 @@ class Live:
         resizing.attach(*self._guest, module(kib))
         if had_kib < 0:
             return
-        seen_kib, still = 0, self._host[1].part(STILL_S)
+        seen_kib = 0
+        still = self._host[1].part(STILL_S)
         while seen_kib < kib * LEAST_SEEN:
             if still.expired():
                 raise Refused(
@@ -146,7 +148,8 @@ class Live:
             still.sleep(POLL_S)
             more_kib = self._report(root).total_kib - had_kib
             if more_kib > seen_kib:
-                seen_kib, still = more_kib, self._host[1].part(STILL_S)
+                seen_kib = more_kib
+                still = self._host[1].part(STILL_S)
 
     def _plug(self, now: Hardware, after: Hardware) -> None:
         """Add and remove network cards, and remove memory modules."""
@@ -177,13 +180,15 @@ class Live:
     def _await(self, before: Hardware, wanted: Hardware) -> None:
         """Wait for the guest: it gives things back in its own time."""
         deadline = self._host[1]
-        last, still = wanted, deadline.part(STILL_S)
+        last = wanted
+        still = deadline.part(STILL_S)
         while True:
             now = self._hardware(self.root()).beside(before, wanted)
             if now.changeable == wanted.changeable:
                 return
             if now != last:
-                last, still = now, deadline.part(STILL_S)
+                last = now
+                still = deadline.part(STILL_S)
             if still.expired():
                 text = f"{self._who} does not take the change"
                 text = f"{text}: it has {_words(now)}, not {_words(wanted)}"
@@ -210,7 +215,8 @@ class Live:
             resizing.set_disk(*self._guest, disk, after_bytes)
         except Refused:  # perhaps for a bitmap that a killed QEMU has left
             connection, _, domain = self._guest
-            path, backups = self._qcow2(disk), Backups(connection, domain)
+            path = self._qcow2(disk)
+            backups = Backups(connection, domain)
             if not (path and checkpoints.remove_broken(backups, disk, path)):
                 raise
             resizing.set_disk(*self._guest, disk, after_bytes)

@@ -22,7 +22,8 @@ def objections(
 
     ``tolerate`` is the number of nodes whose loss is to be survived.
     """
-    at_once, already = then.outcome(then.now), now.outcome(now.now)
+    at_once = then.outcome(then.now)
+    already = now.outcome(now.now)
     moved = [
         f"{one.guest} from {one.from_node} to {one.to}"
         for one in at_once.moved

@@ -77,7 +77,8 @@ class Resize(Operation[ResizePlan, Optional[Failure]]):
 
     def execute(self, context: Context, plan: Plan[ResizePlan]) -> Failure | None:
         """Make the change; if a step fails, all are undone."""
-        change, nodes = plan.details.change, Nodes(context)
+        change = plan.details.change
+        nodes = Nodes(context)
         transaction = Transaction(
             change, nodes, Pacemaker(context), context.progress, plan.details.edits
         )

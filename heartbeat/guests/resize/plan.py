@@ -124,7 +124,8 @@ def look(
 
     ``plugged`` are the network cards that ``asked`` is to get.
     """
-    nodes, view = Nodes(context), context.view(PLANS_S)
+    nodes = Nodes(context)
+    view = context.view(PLANS_S)
     cib, deadline = view.cib, view.deadline
     where = place(guest, view, may_be_stopped=asked.limits is None)
     against = view.refusals("a resize", context.cluster.is_idle(deadline))
@@ -155,7 +156,8 @@ def look(
     edits: tuple[Edit, ...] = ()
     if room or asked.is_later or asked.new_disks or asked.iso is not None:
         planner = _edits(subject, asked, free[len(plugged) :], nodes)
-        edits, against = tuple(planner.edits), planner.objections(against)
+        edits = tuple(planner.edits)
+        against = planner.objections(against)
     if all(refusal.override for refusal in against):
         made = made._replace(values=_counted(subject, asked, made, view))
     if made.values:
@@ -244,7 +246,8 @@ def _counted(
     subject: Subject, asked: HardwareRequest, made: Change, view: ClusterView
 ) -> dict[str, utilization.Value]:
     """Return what Pacemaker must count: a failover gives the size of the next start."""
-    defined, after = subject.defined, made.running.after
+    defined = subject.defined
+    after = made.running.after
     now = subject.running.hardware if subject.running else Hardware(0, 0, 0, 0)
     if asked.is_later:
         after = size.after(defined, asked.cpu, asked.memory_mib)

@@ -68,7 +68,8 @@ def changed(
 
     A value that is already so is none of these: the guest's agent may have written it.
     """
-    made, others = copy.deepcopy(document), []
+    made = copy.deepcopy(document)
+    others = []
     pairs = {
         str(pair.get("id")): pair for pair in made.iterfind("configuration//nvpair")
     }

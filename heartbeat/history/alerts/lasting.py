@@ -110,7 +110,8 @@ class Sieve:
 
     def _is_retry(self, event: Event) -> bool:
         """Note a failed start; return whether it has failed in that way before."""
-        state, name = self._state, event.subject
+        state = self._state
+        name = event.subject
         if event.kind != START or event.is_ok or name not in state.retried:
             return False
         node = event.node if name in state.clones else ""
@@ -134,7 +135,8 @@ class Sieve:
         return marks[-1] in before.marks or before.marks == (event.result,)
 
     def _follow_retries(self, told: Told) -> None:
-        state, name = self._state, told.subject
+        state = self._state
+        name = told.subject
         if told.is_over:
             if abs(self._now_s - told.at_s) > LATE_S:
                 self._drop(told)
@@ -147,7 +149,8 @@ class Sieve:
 
     def _is_crash(self, event: Event) -> bool:
         """Return whether a guest that vmha recovers has died, panicked or hung."""
-        state, guest = self._state, event.subject
+        state = self._state
+        guest = event.subject
         is_recovered = guest in state.retried and guest not in state.clones
         if event.kind != MONITOR or guest not in state.guests or not is_recovered:
             return False
@@ -182,7 +185,8 @@ class Sieve:
         return False
 
     def _follow_loop(self, told: Told) -> None:
-        guest, calm_s = told.subject, abs(self._now_s - told.at_s)
+        guest = told.subject
+        calm_s = abs(self._now_s - told.at_s)
         is_down = guest in self._state.down and (START, guest, "") not in self._told
         if is_down and calm_s > RETRIED_S and told.marks == (LOOP,):
             self._make(STAYS_DOWN, guest, f"{guest} stays down after its last crash")

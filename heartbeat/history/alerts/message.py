@@ -313,7 +313,8 @@ def _sentence(event: Event, state: State) -> str:
             return f"{event.subject} was fenced"
         return f"the fencing of {event.subject} failed: {event.text or event.result}"
     form = _OPERATIONS.get(event.kind, f"the {event.kind} of {{0}} failed on {{1}}")
-    what, why = form.format(event.subject, event.node), _reason(event, state)
+    what = form.format(event.subject, event.node)
+    why = _reason(event, state)
     return f"{what}: {why}" if why else what
 
 

@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 MOST = 500
 """Different events of one node; beyond it successful operations are left out first."""
 LARGEST_BYTES = 1024 * 1024
-ALIVE_S, SILENT_S = 120.0, 420.0
+ALIVE_S = 120.0
+SILENT_S = 420.0
 """A sender gives a sign of life so often, and counts as dead after so long. Targets
 that hang delay the sign, and clocks differ."""
 ENDED = 0.0
@@ -112,7 +113,8 @@ def merged(one: Sent, other: Sent) -> Sent:
     """Return the higher number of both for each target and node."""
     found: Sent = {}
     for target in sorted({*one, *other}):
-        here, there = one.get(target, {}), other.get(target, {})
+        here = one.get(target, {})
+        there = other.get(target, {})
         nodes = sorted({*here, *there})
         found[target] = {n: max(here.get(n, 0), there.get(n, 0)) for n in nodes}
     return found
@@ -201,7 +203,8 @@ def text(news: News) -> str:
 
 def parsed(value: str) -> News:
     """Return what a node has published; or only a ``problem``."""
-    where, packed = "the state of its alert sender", zlib.decompressobj()
+    where = "the state of its alert sender"
+    packed = zlib.decompressobj()
     try:
         whole = packed.decompress(base64.urlsafe_b64decode(value), LARGEST_BYTES)
         state = FORMAT.pairs(packed.unused_data or "{}", where)

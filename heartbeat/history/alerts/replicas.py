@@ -18,7 +18,8 @@ class ReplicaWatch:
     """A state is news once two looks in a row have seen it."""
 
     def __init__(self, node: str, look: Callable[[], State]) -> None:
-        self._node, self._look = node, look
+        self._node = node
+        self._look = look
         self._seen: dict[tuple[str, str], str] = {}
         self._reported: dict[tuple[str, str], str] = {}
         self._looks_s = 0.0

@@ -57,7 +57,8 @@ ELSEWHERE_S = 20.0
 REPEATS_S = 1800.0
 """A failure that repeats is reported so often, unless ``lasting`` knows it."""
 LASTING_S = 30.0
-FIRST_PAUSE_S, LONGEST_PAUSE_S = 10.0, 900.0
+FIRST_PAUSE_S = 10.0
+LONGEST_PAUSE_S = 900.0
 KEPT_MS = 24 * 3600 * 1000
 NEVER = math.inf
 

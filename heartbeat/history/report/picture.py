@@ -90,7 +90,8 @@ def parts(incident: Incident) -> Sequence[Part]:
     """Return the parts of a failover one after the other, as far as known."""
     done = milestones(incident)
     whole_s = max(done.values(), default=0.0)
-    found, before_s = [], 0.0
+    found = []
+    before_s = 0.0
     for name, text in PARTS.items():
         until_s = max(before_s, done.get(name, before_s))
         if name in done and whole_s > 0:

@@ -18,7 +18,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.records.event import BALANCE, Event
 from vmha.heartbeat.records.written import of_agents
 
-NS, US = 1e9, 1e6
+NS = 1e9
+US = 1e6
 KIB = 1024
 QUESTION = f"""\
 read -r up rest </proc/uptime && echo "up=$up"

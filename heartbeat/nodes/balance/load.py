@@ -119,14 +119,17 @@ def of(rounds: Sequence[Round], memory_mib: Mapping[str, int]) -> Load:
 
 
 def _needed(old: Reading, new: Reading, guest: str) -> float:
-    before, after = old.guests[guest], new.guests[guest]
+    before = old.guests[guest]
+    after = new.guests[guest]
     needed_s = after.ran_s - before.ran_s + after.waited_s - before.waited_s
     return needed_s / (new.up_s - old.up_s)
 
 
 def _host(pairs: Sequence[tuple[Reading, Reading]]) -> Host:
     last = pairs[-1][1]
-    used, waited, stalled = [], [], []
+    used = []
+    waited = []
+    stalled = []
     for old, new in pairs:
         seconds = new.up_s - old.up_s
         waited_s = sum(

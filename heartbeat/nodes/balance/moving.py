@@ -75,7 +75,8 @@ def carry_out(
 ) -> str:
     """Move a guest and those that go ``along``; return "", or what happened instead."""
     wanted = {**along, move.guest: move.target}
-    cluster, until_s = context.cluster, context.now_s() + longest_s(move, cib)
+    cluster = context.cluster
+    until_s = context.now_s() + longest_s(move, cib)
     try:
         mover = moves.Mover(context, meant_to_run(cib), may_restart)
         mover.carry_out([wanted], until_s)

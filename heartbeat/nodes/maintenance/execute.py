@@ -312,7 +312,8 @@ class Maintenance:
 
     def _check(self, record: Record) -> End | None:
         """Wait until everything else runs there again; else put it on standby again."""
-        limit, why = self._context.deadline(self._wait_s), "it was not asked yet"
+        limit = self._context.deadline(self._wait_s)
+        why = "it was not asked yet"
         while why and not limit.expired():
             limit.sleep(PAUSE_S)
             why = self._lacking(record)

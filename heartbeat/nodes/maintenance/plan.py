@@ -68,7 +68,8 @@ def check_names(wanted: Iterable[str], seen: Observed) -> None:
 def look(context: Context, node: str, limit_s: float = ASKS_S) -> NodePlan:
     """Ask the cluster about one node, and its guests' nodes; raises AgentError."""
     view = context.view(limit_s)
-    deadline, resources = view.deadline, view.state.resources
+    deadline = view.deadline
+    resources = view.state.resources
     predicted = prediction.of(node, view.forecast)
     here = tuple(name for name, state in resources.items() if node in state.nodes)
     asked = {guest: (node, target) for guest, target in predicted.targets.items()}

@@ -162,14 +162,16 @@ def _change(
     decide: Callable[[Shutdown | None, Configuration, Observed], Shutdown | None],
 ) -> Shutdown | None:
     """Replace the record and its constraints in one step, and report what is new."""
-    deadline, began_s = context.deadline(ASKS_S), context.now_s()
+    deadline = context.deadline(ASKS_S)
+    began_s = context.now_s()
     before: Shutdown | None = None
     after: Shutdown | None = None
     active: dict[str, str] = {}
 
     def make(document: etree._Element) -> etree._Element:
         nonlocal before, after, active
-        cib, state = Configuration(document), context.state(deadline)
+        cib = Configuration(document)
+        state = context.state(deadline)
         before, active = record.read(cib), running(cib, state)
         if before and before.problem:
             raise Overruled(before.problem)
@@ -243,13 +245,16 @@ def _constrain(cib: Configuration, guest: str, shutdown: Shutdown) -> None:
 
     home = shutdown.homes.get(guest)
     if guest in shutdown.held:
-        score, test = "-INFINITY", {"operation": "defined"}
+        score = "-INFINITY"
+        test = {"operation": "defined"}
     elif home is None or cib.is_lockstep(guest):  # a pin would outweigh its secondary
         return
     elif guest in shutdown.unmanaged:
-        score, test = "-INFINITY", {"operation": "ne", "value": home}
+        score = "-INFINITY"
+        test = {"operation": "ne", "value": home}
     else:
-        score, test = "INFINITY", {"operation": "eq", "value": home}
+        score = "INFINITY"
+        test = {"operation": "eq", "value": home}
     location = add(
         cib.root.find("configuration/constraints"),
         "rsc_location",

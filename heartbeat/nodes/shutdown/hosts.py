@@ -79,7 +79,8 @@ def name_own(context: Context, cib: Configuration) -> None:
 
 def awaited(cib: Configuration) -> set[str]:
     """Return the nodes that must be there before Pacemaker starts anywhere."""
-    shutdown, rests = record.read(cib), sleepers.read(cib)
+    shutdown = record.read(cib)
+    rests = sleepers.read(cib)
     asleep = {n for n, rest in rests.items() if rest.state in sleepers.OFF_ON_PURPOSE}
     asleep.intersection_update(cib.members)  # nobody connects to a sleeping remote host
     return asleep.union(shutdown.nodes if shutdown else ()).intersection(
@@ -188,9 +189,11 @@ def await_others(context: Context) -> None:
     shutdown = record.read(cib)
     name_own(context, cib)
     if shutdown and shutdown.is_whole:
-        nodes, has_limit = awaited(cib), shutdown.by_ups
+        nodes = awaited(cib)
+        has_limit = shutdown.by_ups
     elif not shutdown and context.nodes.own in awaited(cib):
-        nodes, has_limit = set(cib.members), True
+        nodes = set(cib.members)
+        has_limit = True
     else:
         return
     limit = context.deadline(sleepers.BOOT_S)
@@ -201,6 +204,7 @@ def await_others(context: Context) -> None:
         if is_late or os.path.exists(GO_ON) or has_pacemaker(context):
             break
         if missing != reported:
-            names, reported = listed(sorted(missing)), missing
+            names = listed(sorted(missing))
+            reported = missing
             context.notice(f"Pacemaker waits for {names}: {way}")
         context.deadline().sleep(PAUSE_S)

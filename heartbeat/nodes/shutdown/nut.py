@@ -88,10 +88,13 @@ def monitored() -> Monitored:
     except OSError as error:
         why = f"{path} cannot be read ({error.strerror})"
         raise Refused(f"{why}: set up NUT's upsmon first") from error
-    feeds, needed, command = {}, 1, ""
+    feeds = {}
+    needed = 1
+    command = ""
     for line in text.replace("\\\n", "").splitlines():
         lexer = shlex.shlex(line, posix=True)
-        lexer.whitespace_split, lexer.quotes = True, '"'
+        lexer.whitespace_split = True
+        lexer.quotes = '"'
         with suppress(ValueError, IndexError):  # upsmon skips such a line too
             key, *values = lexer
             if key == "MONITOR" and int(values[1]) > 0:
@@ -114,7 +117,8 @@ def supply(devices: Monitored) -> str:
 
 def follow(devices: Monitored) -> str:
     """Return the ``supply`` on which the service acts, and remember the answers."""
-    flags, before = _ask(devices), _recalled()
+    flags = _ask(devices)
+    before = _recalled()
     now_s = time.monotonic()
     memory = before.updated(flags, now_s)
     with suppress(OSError):  # then each alarm counts as a power failure

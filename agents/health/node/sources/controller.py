@@ -127,7 +127,8 @@ def sensors(rows: list[list[str]]) -> list[Finding]:
         if state == WARNING:
             verdict = GOOD  # shown, and compared with other nodes
         elif kind == SUPPLY and is_last:
-            code, verdict = NO_POWER, LEAVE
+            code = NO_POWER
+            verdict = LEAVE
         value = "" if reading == "N/A" else f" at {reading} {units}"
         text = f"{name} is {state.lower()}{value}: {event}"
         found.append(Finding(code, name, verdict, text))
@@ -165,7 +166,8 @@ def _with(events: list[Any], row: list[str], now_s: float) -> list[Any]:
     _, _, _, name, kind, state, direction, event = row
     if kind not in EVENTS or state != CRITICAL:
         return events
-    part, what = [EVENTS[kind], name], event.partition(" ; ")[0]
+    part = [EVENTS[kind], name]
+    what = event.partition(" ; ")[0]
     if direction == ENDED:
         return [one for one in events if one[1:3] != part or what not in one[3]]
     text = f"the controller has logged for {name}: {event}"

@@ -48,7 +48,8 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
     # All disks of a RAID controller have its name; only their types differ.
     disks = [(str(one.get("name")), str(one.get("type"))) for one in listed]
     disks += [(f"/dev/{name}", "nvme") for name in machine.names("sys/class/nvme")]
-    findings, silent = [], []
+    findings = []
+    silent = []
     for device, kind in dict.fromkeys(disks):
         # No comma: it separates the entries of verdict_limits.
         disk = f"{device} {kind.replace(',', ' ')}" if "," in kind else device

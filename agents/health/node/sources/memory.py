@@ -61,7 +61,8 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
     controllers = [n for n in machine.names(FOLDER) if n[2:].isdigit()]
     if not controllers:
         return Report(unknown="the kernel has no driver for the memory controller")
-    now_s, findings = machine.now_s(), []
+    now_s = machine.now_s()
+    findings = []
     after: dict[str, Any] = {}
     counters: dict[str, tuple[str, str]] = {}
     for controller in controllers:

@@ -30,12 +30,10 @@ OPEN_VSWITCH = "ovs-system"
 # Bits of a port's LACP state (IEEE 802.1AX).
 FORWARDS = 0x30  # collecting and distributing
 NO_PARTNER = 0xC0  # defaulted or expired
-CARRIES, STANDS_BY, UNANSWERED, BLOCKED = (
-    "carries",
-    "stands by",
-    "unanswered",
-    "blocked",
-)
+CARRIES = "carries"
+STANDS_BY = "stands by"
+UNANSWERED = "unanswered"
+BLOCKED = "blocked"
 IDLE = {
     UNANSWERED: "the switch does not answer LACP",
     BLOCKED: "LACP does not let it forward",
@@ -58,7 +56,8 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
     """Report links that are lost."""
     del notes
     wanted = values.text("bridges").split()
-    findings, links = [], _links(machine)
+    findings = []
+    links = _links(machine)
     for bridge, ports in links.items():
         lost = [port for port in ports if not _is_up(machine, port)]
         had = any(_was_up(machine, port) for port in ports)

@@ -65,7 +65,8 @@ def judge(maps: list[dict[str, Any]], unused: Collection[str] = ()) -> list[Find
     idle: list[str] = []
     some = []
     for one in maps:
-        name, failed = str(one["name"]), _failed(one)
+        name = str(one["name"])
+        failed = _failed(one)
         if all(failed):
             (idle if name in unused else none).append(name)
         elif any(failed):

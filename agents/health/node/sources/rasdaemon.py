@@ -82,7 +82,8 @@ def look(machine: Machine, values: Values, notes: dict[str, Any]) -> Report:
         return Report(valid_s=SELDOM_S)
     import sqlite3
 
-    since_s, now_s = machine.booted_s(), time.time()
+    since_s = machine.booted_s()
+    now_s = time.time()
     place = f"file:{machine.path(DATABASE)}?mode=ro"
     try:
         database = sqlite3.connect(place, timeout=LOCKED_S, uri=True)
@@ -103,7 +104,8 @@ def _modules(
     """Return the findings about each memory module."""
     ages: dict[str, list[tuple[float, int]]] = {}
     broken: dict[str, int] = {}
-    tables, rows = _tables(database), []
+    tables = _tables(database)
+    rows = []
     if "mc_event" in tables:
         rows = database.execute(MODULES, _period(since_s, now_s)).fetchall()
     week_s = max(since_s, now_s - WEEK * DAY_S)

@@ -57,9 +57,13 @@ def made(
     is_mirrored: bool = False,
 ) -> str:
     """Return a new disk; by its serial it is /dev/disk/by-id/virtio-NAME in Linux."""
-    kind, key, driver = "file", "file", _DRIVER
+    kind = "file"
+    key = "file"
+    driver = _DRIVER
     if is_mirrored:
-        kind, key, driver = "block", "dev", {"name": "qemu", **ON_MIRROR}
+        kind = "block"
+        key = "dev"
+        driver = {"name": "qemu", **ON_MIRROR}
     disk = etree.Element("disk", type=kind, device="disk")
     etree.SubElement(disk, "driver", {**driver, **_ERRORS})
     etree.SubElement(disk, "source", {key: path})

@@ -28,7 +28,8 @@ from vmha.heartbeat.storage.iso import SIGNATURE_AT, SIGNATURES, obstacle
 def answered(text: str, within: Callable[[float], Deadline]) -> EditReply:
     """Carry out a request; a failure is part of the answer."""
     request = kinds.REQUEST.read(text, "the request")
-    edit, deadline = request.edit, within(request.timeout_s)
+    edit = request.edit
+    deadline = within(request.timeout_s)
     try:
         editor = Editor(request, deadline)
         if request.step == kinds.LOOK:
@@ -48,7 +49,9 @@ class Editor:
     """A guest's definition, images and running drives on this node."""
 
     def __init__(self, request: EditRequest, deadline: Deadline) -> None:
-        self._request, self._source, self._deadline = request, request.source, deadline
+        self._request = request
+        self._source = request.source
+        self._deadline = deadline
         self._guest = Guest(request.source, request.uri, deadline)
 
     def _drives(self) -> dict[str, kinds.Drive]:
@@ -63,8 +66,11 @@ class Editor:
 
     def look(self) -> EditReply:
         """Return the drives, and what this node has against the request."""
-        request, defined = self._request, self._drives()
-        sizes, objections, free_bytes = {}, {}, -1
+        request = self._request
+        defined = self._drives()
+        sizes = {}
+        objections = {}
+        free_bytes = -1
         for name, drive in defined.items():
             if name in request.disks and drive.path and drive.is_written:
                 sizes[name] = images.virtual_bytes(drive.path, drive.format)

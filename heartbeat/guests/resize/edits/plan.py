@@ -44,8 +44,11 @@ class Planner:
         room: mirrored.Room | None = None,
     ) -> None:
         self._room = room
-        self._guest, self._nodes, self._home = guest, nodes, home
-        self._is_live, self._own = is_live, nodes[home]
+        self._guest = guest
+        self._nodes = nodes
+        self._home = home
+        self._is_live = is_live
+        self._own = nodes[home]
         self.edits: list[Edit] = []
         self.refusals: list[Refusal] = []
         objecting: dict[tuple[str, str], list[str]] = {}
@@ -128,7 +131,8 @@ class Planner:
     def _add_images(
         self, wanted: Sequence[int], slots: Mapping[str, str], has: Hardware
     ) -> None:
-        guest, first = self._guest, drives.first_image(self._own.defined)
+        guest = self._guest
+        first = drives.first_image(self._own.defined)
         if not first:
             text = (
                 f"no disk of {guest} is a file, so vmha knows no folder for a new one"
@@ -175,7 +179,8 @@ class Planner:
 
     def grow(self, asked: HardwareRequest) -> None:
         """Grow disks of a stopped guest."""
-        own, on_mirror = self._own, self._mirrored()
+        own = self._own
+        on_mirror = self._mirrored()
         known = {**own.sizes, **on_mirror}
         disks = {
             name: Disk(known.get(name, 0), is_fixed=not drive.is_written)
@@ -210,7 +215,8 @@ def against_later(
         yield Refusal("resumes", text)
     if running is None:
         return
-    has, stop = running.hardware, change.later(guest, is_smaller=True)
+    has = running.hardware
+    stop = change.later(guest, is_smaller=True)
     if any(is_true(parameters.get(f"{n}_config_on_stop")) for n in ("save", "sync")):
         text = f"a stop of {guest} may overwrite its definition (save_config_on_stop)"
         yield Refusal("needs-stop", f"{text}. {stop}")

@@ -76,7 +76,8 @@ def _set_most_cpu(root: etree._Element, most: int) -> None:
     if root.find("vcpu") is None:
         layout.append(root, etree.Element("vcpu"))
     vcpu = root.findall("vcpu")[0]
-    vcpu.text, vcpu[:] = str(most), []
+    vcpu.text = str(most)
+    vcpu[:] = []
     for listed in root.findall("vcpus"):
         layout.remove(listed)
     for cell in root.iterfind("cpu/numa/cell"):
