@@ -290,9 +290,24 @@ class Cluster:
         return _moves_guests(_parsed(text))
 
     def report_failure(self, resource: str, node: str, deadline: Deadline) -> None:
-        """Report a failure; Pacemaker recovers the resource as after a monitor."""
+        """Report a failure; Pacemaker recovers the resource as after a monitor.
+
+        Only on a member: on a remote host it succeeds and has no effect.
+        """
         words = ["--fail", "--resource", resource, "--node", node]
         self._run(["crm_resource", *words], deadline)
+
+    def repeat_monitors(self, resource: str, node: str, deadline: Deadline) -> None:
+        """Have the recurring monitors of a resource run now.
+
+        The scheduler starts a monitor anew if its record is missing, and the controller
+        cancels the old one first (controld_execd.c, do_lrm_rsc_op). The records of the
+        last operation and the last failure have other ids, and stay.
+        """
+        history = f"//node_state[@uname='{node}']/lrm/*/*[@id='{resource}']"
+        recurring = "lrm_rsc_op[@operation='monitor'][@id=@operation_key]"
+        words = ["--delete-all", "--force", "--xpath", f"{history}/{recurring}"]
+        self._run(["cibadmin", *words], deadline)
 
     def _run(self, words: list[str], deadline: Deadline) -> str:
         """Run a tool; a remote host tries again, unless failing is an answer."""

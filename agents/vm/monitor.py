@@ -27,6 +27,7 @@ from vmha.agents.vm.presence.record import (
     FAILED,
     HALTED,
     HEALTH,
+    LOST,
     MOVES,
     PAUSED,
     STARTS,
@@ -103,7 +104,23 @@ def _is_held(operation: Operation, store: RecordStore) -> bool:
     return any(store.is_held(operation.instance, a) for a in (STARTS, MOVES))
 
 
+def _lost_storage(operation: Operation, store: RecordStore) -> str:
+    """Return why a StorageGuard has reported the guest, "" if that no longer holds."""
+    if operation.is_probe or not store.is_marked(operation.instance, LOST):
+        return ""
+    from vmha.agents.vm import storage
+
+    if record := store.read(operation.instance):
+        failing = storage.failing(storage.of_guest(record.uuid))
+        if lost := [one for one in failing if one.is_lost]:
+            return f"guest {record.name} on {host_name()}: {storage.sentence(lost)}"
+    store.forget(operation.instance, LOST)
+    return ""
+
+
 def _monitor(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
+    if loss := _lost_storage(operation, store):
+        return Outcome(exitcodes.GENERIC, loss)
     known_well = identities.recorded(operation.values, store, operation.instance)
     if known_well is not None and not operation.is_probe:
         table = _needs_table(operation, known_well)

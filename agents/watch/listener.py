@@ -32,7 +32,7 @@ from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
 from vmha.agents.vm.pause import Pause
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable
-from vmha.agents.vm.presence.record import HALTED, RecordStore
+from vmha.agents.vm.presence.record import HALTED, LOST, RecordStore
 from vmha.agents.vm.presence.states import PAUSED_BY_DISK
 from vmha.agents.vm.watch_socket import (
     FOLDER,
@@ -317,6 +317,8 @@ class Listener:
         if self._running.has(guest.uuid, guest.name):
             if self._store.is_marked(resource, HALTED):
                 return UNKNOWN  # the monitor reports the end of the pause
+            if self._store.is_marked(resource, LOST):
+                return UNKNOWN  # the monitor asks about the storage
             if may_skip_inside(environ) and self._checkups.may_skip(
                 resource, guest, environ
             ):

@@ -12,6 +12,7 @@ from vmha.agents.protocol import parameters
 from vmha.agents.protocol.agent import PREFIX, Operation
 from vmha.agents.protocol.deadline import Deadline, Watchdog
 from vmha.agents.protocol.errors import AgentError
+from vmha.agents.vm import reporting
 from vmha.agents.vm.monitor import monitor
 from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.presence import identity as identities
@@ -137,7 +138,7 @@ class Recheck:
         try:
             cluster = Cluster(self._environs[resource])
             deadline = Deadline(PACEMAKER_ANSWERS_S)
-            cluster.report_failure(resource, self._node, deadline)
+            reporting.report_failed_monitor(cluster, resource, self._node, deadline)
         except AgentError as problem:
             self._log.error(
                 f"the next monitor of {resource} must find the failure, because it "

@@ -29,7 +29,12 @@ HARMLESS = {
 # The methods of agents.pacemaker.Cluster that change the CIB.
 METHODS = {
     *("set_capacity", "set_utilization", "remove_utilization", "report_failure"),
-    *("set_attribute", "set_permanent_attribute", "remove_attribute"),
+    *(
+        "set_attribute",
+        "set_permanent_attribute",
+        "remove_attribute",
+        "repeat_monitors",
+    ),
 }
 # A tool where a shell expects a command; a remedy names it inside a sentence.
 COMMAND = re.compile(

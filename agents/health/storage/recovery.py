@@ -10,7 +10,7 @@ from __future__ import annotations
 import time
 
 from vmha.agents.protocol import exitcodes
-from vmha.agents.vm import storage
+from vmha.agents.vm import reporting, storage
 from vmha.agents.vm.presence.emulator import ProcessTable
 from vmha.agents.watch.verdict import Verdict, judge
 
@@ -57,7 +57,9 @@ class Recovery:
             if judge(exitcodes.GENERIC, True, status, self._node) is Verdict.REPORT:
                 self._log.error(f"{resource} has lost its storage on this node")
                 self._reported_s[resource] = time.monotonic()
-                self._cluster.report_failure(resource, self._node, deadline)
+                reporting.report_lost_storage(
+                    self._cluster, self._store, resource, self._node, deadline
+                )
 
     def _is_due(self, claim: Claim) -> bool:
         reported_s = self._reported_s.get(claim.resource)

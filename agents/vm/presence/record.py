@@ -33,6 +33,7 @@ LEFT = "left"  # a migration to another node was begun, and the guest may have l
 UNNAMED = "unnamed"  # an unknown guest may have arrived by migration
 PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume it
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
+LOST = "lost"  # the StorageGuard of a remote host needs its monitor to fail
 FROZEN = "frozen"  # a backup or a snapshot may have left its file systems frozen
 STILL = "still"  # renewed while a backup or a snapshot keeps a container frozen
 QUIET = "quiet"  # the last check inside found no guest agent and no problem
@@ -146,7 +147,7 @@ class RecordStore:
 
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
-        marks = (LEFT, UNNAMED, PAUSED, BROKEN, FROZEN, STILL, QUIET, DUMPS)
+        marks = (LEFT, UNNAMED, PAUSED, BROKEN, LOST, FROZEN, STILL, QUIET, DUMPS)
         for kind in (HEALTH, NOTE, *marks, GUEST):
             self.forget(instance, kind)
 

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import json
 import os
+import signal
 import sys
 import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from cluster.agent.test_faults import next_boot
 from cluster.drills.test_drill import hang_up, logged_in, other, typed
 from cluster.power.test_power import SYSTEMCTL
 from cluster.power.test_shutdown import UNITS
 from cluster.recovery.test_watch import WATCH
 from cluster.reports.test_history import last
+from cluster.storage import test_storage_guard
 from lab import Lab, Progress
 from lab.embedded.readme import share_keys
 from lab.waiting import until
+from lxml import etree
 
 from vmha.heartbeat.history.outages import STARTS_S
 
@@ -38,6 +42,7 @@ echo 'stop pacemaker' >/run/lab/control
 while pgrep -x pacemaker-remot; do sleep 0.2; done
 reboot -ff
 sleep 60"""
+guarded = test_storage_guard.guarded
 
 
 @pytest.fixture(scope="module")
@@ -179,6 +184,58 @@ def test_a_remote_host_dies(lab: Lab, watch: Watch, figures: list[str]) -> None:
         )
         assert max(map(abs, off_s)) < NEAR_S + watch.worst_gap_s, failover
     assert watch.breaks(OTHER) == []
+
+
+@pytest.fixture
+def seldom_monitored(lab: Lab) -> Iterator[Lab]:
+    """Give a lab in which no monitor of the guest comes by itself during a test."""
+    path = f"//primitive[@id='{GUEST}']/operations/op[@name='monitor']"
+    found = lab.cluster.run(["cibadmin", "--query", "--xpath", path]).stdout
+    monitors = list(etree.fromstring(found).iter("op"))
+
+    def change(intervals: list[str]) -> None:
+        for monitor, interval in zip(monitors, intervals):
+            changed = f'<op id="{monitor.get("id")}" interval="{interval}"/>'
+            lab.cluster.run(["cibadmin", "--modify", "--xml-text", changed])
+        lab.wait_idle()
+
+    change([f"{number + 1}h" for number in range(len(monitors))])
+    yield lab
+    change([monitor.get("interval") for monitor in monitors])
+    lab.cluster.run(["crm_resource", "--cleanup", "--resource", GUEST])
+
+
+def test_a_guest_that_dies_on_a_remote_host_waits_for_no_monitor(
+    seldom_monitored: Lab, watch: Watch, is_long: bool
+) -> None:
+    """Pacemaker ignores a failure that a remote host reports."""
+    lab = seldom_monitored
+    for _ in range(3 if is_long else 1):
+        before = watch.wait_tick(GUEST, time.monotonic(), STEP_S, node=HOST)
+        pid = next(c.pid for c in watch.copies(GUEST)[::-1] if c.ended_s is None)
+        os.kill(pid, signal.SIGKILL)
+        next_boot(watch, GUEST, before)
+        lab.wait_idle()
+    assert last(lab.nodes[0])["cause"] == "crash"
+    assert watch.breaks(OTHER) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("fault", "fenced"), [("error", set()), ("hang", {HOST})])
+def test_a_guest_leaves_a_remote_host_that_has_lost_its_storage(
+    guarded: Lab, watch: Watch, fault: str, fenced: set[str]
+) -> None:
+    guest = test_storage_guard.GUEST
+    guarded.cluster.pcs("constraint", "location", guest, "prefers", f"{HOST}=1000")
+    guarded.wait_idle()
+    host = test_storage_guard.home(guarded, watch)
+    assert host.name == HOST
+    began_s = time.monotonic()
+    host.storage.fail(fault)
+    watch.wait_tick(guest, began_s, STEP_S, not_on=HOST)
+    assert test_storage_guard.cut(guarded, began_s) == fenced
+    guarded.wait_idle()
+    assert last(guarded.nodes[0])["cause"] == "storage"
 
 
 @pytest.mark.long

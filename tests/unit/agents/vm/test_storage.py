@@ -16,7 +16,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import storage
 from vmha.agents.vm.monitor import monitor
 from vmha.agents.vm.presence.observation import Observation
-from vmha.agents.vm.presence.record import BROKEN, PAUSED, Record, RecordStore
+from vmha.agents.vm.presence.record import BROKEN, LOST, PAUSED, Record, RecordStore
 from vmha.agents.vm.presence.states import Process
 from vmha.agents.vm.stop import stop
 from vmha.agents.vm.storage import Condition, Guarded, Probe
@@ -201,3 +201,33 @@ def test_a_guest_paused_by_a_disk_error_is_left_to_the_guard_of_its_storage(
     assert code(io_error_policy="fail") == 1
     store.mark("vm1", BROKEN)
     assert code() == 1
+
+
+@pytest.mark.parametrize("state", [State.RUNNING, State.IO_ERROR])
+@pytest.mark.parametrize(
+    ("condition", "is_lost", "interval_s", "fails", "stays_marked"),
+    [
+        (Condition.HANGS, True, 10, True, True),
+        (Condition.FAILS, True, 10, True, True),
+        (Condition.FAILS, True, 0, False, True),
+        (Condition.FAILS, False, 10, False, False),
+        (Condition.WORKS, True, 10, False, False),
+    ],
+)
+def test_the_monitor_of_a_marked_guest_fails_only_while_its_storage_is_lost(
+    tmp_path, monkeypatch, state, condition, is_lost, interval_s, fails, stays_marked
+):
+    clock, store = Clock(), RecordStore(str(tmp_path))
+    observer = world.Observer(Guest(clock, state=state))
+    store.write("vm1", Record("vm1", UUID, "qemu", URI, "vm1"))
+    store.mark("vm1", LOST)
+    guarded = [Guarded("one", PLACE, condition, is_lost)]
+    monkeypatch.setattr(storage, "of_guest", lambda _: guarded)
+    given = {"domain": "vm1"}
+    operation = world.operation("monitor", given, 20, clock, interval_s=interval_s)
+
+    outcome = monitor(operation, observer, store)
+
+    assert (outcome.exit_code == 1) == fails
+    assert ("on this node only" in outcome.sentence) == fails
+    assert store.is_marked("vm1", LOST) == stays_marked

@@ -36,6 +36,7 @@ class Cluster:
         self.attributes: dict[str, str] = {}
         self.noise = 0  # messages of other programs
         self.reported: list[str] = []
+        self.monitored: list[str] = []
         self.asked: list[str] = []
         self.on_fail = ""
 
@@ -64,6 +65,11 @@ class Cluster:
         assert node == HERE
         self.reported.append(resource)
         self.resources[resource].has_failed = True
+
+    def repeat_monitors(self, resource: str, node: str, _: Deadline) -> None:
+        self._answer("repeat")
+        assert node == HERE
+        self.monitored.append(resource)
 
     def set_private_attribute(self, _name: str, value: str, _: Deadline) -> None:
         self._answer("publish")

@@ -8,10 +8,11 @@ from typing import Any
 import pytest
 from unit.agents.health.storage.node import HERE, Node
 
+from vmha.agents import pacemaker
 from vmha.agents.health.storage.recovery import AGAIN_S, Recovery
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.log import Log
-from vmha.agents.vm.presence.record import LEFT, STOPS
+from vmha.agents.vm.presence.record import LEFT, LOST, STOPS
 from vmha.agents.vm.storage import Condition, Guarded
 
 
@@ -39,6 +40,17 @@ def test_each_guest_is_reported_once(node: Node) -> None:
     one = recovery(node)
     assert run(one, node) == ["db", "web"]
     assert run(one, node) == ["db", "web"]
+
+
+def test_a_remote_host_marks_each_guest_and_has_its_monitor_run(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(pacemaker, "is_remote_host", lambda: True)
+    assert run(recovery(node), node) == []
+    assert node.cluster.monitored == ["db", "web"]
+    assert node.store.is_marked("db", LOST)
+    node.store.remove("db")
+    assert not node.store.is_marked("db", LOST)
 
 
 def test_a_report_without_an_effect_is_repeated_later(node: Node) -> None:
