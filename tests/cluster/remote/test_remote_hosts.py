@@ -186,6 +186,13 @@ def test_a_remote_host_dies(lab: Lab, watch: Watch, figures: list[str]) -> None:
     assert watch.breaks(OTHER) == []
 
 
+def last_cause(lab: Lab, guest: str) -> str:
+    """Return what the history gives as the cause of a guest's last outage."""
+    incidents = answer(lab.nodes[0], "history")["incidents"]
+    own = [o for one in incidents for o in one["outages"] if o["guest"] == guest]
+    return max(own, key=lambda outage: outage["began_s"])["cause"]
+
+
 @pytest.fixture
 def seldom_monitored(lab: Lab) -> Iterator[Lab]:
     """Give a lab in which no monitor of the guest comes by itself during a test."""
@@ -216,7 +223,7 @@ def test_a_guest_that_dies_on_a_remote_host_waits_for_no_monitor(
         os.kill(pid, signal.SIGKILL)
         next_boot(watch, GUEST, before)
         lab.wait_idle()
-    assert last(lab.nodes[0])["cause"] == "crash"
+    assert last_cause(lab, GUEST) == "crash"
     assert watch.breaks(OTHER) == []
 
 
@@ -235,7 +242,7 @@ def test_a_guest_leaves_a_remote_host_that_has_lost_its_storage(
     watch.wait_tick(guest, began_s, STEP_S, not_on=HOST)
     assert test_storage_guard.cut(guarded, began_s) == fenced
     guarded.wait_idle()
-    assert last(guarded.nodes[0])["cause"] == "storage"
+    assert last_cause(guarded, guest) == "storage"
 
 
 @pytest.mark.long

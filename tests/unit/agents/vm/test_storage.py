@@ -13,7 +13,7 @@ from unit.agents.world import NEVER, URI, UUID, Clock, Guest
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import daemon
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.vm import storage
+from vmha.agents.vm import leftovers, storage
 from vmha.agents.vm.monitor import monitor
 from vmha.agents.vm.presence.observation import Observation
 from vmha.agents.vm.presence.record import BROKEN, LOST, PAUSED, Record, RecordStore
@@ -223,6 +223,7 @@ def test_the_monitor_of_a_marked_guest_fails_only_while_its_storage_is_lost(
     store.mark("vm1", LOST)
     guarded = [Guarded("one", PLACE, condition, is_lost)]
     monkeypatch.setattr(storage, "of_guest", lambda _: guarded)
+    monkeypatch.setattr(leftovers, "notice", lambda *_: None)  # of a probe
     given = {"domain": "vm1"}
     operation = world.operation("monitor", given, 20, clock, interval_s=interval_s)
 
