@@ -16,6 +16,7 @@ from vmha.agents.protocol.errors import (
     Refused,
     Unreachable,
 )
+from vmha.agents.protocol.exitcodes import DEGRADED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -96,8 +97,8 @@ def _nodes(deadline: Deadline) -> list[tuple[str, bool]]:
 
 
 MONITORING = "Monitoring"
-"""A pending first monitor. It moves nothing, and must not be waited for: if it ends as
-degraded, Pacemaker 2.1 shows it as pending for good, also after the guest has left."""
+"""A pending first monitor. It moves nothing, and must not be waited for: if it fails or
+ends as degraded, its record stays pending for good, also after the guest has left."""
 
 
 class ResourceStatus:
@@ -297,16 +298,22 @@ class Cluster:
         words = ["--fail", "--resource", resource, "--node", node]
         self._run(["crm_resource", *words], deadline)
 
-    def repeat_monitors(self, resource: str, node: str, deadline: Deadline) -> None:
-        """Have the recurring monitors of a resource run now.
+    def repeat_monitor(self, resource: str, node: str, deadline: Deadline) -> None:
+        """Have the most frequent monitor of a resource run now.
 
         The scheduler starts a monitor anew if its record is missing, and the controller
-        cancels the old one first (controld_execd.c, do_lrm_rsc_op). The records of the
-        last operation and the last failure have other ids, and stay.
+        cancels the old one first (controld_execd.c, do_lrm_rsc_op). Only one, because
+        each failed monitor counts. A degraded result is a second record of its monitor
+        (unpack.c, process_recurring). The last action and a real failure stay.
         """
         history = f"//node_state[@uname='{node}']/lrm/*/*[@id='{resource}']"
-        recurring = "lrm_rsc_op[@operation='monitor'][@id=@operation_key]"
-        words = ["--delete-all", "--force", "--xpath", f"{history}/{recurring}"]
+        monitor = "lrm_rsc_op[@operation='monitor'][@interval!='0']"
+        recurring = f"{monitor}[@id=@operation_key]"
+        paths = [
+            f"{history}/{recurring}[not(../{recurring}/@interval < @interval)]",
+            f"{history}/{monitor}[@rc-code='{DEGRADED}'][@id!=@operation_key]",
+        ]
+        words = ["--delete-all", "--force", "--xpath", "|".join(paths)]
         self._run(["cibadmin", *words], deadline)
 
     def _run(self, words: list[str], deadline: Deadline) -> str:

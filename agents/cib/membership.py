@@ -169,7 +169,8 @@ def _has_succeeded(history: Element) -> bool:
 
 
 def _is_inactive(history: Element) -> bool:
-    is_pending = history.find("lrm_rsc_op[@op-status='-1']") is not None
+    # The record of a first monitor that has failed stays pending after the stop.
+    is_pending = history.find("lrm_rsc_op[@op-status='-1'][@interval='0']") is not None
     return not is_pending and _last_result(history) in _INACTIVE
 
 

@@ -141,7 +141,8 @@ class Pending:
         try:
             self._outcome.append(function(*args))
         except libvirt.libvirtError as error:
-            self._outcome.append(error)
+            # In a cycle with this frame, a guest could outlive its _Handle.
+            self._outcome.append(error.with_traceback(None))
         finally:
             self._ended.release()
 

@@ -23,7 +23,7 @@ def report_failed_monitor(
 ) -> None:
     """Report a failure that the guest's monitor has found; raises AgentError."""
     if pacemaker.is_remote_host():
-        cluster.repeat_monitors(resource, node, deadline)
+        cluster.repeat_monitor(resource, node, deadline)
     else:
         cluster.report_failure(resource, node, deadline)
 
@@ -46,4 +46,4 @@ def report_lost_storage(
         store.mark(resource, LOST)
     except OSError as error:
         raise Refused(f"{resource} cannot be marked as failed: {error}") from error
-    cluster.repeat_monitors(resource, node, deadline)
+    cluster.repeat_monitor(resource, node, deadline)

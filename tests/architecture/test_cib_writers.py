@@ -33,7 +33,7 @@ METHODS = {
         "set_attribute",
         "set_permanent_attribute",
         "remove_attribute",
-        "repeat_monitors",
+        "repeat_monitor",
     ),
 }
 # A tool where a shell expects a command; a remedy names it inside a sentence.

@@ -13,7 +13,7 @@ from lab.clusters.examples import deadline, rendered
 from lxml import etree
 
 from vmha.agents import pacemaker
-from vmha.agents.cib import Configuration, stopped
+from vmha.agents.cib import Configuration, membership, stopped
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm import forgotten, ownership
 from vmha.agents.vm.peers import Answer
@@ -178,6 +178,22 @@ def test_a_host_that_has_left_in_order_holds_no_new_guest_back(start, cib):
     host(cib).append(etree.fromstring(f'<lrm id="r1">{held}</lrm>'))
     start.check()
     assert start.fencings == []
+
+
+@pytest.mark.parametrize(("interval", "has_left"), [("60000", True), ("0", False)])
+def test_a_recurring_monitor_that_stays_pending_does_not_keep_a_host(
+    cib, interval, has_left
+):
+    """A pending probe does: it may yet find the guest."""
+    stop = CALL.format("web", "last", "stop", 9, 0, "")
+    pending = (
+        f'<lrm_rsc_op id="web_monitor_{interval}" operation="monitor" '
+        f'interval="{interval}" call-id="-1" rc-code="193" op-status="-1"/>'
+    )
+    history = f'<lrm_resource id="web">{stop}{pending}</lrm_resource>'
+    held = f'<lrm id="r1"><lrm_resources>{history}</lrm_resources></lrm>'
+    host(cib).append(etree.fromstring(held))
+    assert membership.has_left(Configuration(cib), "r1") == has_left
 
 
 def test_a_host_that_has_just_reconnected_is_left_to_its_probe(start, cib):

@@ -66,7 +66,7 @@ class Cluster:
         self.reported.append(resource)
         self.resources[resource].has_failed = True
 
-    def repeat_monitors(self, resource: str, node: str, _: Deadline) -> None:
+    def repeat_monitor(self, resource: str, node: str, _: Deadline) -> None:
         self._answer("repeat")
         assert node == HERE
         self.monitored.append(resource)
