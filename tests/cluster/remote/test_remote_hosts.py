@@ -187,11 +187,11 @@ def test_a_remote_host_dies(lab: Lab, watch: Watch, figures: list[str]) -> None:
 
 
 def last_cause(lab: Lab, guest: str) -> str:
-    """Return what the history gives as the cause of a guest's last unplanned outage."""
+    """Return what the history gives as the cause of a guest's last failure."""
     incidents = answer(lab.nodes[0], "history")["incidents"]
     own = [o for one in incidents for o in one["outages"] if o["guest"] == guest]
-    unplanned = [outage for outage in own if not outage["planned"]]
-    return max(unplanned, key=lambda outage: outage["began_s"])["cause"]
+    failures = [outage for outage in own if outage["cause"] != "migration"]
+    return max(failures, key=lambda outage: outage["began_s"])["cause"]
 
 
 @pytest.fixture
