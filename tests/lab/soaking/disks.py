@@ -7,13 +7,14 @@ from lab.images import numbered
 from .judge import LOST, Violation
 
 BACKUPS = "/srv/backup"
+BACKING = "/dev/vmha/disk0-{guest}"  # the volume below a mirror
 
 
-def reach(host, image):
+def reach(host, image, options=""):
     """Return the block up to which an image has all; -1 if it cannot be read."""
     inside, outside = host.exchange
-    done = host.shell(f"qemu-img convert -U -t writethrough -Oraw {image} {inside}")
-    if not done.ok:
+    convert = f"qemu-img convert -U -t writethrough -Oraw {options}"
+    if not host.shell(f"{convert} {image} {inside}").ok:
         return -1
     return numbered.reach(outside.read_bytes())
 
@@ -28,6 +29,14 @@ def of_guest(host, guest, confirmed):
         if (last := reach(host, image)) < confirmed:
             text = f"{guest} has confirmed block {confirmed}; {image} ends at {last}"
             yield Violation(LOST, text)
+
+
+def of_mirror(host, guest, confirmed):
+    """This host's copy has every confirmed block. DRBD writes past the page cache."""
+    last = reach(host, BACKING.format(guest=guest), "-fraw -Tnone")
+    if last < confirmed:
+        text = f"{guest} has confirmed block {confirmed}; {host.name}'s copy has {last}"
+        yield Violation(LOST, text)
 
 
 def of_backups(host, guest, owed):

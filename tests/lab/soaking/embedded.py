@@ -79,10 +79,12 @@ class Cluster:
     """All labs of a shape; ``stack`` takes them down."""
 
     place = f"--image {IMAGE} --storage {MOUNT}"
+    is_mirrored = False
 
     def __init__(self, labs, stack):
         self._labs = [stack.enter_context(lab) for lab in labs]
         self._stack = stack
+        self.journals = []  # of each timer, all lines that it has printed
         self.hosts = [Host(lab, node) for lab in labs for node in lab.nodes]
         self.sites = Sites(*labs) if labs[1:] else None
         for host in self.hosts:
@@ -101,9 +103,9 @@ class Cluster:
 
     def run_timers(self, names):
         for lab in self._labs:
-            for name in names:
-                self._stack.enter_context(timer.running(lab.members, name))
-            self._stack.enter_context(timer.running(lab.nodes, "vmha-clock"))
+            timers = [timer.running(lab.members, name) for name in names]
+            timers.append(timer.running(lab.nodes, "vmha-clock"))
+            self.journals += map(self._stack.enter_context, timers)
 
     def keep_logs(self, folder):
         for lab in self._labs:

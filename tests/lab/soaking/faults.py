@@ -1,4 +1,7 @@
-"""Each fault is a context manager: it begins on entry, and has ended on exit."""
+"""Each fault is a context manager: it begins on entry, and has ended on exit.
+
+One that can miss yields whether it has hit.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 
 JUMP_S = 3600
+OF_WHOLE_SITE = ("blackout", "full-storage")
 
 
 @contextmanager
@@ -65,22 +69,19 @@ def full_storage(cluster, host, _guest):
 @contextmanager
 def killed(pattern, _cluster, host, _guest):
     """Its unit, or Pacemaker, has to start it again."""
-    host.shell(f"pkill -KILL -o '^({pattern})'")
-    yield
+    yield host.shell(f"pkill -KILL -o '^({pattern})'").ok
 
 
 @contextmanager
 def dead_corosync(_cluster, host, _guest):
     """Its unit does not restart it, so the fault lasts until it is started."""
-    host.shell("pkill -KILL -x corosync")
-    yield
+    yield host.shell("pkill -KILL -x corosync").ok
     host.start_cluster()
 
 
 @contextmanager
 def clock(offset_s, _cluster, host, _guest):
-    host.set_clock(offset_s)
-    yield
+    yield host.set_clock(offset_s)
     host.set_clock(0)
 
 
@@ -119,3 +120,10 @@ FAULTS = {
     "line": line,
     "absent-disk": absent_disk,
 }
+
+
+def reach(kind, cluster, host):
+    """Return the hosts whose guests a fault may hit. A mirror needs both of its own."""
+    if kind in OF_WHOLE_SITE or cluster.is_mirrored:
+        return frozenset(h.name for h in cluster.hosts if h.site == host.site)
+    return frozenset([host.name])

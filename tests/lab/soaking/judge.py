@@ -16,6 +16,8 @@ BROKEN = "broken command"
 MONITOR_S = 60.0
 # These block a guest's writes while it runs. Only a probe of its service would notice.
 STALLS = ("hung-storage",)
+UNSEEN_BLOCKS = 10  # a host that loses power takes its last console lines with it
+RELAYED_S = 60.0  # a killed backup goes on at the guest's host
 
 
 class Violation(NamedTuple):
@@ -78,31 +80,62 @@ def backed_up(guest, site, writes, events, before_s=math.inf):
     return next((w.block for w in reversed(writes) if w.seen_s < times[-1]), 0)
 
 
+def _restorable(restore, writes, events):
+    """Return the writes that the last successful backup or a later one may end with."""
+    backups = [
+        event
+        for event in events
+        if (event.kind, event.guest, event.site)
+        == ("backup", restore.guest, restore.site)
+        and event.outcome != "refused"
+        and event.began_s < restore.ended_s
+    ]
+    done = [b for b in backups if b.outcome == "done" and b.ended_s < restore.began_s]
+    if done:
+        backups = [backup for backup in backups if backup.began_s >= done[-1].began_s]
+    ends = []
+    for backup in backups:
+        until_s = backup.ended_s
+        if backup.outcome != "done":
+            until_s += RELAYED_S
+        ends += [write for write in writes if write.seen_s < backup.began_s][-1:]
+        ends += [write for write in writes if backup.began_s <= write.seen_s < until_s]
+    return ends
+
+
+def _follows(first, last):
+    return last.block < first.block <= last.block + 1 + UNSEEN_BLOCKS
+
+
 def lost_writes(guest, writes, events):
     """A boot goes on behind the last confirmed block, unless a restore came between.
 
-    A restore may go back once, and no further than the last successful backup.
+    A restore may change that once, to a block that a backup has. A boot that goes on
+    further ahead has the disk from before a restore, and lacks all writes since.
     """
     boots = _boots(writes)
     restores = [e for e in events if (e.kind, e.guest) == ("restore", guest)]
     restores = [e for e in restores if e.outcome not in ("refused", "no node")]
     for older, newer in zip(boots, boots[1:]):
         first = newer[0]
-        owed = max(write.block for write in older)
-        if first.block > owed:
+        last = max(older, key=lambda write: write.block)
+        if _follows(first, last):
             continue
-        for restore in restores:
-            if restore.began_s < first.seen_s and restore.ended_s > older[-1].after_s:
-                restores.remove(restore)
-                kept = backed_up(guest, restore.site, writes, events, restore.began_s)
-                owed = kept or 0
-                break
-        if first.block <= owed:
-            text = (
-                f"{guest} had confirmed block {owed}, but found only {first.block - 1} "
-                f"on {first.host} at {first.seen_s:.1f} s"
-            )
-            yield Violation(LOST, text)
+        explaining = [
+            restore
+            for restore in restores
+            if restore.began_s < first.seen_s
+            and restore.ended_s > older[-1].after_s
+            and any(_follows(first, w) for w in _restorable(restore, writes, events))
+        ]
+        if explaining:
+            restores.remove(explaining[0])
+            continue
+        text = (
+            f"{guest} had confirmed block {last.block}, but found {first.block - 1} "
+            f"on {first.host} at {first.seen_s:.1f} s"
+        )
+        yield Violation(LOST, text)
 
 
 def broken_commands(events):
@@ -111,8 +144,39 @@ def broken_commands(events):
             yield Violation(BROKEN, f"{event.kind} on {event.host} has {event.outcome}")
 
 
+def idle_command(command, writes):
+    """A move or restore that has succeeded without a fault shows on the console."""
+    before = [write for write in writes if write.seen_s < command.began_s][-1]
+    since = [write for write in writes if write.seen_s > command.began_s]
+    if command.kind in ("move", "site-move") and since[-1].host == before.host:
+        text = f"{command.kind} has succeeded, but {command.guest} is on {before.host}"
+        yield Violation(BROKEN, text)
+    if command.kind == "restore" and all(w.block > before.block for w in since):
+        text = f"restore has succeeded, but {command.guest} has not gone back"
+        yield Violation(BROKEN, text)
+
+
 def _excused(events):
     return [(e.began_s, e.ended_s) for e in events if e.kind in STALLS]
+
+
+def _faults_on(hosts, since_s, until_s, events):
+    return [
+        event
+        for event in events
+        if hosts & event.reach and event.began_s < until_s and event.ended_s > since_s
+    ]
+
+
+def _steady_host(writes, since_s, until_s, gap_s):
+    """Return where one boot wrote all that time without a longer gap, else None."""
+    near = [write for write in writes if since_s < write.seen_s < until_s]
+    times = [since_s, *(write.seen_s for write in near), until_s]
+    if len({(write.host, write.boot) for write in near}) != 1:
+        return None
+    if any(later - earlier > gap_s for earlier, later in zip(times, times[1:])):
+        return None
+    return near[0].host
 
 
 def untrue_status(status, writes, events, notice_s, starts=()):
@@ -121,34 +185,75 @@ def untrue_status(status, writes, events, notice_s, starts=()):
     ``starts`` are guest, host and time of emulators; a fault may hit before one writes.
     """
     since_s, until_s = status.asked_s - notice_s, status.answered_s
-    said = f"at {until_s:.1f} s status on {status.host} said"
-    window = [(since_s, until_s)]
-    may_stall = _without(window, _excused(events)) != window
-    for row in status.answer["guests"]:
-        guest = row["name"]
-        if guest not in writes or since_s < 0:
-            continue
-        # A guest that has just been started writes a moment later.
-        near = [w for w in writes[guest] if since_s < w.seen_s < until_s + notice_s / 3]
-        hosts = {write.host for write in near}
-        hosts |= {h for g, h, at_s in starts if g == guest and since_s < at_s < until_s}
-        if row["state"] == "running" and row["node"] not in hosts and not may_stall:
-            truth = f"on {', '.join(sorted(hosts))}" if hosts else "nowhere"
-            text = f"{said} that {guest} runs on {row['node']}; it wrote {truth}"
-            yield Violation(UNTRUE, text)
-        nodes = {node["name"] for node in status.answer["nodes"]}
-        here = [write for write in near if write.host in nodes]
-        is_steady = len(_boots(here)) == 1 and here[-1].after_s > until_s
-        is_old = is_steady and here[0].seen_s < since_s + notice_s / 3
-        if row["state"] == "stopped" and is_old and status.answer["quorum"]:
-            yield Violation(UNTRUE, f"{said} that {guest} is stopped; it wrote")
+    if since_s < 0:
+        return
+    untruths = []
+    for guest, own in writes.items():
+        started = {
+            h for g, h, at_s in starts if g == guest and since_s < at_s < until_s
+        }
+        untruths += _about_silence(status, guest, own, events, notice_s, started)
+        untruths += _about_writes(status, guest, own, events, notice_s)
     for event in events:
         lasted = event.began_s < since_s and event.ended_s > until_s
         is_own = any(node["name"] == event.host for node in status.answer["nodes"])
         if event.kind == "cable" and lasted and is_own and status.answer["well"]:
-            yield Violation(
-                UNTRUE, f"{said} that all is well; {event.host} was cut off"
-            )
+            untruths.append(f"all is well; {event.host} was cut off")
+    for untruth in untruths:
+        text = f"at {until_s:.1f} s status on {status.host} said that {untruth}"
+        yield Violation(UNTRUE, text)
+
+
+def _row(status, guest):
+    return next((row for row in status.answer["guests"] if row["name"] == guest), None)
+
+
+def _about_silence(status, guest, writes, events, notice_s, started):
+    """Yield what status says too well of a guest."""
+    since_s, until_s = status.asked_s - notice_s, status.answered_s
+    row = _row(status, guest)
+    if row is None:
+        return
+    faults = _faults_on({row["node"]}, since_s, until_s, events)
+    if any(fault.kind in STALLS for fault in faults):
+        return
+    # A guest that has just been started writes a moment later.
+    near = [w for w in writes if since_s < w.seen_s < until_s + notice_s / 3]
+    hosts = {write.host for write in near} | started
+    if row["state"] == "running" and row["node"] not in hosts:
+        truth = f"on {', '.join(sorted(hosts))}" if hosts else "nowhere"
+        yield f"{guest} runs on {row['node']}; it wrote {truth}"
+    is_meant_to_run = row["state"] in ("down", "paused", "moving")
+    if is_meant_to_run and not hosts and status.answer["well"]:
+        yield f"all is well; {guest} wrote nowhere"
+
+
+def _about_writes(status, guest, writes, events, notice_s):
+    """Yield what status says too badly of a guest that writes at its site."""
+    since_s, until_s = status.asked_s - notice_s, status.answered_s
+    if not status.answer["quorum"]:
+        return
+    nodes = [node["name"] for node in status.answer["nodes"]]
+    here = [
+        write
+        for write in writes
+        if write.host in nodes and since_s < write.seen_s < until_s + notice_s / 3
+    ]
+    if len(_boots(here)) != 1:
+        return
+    if here[0].seen_s > since_s + notice_s / 3 or here[-1].after_s < until_s:
+        return
+    row = _row(status, guest)
+    if row is None:
+        yield f"there is no {guest}; it wrote"
+    elif row["state"] == "stopped":
+        yield f"{guest} is stopped; it wrote"
+    elif row["state"] in ("down", "paused"):
+        host = _steady_host(here, since_s, until_s, notice_s / 10)
+        # A guest that the cluster cannot see has failed, whatever it does.
+        faults = _faults_on({host, status.host}, since_s - notice_s, until_s, events)
+        if host and not faults:
+            yield f"{guest} is {row['state']}; it wrote"
 
 
 def untrue_ledger(guest, writes, events, outages, unknown_s, notice_s):
@@ -167,6 +272,7 @@ def untrue_ledger(guest, writes, events, outages, unknown_s, notice_s):
         if end_s < math.inf and any(begin_s < w.seen_s < end_s for w in writes):
             text = f"{guest} wrote before {end_s:.1f} s, during an outage of the ledger"
             yield Violation(UNTRUE, text)
+    yield from _invented(guest, writes, events, outages, notice_s)
     for before, after in zip(writes, writes[1:]):
         silence = (before.seen_s, after.after_s)
         counted_up = _without([silence], [*outages, *_excused(events)])
@@ -178,6 +284,21 @@ def untrue_ledger(guest, writes, events, outages, unknown_s, notice_s):
             )
             yield Violation(UNTRUE, text)
             return
+
+
+def _invented(guest, writes, events, outages, notice_s):
+    """Yield the outages of a guest that wrote on, on a host without a fault."""
+    margin_s = notice_s / 3
+    for begin_s, end_s in outages:
+        if not margin_s < end_s - begin_s < math.inf:
+            continue
+        host = _steady_host(writes, begin_s - margin_s, end_s + margin_s, notice_s / 10)
+        if host and not _faults_on({host}, begin_s - notice_s, end_s, events):
+            text = (
+                f"{guest} wrote on {host} throughout the ledger's outage from "
+                f"{begin_s:.1f} to {end_s:.1f} s"
+            )
+            yield Violation(UNTRUE, text)
 
 
 def _without(spans, holes):

@@ -21,6 +21,7 @@ from lab.commands import run
 
 from . import schedule
 from .faults import FAULTS
+from .judge import BROKEN, UNTRUE
 from .operations import COMMANDS
 from .planted import DEFECTS
 from .rounds import Soak
@@ -35,7 +36,8 @@ LONGEST_MINUTES = 300  # then the guests' disks have no free block
 class Plan(NamedTuple):
     """``rounds`` replace those of the seed; ``defect`` is one of ``planted``.
 
-    With ``ends_calm`` each command must succeed after the last round.
+    With ``ends_calm`` each command must succeed after the last round. With
+    ``keeps_going`` only a violation that leaves the cluster damaged ends the run.
     """
 
     shape: str
@@ -45,6 +47,7 @@ class Plan(NamedTuple):
     rounds: tuple = ()
     defect: str = ""
     ends_calm: bool = False
+    keeps_going: bool = False
 
 
 class Report(NamedTuple):
@@ -89,13 +92,22 @@ def _play(plan, cluster, timeline, replay):
             again = plan._replace(minutes=LONGEST_MINUTES, rounds=played)
             replay.write_text(json.dumps(again._asdict()).replace("], ", "],\n"))
             timeline.note(f"ROUND {len(played)}")
-            violations = player.play(steps)
-            if violations or timeline.now_s() > 60 * plan.minutes:
+            for violation in player.play(steps):
+                timeline.note(f"OBJECTION: {violation.text}")
+                violations.append(violation)
+            if _must_end(plan, violations) or timeline.now_s() > 60 * plan.minutes:
                 break
-        if plan.ends_calm and not violations:
-            violations = _calm_round(player, shape, timeline)
+        if plan.ends_calm and not _must_end(plan, violations):
+            violations += _calm_round(player, shape, timeline)
         player.note_history(replay.parent)
     return violations
+
+
+def _must_end(plan, violations):
+    rules = {violation.rule for violation in violations}
+    if plan.keeps_going:
+        rules -= {UNTRUE, BROKEN}
+    return bool(rules)
 
 
 def _calm_round(player, shape, timeline):
@@ -111,14 +123,17 @@ def _figures(plan, timeline):
         counts = sorted(Counter(words).items())
         return f"{len(words)} {title}: {', '.join(f'{w} {n}' for w, n in counts)}"
 
-    commands = [event for event in timeline.events if event.outcome]
+    commands = [e for e in timeline.events if e.outcome not in ("", "no node")]
+    hits = [e.kind for e in timeline.events if e.kind in FAULTS and not e.has_missed]
+    answers = timeline.answers
     writes = sum(len(own) for own in timeline.writes.values())
     return [
         f"Soak of {plan.shape} on {plan.suite} with seed {plan.seed}: "
         f"{timeline.now_s() / 60:.1f} minutes, {writes} confirmed writes",
-        counted("faults", [e.kind for e in timeline.events if e.kind in FAULTS]),
+        counted("faults", hits),
         counted("commands", [event.outcome for event in commands]),
         counted("done", [event.kind for event in commands if event.outcome == "done"]),
+        f"{answers['judged']} answers of status; {answers['none']} times it had none",
     ]
 
 
@@ -177,6 +192,11 @@ def _plan():
     add(
         "--plant", choices=DEFECTS, help="put a defect into vmha: the judge must object"
     )
+    add(
+        "--keep-going",
+        action="store_true",
+        help="go on after an untruth or a broken command, and report all at the end",
+    )
     options = parser.parse_args()
     if not 0 < options.minutes <= LONGEST_MINUTES:
         parser.error(f"--minutes must be above 0, and at most {LONGEST_MINUTES}")
@@ -187,7 +207,7 @@ def _plan():
         plan = plan._replace(
             shape=defect.shape, rounds=[defect.steps], defect=options.plant
         )
-    return options.replay or plan
+    return (options.replay or plan)._replace(keeps_going=options.keep_going)
 
 
 def main():

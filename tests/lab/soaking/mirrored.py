@@ -13,6 +13,7 @@ from lab.machines.machine import Machine
 from lab.machines.room import bmc_address, on_each
 from lab.machines.usermode import OUTSIDE
 
+from .disks import BACKING
 from .node import UNREACHED
 
 SETUP = "vmha setup node1 node2 --mirror /dev/ubdb --controllers controllers --yes"
@@ -25,7 +26,7 @@ PREPARE = """
 # The host's load must not look like a sick node.
 POLICY = """
     { vmha edit --print; echo policy:; echo '  health: false'; } | vmha apply - --yes"""
-VOLUME = "/dev/vmha/disk0-db1"
+VOLUME = BACKING.format(guest="db1")
 
 
 class Host:
@@ -62,7 +63,7 @@ class Host:
         self._room.shell(f"chroot {self._room.programs} nft '{rules}'")
 
     def set_clock(self, offset_s):
-        self.shell(f"date -s @{time() + offset_s:.0f}")
+        return self.shell(f"date -s @{time() + offset_s:.0f}").ok
 
     @contextmanager
     def _dropped(self, name, hook, rules):
@@ -83,8 +84,7 @@ class Host:
     @contextmanager
     def failing_storage(self, fault):
         assert fault == "hang"
-        self.shell(f"dmsetup suspend --nolockfs {VOLUME}")
-        yield
+        yield self.shell(f"dmsetup suspend --nolockfs {VOLUME}").ok
         self.shell(f"dmsetup resume {VOLUME}")
 
 
@@ -94,6 +94,8 @@ class Cluster:
     place = f"--image /srv/guest.raw --disk {numbered.USED_MIB}M --timeout 600"
     backup_servers = ()
     watch = None
+    journals = ()
+    is_mirrored = True
 
     def __init__(self, room):
         self.hosts = [Host(room, machine) for machine in room.machines]

@@ -55,6 +55,7 @@ class Host:
         with (self._node.disk / OFFSET[1:]).open("r+b") as file:
             file.write(struct.pack("l", offset_s))
         self._note_clock()
+        return True  # the offset outlasts a boot
 
     def _note_clock(self):
         """Do what vmha-clock.timer does at boot and after a step."""

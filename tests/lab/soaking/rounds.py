@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from itertools import cycle
 
-from . import disks, judge, operations
+from . import disks, faults, judge, operations
 from .consoles import LOOK_S, Consoles, repeated
 from .faults import FAULTS
 from .judge import BROKEN, DOWN, UNTRUE, Violation
@@ -20,7 +20,9 @@ from .timeline import Status
 
 NOTICE_S = 30.0  # so far may status and the ledger be behind
 HEALS_S = 480.0  # the longest pause between two retries is five minutes
+SETTLES_S = 15.0  # so long all guests must write before the soak helps the cluster
 LEDGER_S = 180.0
+STATUS_S = 100.0
 COMMAND_S = 900.0
 ASKS_S = 8.0
 POLL_S = 2.0
@@ -39,6 +41,8 @@ class Soak:
         self._aborted = threading.Event()
         self._unknown_s = {}
         self._problems = {}
+        self._troubled_s = 0.0  # when a guest was last silent, or the faults ended
+        self._defects = []
 
     @contextmanager
     def observed(self):
@@ -50,7 +54,7 @@ class Soak:
             trouble = self._awaited(self._silent, HEALS_S)
             assert not trouble, f"the guests do not begin: {trouble}"
             for host in self._members:
-                host.shell("vmha metrics --write")
+                self._run(host, "vmha metrics --write")
             if self._has_backups:
                 for guest in self._guests:
                     line = operations.COMMANDS["backup"].format(guest=guest)
@@ -71,17 +75,18 @@ class Soak:
                     host.power_off()  # that ends the commands, for which the pool waits
                 raise
         self._timeline.note("all faults and commands have ended")
+        self._troubled_s = self._timeline.now_s()
         violations = self._unsafe() or self._awaited(self._recovery, HEALS_S)
         if not violations:
             self._timeline.note("all guests write")
             violations = self._awaited(self._incomplete, HEALS_S)
         if violations:
-            return list(dict.fromkeys([*self._unsafe(), *violations, *self._untrue()]))
+            violations = [*self._unsafe(), *violations, *self._broken(began_s)]
+            return list(dict.fromkeys([*violations, *self._untrue()]))
         self._tidy(began_s)
         violations = self._awaited(self._stored, NOTICE_S)
-        violations += judge.broken_commands(self._events(began_s))
         violations += self._awaited(lambda: self._ledger(began_s), LEDGER_S)
-        return [*self._unsafe(), *violations, *self._untrue()]
+        return [*self._unsafe(), *violations, *self._broken(began_s), *self._untrue()]
 
     def prove(self, kind):
         """Return the violations of a command without faults, which must succeed.
@@ -95,7 +100,7 @@ class Soak:
                 return violations
             typed = [event for event in self._timeline.events if event.kind == kind]
             if typed[-1].outcome == "done":
-                return []
+                return list(judge.idle_command(typed[-1], self._timeline.writes[guest]))
             if time.monotonic() > ends_s:
                 return [Violation(BROKEN, f"{kind} keeps failing without a fault")]
             time.sleep(ASKS_S * self._slowness)
@@ -150,8 +155,12 @@ class Soak:
             self._command(step, host)
             return
         event = self._timeline.begin(step.kind, host, step.guest)
+        event.reach = faults.reach(step.kind, self._cluster, host)
         self._timeline.note(f"FAULT {step.kind} on {host.name}")
-        with FAULTS[step.kind](self._cluster, host, step.guest):
+        with FAULTS[step.kind](self._cluster, host, step.guest) as has_hit:
+            if has_hit is False:
+                event.has_missed = True
+                self._timeline.note(f"{step.kind} on {host.name} has missed")
             self._aborted.wait(step.for_s)
         event.ended_s = self._timeline.now_s()
         self._timeline.note(f"end of {step.kind} on {host.name}")
@@ -184,6 +193,29 @@ class Soak:
         assert not done.stderr.startswith("usage:"), f"{line} is mistyped"
         return done
 
+    def _run(self, host, line, limit_s=COMMAND_S):
+        """Run what is no step of a round. It may fail, but neither crash nor hang."""
+        limit_s *= self._slowness
+        began_s = self._timeline.now_s()
+        done = host.shell(line, 2 * limit_s)
+        outcome = _outcome(done, self._timeline.now_s() - began_s, limit_s)
+        if outcome in ("hung", "crashed"):
+            text = f"{line} on {host.name} has {outcome}"
+            self._timeline.note(text, done.stdout + done.stderr)
+            self._defects.append(Violation(BROKEN, text))
+        return done
+
+    def _broken(self, since_s):
+        """Yield each command and timer that has crashed or hung, once."""
+        yield from judge.broken_commands(self._events(since_s))
+        while self._defects:
+            yield self._defects.pop(0)
+        for journal in self._cluster.journals:
+            lines = [journal.pop(0) for _ in range(len(journal))]
+            if _has_crashed("\n".join(lines)):
+                self._timeline.note("a timer has crashed", "\n".join(lines))
+                yield Violation(BROKEN, "a timer has crashed")
+
     def _restoring(self, guest):
         """A restore is relayed to the guest's host, and outlives its caller there."""
         search = f"pgrep -f '^[^ ]*python3.* [^ ]*vmha backup restore {guest}\\b'"
@@ -192,7 +224,8 @@ class Soak:
     def _status(self, host):
         """Return and record its answer; None if it has none."""
         asked_s = self._timeline.now_s()
-        answer = _json(host.shell("vmha status --json"))
+        answer = _json(self._run(host, "vmha status --json", STATUS_S))
+        self._timeline.answers["none" if answer is None else "judged"] += 1
         if answer is None:
             return None
         status = Status(asked_s, self._timeline.now_s(), host.name, answer)
@@ -223,6 +256,7 @@ class Soak:
         for host in self._cluster.hosts:
             host.power_on()  # a fencing may have lost its controller before "on"
         for guest in self._silent():
+            self._troubled_s = self._timeline.now_s()
             said = []
             for site in dict.fromkeys(host.site for host in self._members):
                 answer = self._status(self._member(site))
@@ -240,38 +274,50 @@ class Soak:
         for event in self._events(since_s):
             if line := operations.TIDYING.get(event.kind):
                 line = line.format(guest=event.guest)
-                done = self._hosts[event.host].shell(line, COMMAND_S)
+                done = self._run(self._hosts[event.host], line)
                 self._timeline.note(f"{event.host}# {line}", done.stdout + done.stderr)
             host = self._hosts[event.host]
             is_cut_short = event.kind == "remove" and event.outcome != "done"
             if is_cut_short and self._has_spare(host) is False:
                 line = operations.COMMANDS["remove"]  # else the next create fails
-                done = host.shell(line, COMMAND_S)
+                done = self._run(host, line)
                 self._timeline.note(f"{event.host}# {line}", done.stdout + done.stderr)
 
     def _incomplete(self):
         """Yield what keeps the cluster from being whole; end unfinished work."""
-        yield from self._recovery()
-        for host in self._cluster.hosts:
-            host.start_cluster()  # Pacemaker stays down if told of its own fencing
+        if down := list(self._recovery()):
+            yield from down
+            return
+        calm_s = self._timeline.now_s() - self._troubled_s
+        may_help = calm_s > SETTLES_S * self._slowness
+        if may_help:
+            for host in self._cluster.hosts:
+                host.start_cluster()  # Pacemaker stays down if told of its own fencing
         for site in {host.site for host in self._members}:
-            answer = self._status(self._member(site))
-            if not answer or not answer["dc"]:
-                yield Violation(DOWN, "the cluster does not form again")
+            yield from self._gaps(self._member(site), may_help)
+
+    def _gaps(self, member, may_help):
+        """Yield what its status lacks to a whole cluster."""
+        answer = self._status(member)
+        if not answer or not answer["dc"]:
+            yield Violation(DOWN, "the cluster does not form again")
+            return
+        for node in answer["nodes"]:
+            if node["state"] != "online" and not node["is_maintained"]:
+                yield Violation(DOWN, f"{node['name']} stays {node['state']}")
                 return
-            for node in answer["nodes"]:
-                if node["state"] != "online" and not node["is_maintained"]:
-                    yield Violation(DOWN, f"{node['name']} stays {node['state']}")
-                    return
-                if node["is_maintained"]:
-                    self._member(site).shell(operations.END_MAINTENANCE, COMMAND_S)
-                    yield Violation(DOWN, f"the maintenance of {node['name']} lasts")
-            for row in answer["guests"]:
-                if row["state"] not in ("running", "stopped"):
-                    yield Violation(DOWN, "{name} is {state}: {why}".format(**row))
-            for mirror in answer["mirrors"]:
-                if not mirror["protected"]:
-                    yield Violation(DOWN, f"a mirror stays {mirror['state']}")
+            if node["is_maintained"]:
+                if may_help:
+                    self._run(member, operations.END_MAINTENANCE)
+                yield Violation(DOWN, f"the maintenance of {node['name']} lasts")
+        for row in answer["guests"]:
+            if row["state"] not in ("running", "stopped"):
+                yield Violation(DOWN, "{name} is {state}: {why}".format(**row))
+        for mirror in answer["mirrors"]:
+            if not mirror["protected"]:
+                yield Violation(DOWN, f"a mirror stays {mirror['state']}")
+        if self._cluster.is_mirrored and not answer["mirrors"]:
+            yield Violation(UNTRUE, "status shows no mirror")
 
     def _unsafe(self):
         violations = []
@@ -291,6 +337,9 @@ class Soak:
         for guest in self._guests:
             writes = list(self._timeline.writes[guest])
             yield from disks.of_guest(self._host(guest), guest, writes[-1].block)
+            if self._cluster.is_mirrored:
+                for host in self._cluster.hosts:
+                    yield from disks.of_mirror(host, guest, writes[-1].block)
             for site in {host.site for host in self._members}:
                 owed = judge.backed_up(guest, site, writes, self._timeline.events)
                 if owed is not None:
@@ -312,10 +361,10 @@ class Soak:
     def _ledger(self, since_s):
         timeline = self._timeline
         for host in self._members:
-            host.shell("vmha metrics --write")  # what its timer does within a minute
+            self._run(host, "vmha metrics --write")  # its timer would, within a minute
         for guest in self._guests:
             site = self._host(guest).site
-            answer = _json(self._member(site).shell(f"vmha sla {guest} --json"))
+            answer = _json(self._run(self._member(site), f"vmha sla {guest} --json"))
             if answer is None:
                 yield Violation(UNTRUE, f"the ledger has nothing about {guest}")
                 continue
@@ -337,16 +386,21 @@ class Soak:
             )
             totals[since_s] = answer["guests"][0]["unknown_s"]
             unknown_s = max(0, totals[since_s] - before_s)
-            events, notice_s = self._events(since_s), NOTICE_S * self._slowness
+            events = [event for event in self._events(since_s) if event.site == site]
+            notice_s = NOTICE_S * self._slowness
             yield from judge.untrue_ledger(
                 guest, own, events, outages, unknown_s, notice_s
             )
 
 
-def _outcome(done, took_s):
-    if took_s >= COMMAND_S:
+def _has_crashed(stderr):
+    return "this is a bug in vmha" in stderr or "Traceback" in stderr
+
+
+def _outcome(done, took_s, limit_s=COMMAND_S):
+    if took_s >= limit_s:
         return "hung"
-    if "this is a bug in vmha" in done.stderr or "Traceback" in done.stderr:
+    if _has_crashed(done.stderr):
         return "crashed"
     if done.code == 1 and "refused: " in done.stderr:
         return "refused"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -30,7 +30,10 @@ class Status(NamedTuple):
 
 @dataclass
 class Event:
-    """A fault or a command; only a command has an ``outcome``."""
+    """A fault with the hosts in its ``reach``, or a command with its ``outcome``.
+
+    A fault ``has_missed`` if it found nothing to hit, as on a host without power.
+    """
 
     kind: str
     host: str
@@ -39,6 +42,8 @@ class Event:
     ended_s: float = math.inf
     outcome: str = ""
     site: str = ""
+    reach: frozenset = frozenset()
+    has_missed: bool = False
 
 
 class Timeline:
@@ -50,6 +55,7 @@ class Timeline:
         self.epoch_s = time.time()
         self.writes = defaultdict(list)
         self.statuses = []
+        self.answers = Counter()  # how often status has answered, and has not
         self.events = []
         self.lines = []
 

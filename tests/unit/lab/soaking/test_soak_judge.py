@@ -64,6 +64,12 @@ RESTORE = Event("restore", "n1", "db", 8, 25, "killed")
         (5, [BACKUP, RESTORE], True),
         (6, [BACKUP, Event("restore", "n1", "other", 8, 25, "done")], True),
         (6, [Event("restore", "n1", "db", 1, 2, "done")], True),
+        (15, [], False),
+        (100, [], True),
+        (100, [BACKUP, RESTORE], True),
+        (1, [Event("restore", "n1", "db", 8, 25, "failed")], True),
+        (6, [Event("backup", "n1", "db", 5.5, 5.6, "killed"), RESTORE], False),
+        (6, [BACKUP, Event("restore", "s1", "db", 8, 25, "done", "south")], True),
     ],
 )
 def test_only_a_restore_goes_back_and_only_to_the_last_backup(block, events, is_lost):
@@ -71,25 +77,79 @@ def test_only_a_restore_goes_back_and_only_to_the_last_backup(block, events, is_
     assert (judge.LOST in rules(judge.lost_writes("db", writes, events))) == is_lost
 
 
+@pytest.mark.parametrize(("block", "is_lost"), [(6, False), (60, True)])
+def test_a_restore_excuses_only_a_block_that_a_backup_has(block, is_lost):
+    writes = wrote("n1", "a", 1, 100) + wrote("n1", "b", 110, 120, block)
+    events = [BACKUP, Event("restore", "n1", "db", 98, 105, "failed")]
+    assert (judge.LOST in rules(judge.lost_writes("db", writes, events))) == is_lost
+
+
 @pytest.mark.parametrize(
-    ("state", "node", "until_s", "fault", "is_untrue"),
+    ("kind", "host", "block", "is_broken"),
     [
-        ("running", "n1", 200, "", False),
-        ("running", "n1", 80, "", False),
-        ("running", "n1", 60, "", True),
-        ("running", "n1", 60, "hung-storage", False),
-        ("running", "n2", 200, "", True),
-        ("running", "n1", 200, "cable", True),
-        ("stopped", None, 200, "", True),
-        ("stopped", None, 95, "", False),
+        ("move", "n2", 20, False),
+        ("move", "n1", 20, True),
+        ("site-move", "n1", 20, True),
+        ("restore", "n1", 5, False),
+        ("restore", "n1", 20, True),
+        ("backup", "n1", 20, False),
     ],
 )
-def test_status_may_lag_but_not_err(state, node, until_s, fault, is_untrue):
-    guests = [{"name": "db", "state": state, "node": node}]
+def test_a_command_that_succeeds_has_an_effect(kind, host, block, is_broken):
+    writes = wrote("n1", "a", 1, 20) + wrote(host, "b", 20, 30, block)
+    command = Event(kind, "n1", "db", 15.5, 19, "done")
+    assert (judge.BROKEN in rules(judge.idle_command(command, writes))) == is_broken
+
+
+def fault_on(host, kind, ended_s=math.inf):
+    return Event(kind, host, "db", 50, ended_s, reach=frozenset([host]))
+
+
+@pytest.mark.parametrize(
+    ("state", "node", "until_s", "faults", "is_untrue"),
+    [
+        ("running", "n1", 200, [], False),
+        ("running", "n1", 80, [], False),
+        ("running", "n1", 60, [], True),
+        ("running", "n1", 60, [fault_on("n1", "hung-storage")], False),
+        ("running", "n1", 60, [fault_on("n2", "hung-storage")], True),
+        ("running", "n2", 200, [], True),
+        ("running", "n1", 200, [fault_on("n1", "cable")], True),
+        ("stopped", None, 200, [], True),
+        ("stopped", None, 95, [], False),
+        ("stopped", None, 60, [], False),
+        ("down", None, 200, [], True),
+        ("down", None, 95, [], False),
+        ("down", "n1", 200, [fault_on("n1", "kill-libvirtd")], False),
+        ("down", "n1", 200, [fault_on("n2", "kill-libvirtd")], True),
+        ("paused", "n1", 200, [], True),
+        ("moving", "n1", 60, [], True),
+        ("", None, 200, [], True),
+        ("", None, 60, [], False),
+    ],
+)
+def test_status_may_lag_but_not_err(state, node, until_s, faults, is_untrue):
+    guests = [{"name": "db", "state": state, "node": node}] if state else []
     answer = {"guests": guests, "nodes": [{"name": "n1"}], "quorum": True, "well": True}
     status = Status(100, 101, "n1", answer)
     writes = {"db": wrote("n1", "a", 1, until_s)}
-    found = judge.untrue_status(status, writes, [Event(fault, "n1", "db", 50)], 30)
+    found = judge.untrue_status(status, writes, faults, 30)
+    assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+@pytest.mark.parametrize(
+    ("outage", "faults", "is_untrue"),
+    [
+        ((60, 90), [], True),
+        ((60, 90), [fault_on("n2", "power", 80)], True),
+        ((60, 90), [fault_on("n1", "cable", 80)], False),
+        ((60, 61), [], False),
+        ((120, 150), [], False),
+    ],
+)
+def test_the_ledger_invents_no_outage(outage, faults, is_untrue):
+    writes = wrote("n1", "a", 1, 145) + wrote("n1", "b", 150, 200)
+    found = judge.untrue_ledger("db", writes, faults, [outage], 0, 30)
     assert (judge.UNTRUE in rules(found)) == is_untrue
 
 
