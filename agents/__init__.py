@@ -11,6 +11,7 @@ modules as well:
 - ``mirror``      ``ocf:vmha:Mirror``, and everything that talks to DRBD
 - ``cib``         reads Pacemaker's configuration
 - ``pacemaker``   runs Pacemaker's command-line tools
+- ``pending``     corrects crm_mon where an old monitor hides an action
 - ``attributes``  removes node attributes without disturbing migrations
 - ``blockdevices``  volume groups and multipath, as the kernel shows them
 - ``hypervisor``  everything that talks to libvirt

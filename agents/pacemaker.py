@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from vmha.agents import pending
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import (
     AgentError,
@@ -40,6 +41,11 @@ DISCONNECTED = 102
 MOVES_S = 5.0  # a remote host's tools fail while its connection moves
 AGAIN_S = 0.25
 NAME_ATTRIBUTE = "vmha-machine"
+# A monitor that surely recurs while its guest runs: its interval is not 0.
+_RECURRING_OP = (
+    "op[@name='monitor'][not(@enabled or @role)]"
+    "[translate(@interval, '123456789', '') != @interval]"
+)
 
 
 def is_remote_host(proc: str = "/proc") -> bool:
@@ -94,11 +100,6 @@ def _nodes(deadline: Deadline) -> list[tuple[str, bool]]:
         # On a remote host, a crm_mon before 2.1.7 misreads the status of a newer DC.
         raise Unreachable("crm_mon shows no member as online: it may be too old")
     return [(str(n.get("name")), n.get("online") == "true") for n in hosts]
-
-
-MONITORING = "Monitoring"
-"""A pending first monitor. It moves nothing, and must not be waited for: if it fails or
-ends as degraded, its record stays pending for good, also after the guest has left."""
 
 
 class ResourceStatus:
@@ -268,17 +269,15 @@ class Cluster:
         Source: crm_mon --output-as=xml, element resource. It is missing for a resource
         that runs nowhere.
         """
-        include = ["--include=none,resources", f"--resource={resource}"]
-        words = ["crm_mon", "--one-shot", "--output-as=xml", *include]
-        for one in _parsed(self._run(words, deadline)).iter("resource"):
+        options = ["--include=none,resources", f"--resource={resource}"]
+        for one in self._shown(options, deadline).iter("resource"):
             if one.get("id") == resource:
                 return _status(one)
         return ResourceStatus("Stopped", [], is_managed=True)
 
     def overview(self, deadline: Deadline) -> Overview:
         """Return the quorum and the status of all resources, as of one moment."""
-        words = ["crm_mon", "--one-shot", "--output-as=xml"]
-        root = _parsed(self._run([*words, "--include=none,dc,resources"], deadline))
+        root = self._shown(["--include=none,dc,resources"], deadline)
         dc = root.find("summary/current_dc")
         has_quorum = dc is not None and dc.get("with_quorum") == "true"
         found = {str(one.get("id")): _status(one) for one in root.iter("resource")}
@@ -286,9 +285,17 @@ class Cluster:
 
     def moves_guests(self, deadline: Deadline) -> bool:
         """Return whether a guest migrates, or is about to leave its node."""
-        words = ["crm_mon", "--one-shot", "--output-as=xml"]
-        text = self._run([*words, "--include=none,nodes,resources"], deadline)
-        return _moves_guests(_parsed(text))
+        return _moves_guests(self._shown(["--include=none,nodes,resources"], deadline))
+
+    def _shown(self, options: list[str], deadline: Deadline) -> Element:
+        """Return crm_mon's answer, in which no old monitor hides an action."""
+        words = ["crm_mon", "--one-shot", "--output-as=xml", *options]
+        root = _parsed(self._run(words, deadline))
+        if resources := pending.monitored(root):
+            histories = _parsed(self._run([*pending.QUERY], deadline))
+            for resource in resources:
+                pending.correct(resource, histories)
+        return root
 
     def report_failure(self, resource: str, node: str, deadline: Deadline) -> None:
         """Report a failure; Pacemaker recovers the resource as after a monitor.
@@ -303,14 +310,17 @@ class Cluster:
 
         The scheduler starts a monitor anew if its record is missing, and the controller
         cancels the old one first (controld_execd.c, do_lrm_rsc_op). Only one, because
-        each failed monitor counts. A degraded result is a second record of its monitor
-        (unpack.c, process_recurring). The last action and a real failure stay.
+        each failed monitor counts: none while another has no record. A degraded result
+        is a second record of its monitor (unpack.c, process_recurring). The last action
+        and a real failure stay.
         """
         history = f"//node_state[@uname='{node}']/lrm/*/*[@id='{resource}']"
         monitor = "lrm_rsc_op[@operation='monitor'][@interval!='0']"
         recurring = f"{monitor}[@id=@operation_key]"
+        configured = f"//primitive[@id='{resource}']/operations/{_RECURRING_OP}"
+        whole = f"{history}[count({recurring}) >= count({configured})]"
         paths = [
-            f"{history}/{recurring}[not(../{recurring}/@interval < @interval)]",
+            f"{whole}/{recurring}[not(../{recurring}/@interval < @interval)]",
             f"{history}/{monitor}[@rc-code='{DEGRADED}'][@id!=@operation_key]",
         ]
         words = ["--delete-all", "--force", "--xpath", "|".join(paths)]

@@ -1,15 +1,18 @@
 """Decides what the listener does after it has repeated a guest's monitor.
 
 Pure; tested cell by cell. Pacemaker restarts a reported guest. So a failure is reported
-only if Pacemaker expects the guest to run here and no action of it is pending.
+only if Pacemaker expects the guest to run here and no operation of it is pending.
 """
 
 from __future__ import annotations
 
 import enum
 
-from vmha.agents.pacemaker import MONITORING, ResourceStatus
 from vmha.agents.protocol import exitcodes
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.agents.pacemaker import ResourceStatus
 
 LIVES = (exitcodes.OK, exitcodes.DEGRADED)
 
@@ -32,7 +35,7 @@ def judge(
     """
     if exit_code in LIVES:
         return Verdict.LEAVE if is_certain else Verdict.LATER
-    if status is None or not is_certain or status.pending not in ("", MONITORING):
+    if status is None or not is_certain or status.pending:
         return Verdict.LATER
     return Verdict.REPORT if is_expected(status, node) else Verdict.LEAVE
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents import pacemaker
+from vmha.agents import pacemaker, pending
 from vmha.agents.cib import LOCKSTEP, number
 from vmha.agents.health.node import published
 from vmha.agents.health.node.findings import GOOD, PRESSURE, worst
@@ -170,16 +170,29 @@ def _ask(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
     result = process.run([CRM_MON, *WORDS], deadline, environ)
     if "<pacemaker-result" not in result.stdout or result.exit_code != 0:
         raise pacemaker.refusal("crm_mon", result.exit_code, answers.reason(result))
-    return parse(result.stdout)
+    root = _document(result.stdout, "crm_mon")
+    if resources := pending.monitored(root):
+        text = pacemaker.answer([*pending.QUERY], deadline, environ)
+        histories = _document(text, "cibadmin")
+        for resource in resources:
+            pending.correct(resource, histories)
+    return _observed(root)
 
 
 def parse(text: str) -> Observed:
     """Read crm_mon's XML; raises Unreachable for what is none."""
+    return _observed(_document(text, "crm_mon"))
+
+
+def _document(text: str, tool: str) -> etree._Element:
     parser = etree.XMLParser(resolve_entities=False, no_network=True, load_dtd=False)
     try:
-        root = answers.document(text.encode(), parser)
+        return answers.document(text.encode(), parser)
     except etree.XMLSyntaxError as error:
-        raise Unreachable(f"the answer of crm_mon is not XML: {error}") from error
+        raise Unreachable(f"the answer of {tool} is not XML: {error}") from error
+
+
+def _observed(root: etree._Element) -> Observed:
     dc = root.find("summary/current_dc")
     said = dict(dc.items()) if dc is not None else {}
     nodes = sorted(
@@ -328,4 +341,4 @@ def _is(element: etree._Element, name: str, wanted: str = "true") -> bool:
 
 def _pending(element: etree._Element) -> str:
     task = str(element.get("pending") or "")
-    return "" if task == pacemaker.MONITORING else task
+    return "" if task == pending.MONITORING else task  # it moves nothing

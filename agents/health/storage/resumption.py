@@ -14,7 +14,7 @@ import time
 
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.state import State
-from vmha.agents.pacemaker import MONITORING
+from vmha.agents.pending import MONITORING
 from vmha.agents.vm import storage
 from vmha.agents.vm.presence import identity as identities
 from vmha.agents.vm.presence.emulator import ProcessTable

@@ -73,3 +73,10 @@ def test_a_real_failure_is_not_forgotten(tmp_path):
     path = saved(tmp_path, "7")
     assert repeat(path) == {(HOST, FREQUENT)}
     assert (f"{GUEST}_stop_0", HOST) in actions(path)
+
+
+def test_a_second_report_does_not_repeat_a_second_monitor(tmp_path):
+    path = saved(tmp_path, "")
+    assert repeat(path) == {(HOST, FREQUENT)}
+    assert repeat(path) == set()
+    assert actions(path) == [(FREQUENT, HOST)]

@@ -35,9 +35,8 @@ def test_nothing_else_is_reported() -> None:
         if judge(code, certain, status, NODE) is Verdict.REPORT:
             reported.append((code, certain, role, nodes, managed, failed, pending))
     assert reported == [
-        (code, True, "Started", [NODE], True, False, pending)
-        for code in (7, 1)
-        for pending in ("", "Monitoring")  # which Pacemaker 2.1.5 may show for good
+        (7, True, "Started", [NODE], True, False, ""),
+        (1, True, "Started", [NODE], True, False, ""),
     ]
 
 
