@@ -12,6 +12,10 @@ from __future__ import annotations
 import errno
 import os
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
 
 def sync_file(path: str | os.PathLike[str]) -> None:
     """Write a file's content, owner and mode to its storage."""
@@ -39,14 +43,24 @@ def sync_name(path: str | os.PathLike[str]) -> None:
         return
 
 
-def sync_tree(folder: str | os.PathLike[str]) -> None:
-    """Write out all that another program has put into a folder; links stay unread."""
-    for entry in list(os.scandir(folder)):
-        if entry.is_dir(follow_symlinks=False):
-            sync_tree(entry)
-        elif entry.is_file(follow_symlinks=False):
-            sync_file(entry)
-    sync_folder(folder)
+def sync_tree(
+    folder: str | os.PathLike[str], advance: Callable[[], None] = lambda: None
+) -> None:
+    """Write out all that another program has put into a folder; links stay unread.
+
+    ``advance`` is called after each flush.
+    """
+    folders = [os.fspath(folder)]
+    for path in folders:  # it grows: a container's tree may be too deep for recursion
+        for entry in list(os.scandir(path)):
+            if entry.is_dir(follow_symlinks=False):
+                folders.append(entry.path)
+            elif entry.is_file(follow_symlinks=False):
+                sync_file(entry)
+                advance()
+    for path in reversed(folders):
+        sync_folder(path)
+        advance()
 
 
 def rename(old: str | os.PathLike[str], new: str | os.PathLike[str]) -> None:

@@ -49,7 +49,7 @@ class Mirror:
     def prepare(self, work: Work) -> None:
         """Copy the files that are at rest; a second call copies only changes."""
         # After a flush, the next write to a mapped page changes ctime again.
-        with trees.flushed(self._source):
+        with trees.written_back(self._source):
             os.utime(self._pool)  # for the time by the storage's clock
             settled_ns = os.stat(self._pool).st_ctime_ns - SETTLED_NS
         for _, handle, status in self._walk(work, _HAS_CHANGED):

@@ -9,10 +9,11 @@ from __future__ import annotations
 import ctypes
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Watch
@@ -56,7 +57,7 @@ def unpack(archive: str, tree: str, watch: Watch) -> None:
 
     def task(work: Work) -> None:
         work.begin("unpacking", os.path.getsize(archive), files=2)
-        with flushed(tree):
+        with flushed(tree, work.advance):
             _run(work, [*words, *EXTRACT, "--warning=no-timestamp"])
         with images.comparing(work, tree, files=2):
             work.run([*words, "--compare"])
@@ -97,7 +98,30 @@ def remove(path: str) -> None:
 
 
 @contextmanager
-def flushed(folder: str) -> Iterator[None]:
+def flushed(folder: str, advance: Callable[[], None] = lambda: None) -> Iterator[None]:
+    """Have the storage keep a tree that is written meanwhile, and that nobody uses.
+
+    Linux does not pass syncfs(2) on to a FUSE server, such as that of GlusterFS
+    (fs/fuse/inode.c, fuse_sync_fs). There each file needs a flush of its own.
+    """
+    with written_back(folder):
+        yield
+    if _is_on_fuse(folder):
+        durable.sync_tree(folder, advance)
+
+
+def _is_on_fuse(folder: str) -> bool:
+    """Find its mount by the device, which is the third field (proc(5), mountinfo)."""
+    device = os.stat(folder).st_dev
+    numbers = f"{os.major(device)}:{os.minor(device)}".encode()
+    for line in Path("/proc/self/mountinfo").read_bytes().split(b"\n")[:-1]:
+        if line.split(b" ")[2] == numbers:
+            return line.partition(b" - ")[2].startswith(b"fuse")
+    return False
+
+
+@contextmanager
+def written_back(folder: str) -> Iterator[None]:
     """Write out a folder's file system afterwards.
 
     syncfs(2) reports the writes that have failed since the folder was opened.
