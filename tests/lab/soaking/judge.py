@@ -164,7 +164,8 @@ def _faults_on(hosts, since_s, until_s, events):
     return [
         event
         for event in events
-        if hosts & event.reach and event.began_s < until_s and event.ended_s > since_s
+        if hosts & event.reach and not event.has_missed
+        if event.began_s < until_s and event.ended_s > since_s
     ]
 
 

@@ -289,14 +289,15 @@ class Soak:
             yield from down
             return
         calm_s = self._timeline.now_s() - self._troubled_s
-        may_help = calm_s > SETTLES_S * self._slowness
-        if may_help:
-            for host in self._cluster.hosts:
-                host.start_cluster()  # Pacemaker stays down if told of its own fencing
+        if calm_s < SETTLES_S * self._slowness:
+            yield Violation(DOWN, "the guests do not keep writing")
+            return
+        for host in self._cluster.hosts:
+            host.start_cluster()  # Pacemaker stays down if told of its own fencing
         for site in {host.site for host in self._members}:
-            yield from self._gaps(self._member(site), may_help)
+            yield from self._gaps(self._member(site))
 
-    def _gaps(self, member, may_help):
+    def _gaps(self, member):
         """Yield what its status lacks to a whole cluster."""
         answer = self._status(member)
         if not answer or not answer["dc"]:
@@ -307,8 +308,7 @@ class Soak:
                 yield Violation(DOWN, f"{node['name']} stays {node['state']}")
                 return
             if node["is_maintained"]:
-                if may_help:
-                    self._run(member, operations.END_MAINTENANCE)
+                self._run(member, operations.END_MAINTENANCE)
                 yield Violation(DOWN, f"the maintenance of {node['name']} lasts")
         for row in answer["guests"]:
             if row["state"] not in ("running", "stopped"):
