@@ -7,6 +7,8 @@ own stays pending for good. Pacemaker shows only the first pending record of a r
 
 from __future__ import annotations
 
+from vmha.agents.protocol.exitcodes import DEGRADED
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Union
@@ -63,5 +65,13 @@ def correct(resource: Element, histories: Element) -> None:
 
 
 def _has_result(record: Element, history: Element) -> bool:
+    """Several monitors that are degraded share one result: that of the last one."""
     key = record.get("transition-key")
-    return len(history.findall(f"lrm_rsc_op[@transition-key='{key}']")) > 1
+    if len(history.findall(f"lrm_rsc_op[@transition-key='{key}']")) > 1:
+        return True
+    degraded = history.findall(f"lrm_rsc_op[@rc-code='{DEGRADED}']")
+    return any(_began_s(result) >= _began_s(record) for result in degraded)
+
+
+def _began_s(record: Element) -> int:
+    return int(record.get("last-rc-change") or 0)

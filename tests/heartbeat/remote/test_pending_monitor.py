@@ -73,3 +73,19 @@ def test_a_first_monitor_is_pending_until_it_has_a_result(
     make_pending(monitor)
     status = Cluster(environ(cib, tmp_path)).resource_status(GUEST, deadline())
     assert (status.role, status.pending) == ("Started", shown)
+
+
+@pytest.mark.parametrize(("later_s", "shown"), [(0, ""), (60, "Monitoring")])
+def test_a_degraded_result_answers_the_monitors_before_it(
+    cib, tmp_path, later_s, shown
+):
+    own = history(cib, HOST)
+    result = deepcopy(own.find(f"*[@id='{GUEST}_monitor_60000']"))
+    result.attrib.update({"id": f"{GUEST}_last_failure_0", "rc-code": "190"})
+    result.set("transition-magic", f"0:190;{result.get('transition-key')}")
+    own.append(result)
+    monitor = own.find(f"*[@id='{MONITOR}']")
+    monitor.set("last-rc-change", str(int(result.get("last-rc-change")) + later_s))
+    make_pending(monitor)
+    status = Cluster(environ(cib, tmp_path)).resource_status(GUEST, deadline())
+    assert (status.role, status.pending) == ("Started", shown)
