@@ -17,6 +17,7 @@ import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 from vmha.agents.protocol import durable
@@ -29,7 +30,7 @@ from vmha.heartbeat.domain.container.moment import STAGE
 from vmha.heartbeat.domain.freeze import Standstill
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.snapshot.reverting import KEPT_S, Stopped
-from vmha.heartbeat.storage.progress import Say
+from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
 from vmha.heartbeat.text.times import stamp
 
@@ -70,7 +71,12 @@ def create(folders: Sequence[Folder], new: Snapshot, standstill: Standstill) -> 
     with _failing("the snapshot cannot be written"), moment.staged(folders):
         mirrors = moment.take(folders, standstill, lambda _: None).mirrors
         for folder, mirror in mirrors.items():
+            _flush(mirror.tree, folder, lambda _: None)
             _shelve(mirror.tree, folder, new)
+
+
+def _flush(tree: str, folder: Folder, say: Say) -> None:
+    Work(partial(trees.flush_files, tree)).wait(Watch(f"flushing {folder.source}", say))
 
 
 def delete(folders: Sequence[Folder], old: Snapshot) -> None:
@@ -143,9 +149,10 @@ class Reverting:
 
     def _copied(self, folder: Folder, wanted: Snapshot) -> str:
         mirror = Mirror(str(_place(folder, wanted) / TREE), folder.source + STAGE)
-        with trees.flushed(folder.source + STAGE):
+        with trees.written_back(folder.source + STAGE):
             Work(mirror.capture).wait(moment.watch(folder, self._say))
             Work(mirror.finish).wait(moment.watch(folder, self._say))
+        _flush(mirror.tree, folder, self._say)
         return mirror.tree
 
     def _kept(self, is_resumed: bool) -> Snapshot:

@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 
 from lxml import etree
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.domain import identity
@@ -110,13 +110,12 @@ def renew(name: str, uuid: str, folders: Sequence[Folder]) -> str:
     machine = f"{uuid.replace('-', '')}\n".encode()
     try:
         etc = _inside("/etc", folders)
-        with trees.flushed(str(etc)):
-            _replace(etc / "hostname", f"{host_name(name)}\n".encode(), 0o644)
-            _replace(etc / "machine-id", machine, 0o444)
-            _renew_keys(_inside("/etc/ssh", folders), name)
-            second = _inside("/var/lib/dbus", folders) / "machine-id"
-            if not second.is_symlink() and second.exists():
-                _replace(second, machine, 0o444)
+        _replace(etc / "hostname", f"{host_name(name)}\n".encode(), 0o644)
+        _replace(etc / "machine-id", machine, 0o444)
+        _renew_keys(_inside("/etc/ssh", folders), name)
+        second = _inside("/var/lib/dbus", folders) / "machine-id"
+        if not second.is_symlink() and second.exists():
+            _replace(second, machine, 0o444)
     except (AgentError, OSError) as error:
         return str(error)
     return ""
@@ -161,3 +160,5 @@ def _replace(file: Path, content: bytes, mode: int) -> None:
     file.write_bytes(content)
     os.chown(file, former.st_uid, former.st_gid)
     file.chmod(mode)
+    durable.sync_file(file)
+    durable.sync_name(file)

@@ -59,7 +59,7 @@ def take(folders: Sequence[Folder], standstill: Standstill, say: Say) -> Moment:
         for folder, mirror in mirrors.items():
             if not os.path.isdir(folder.source):
                 raise Refused(f"{folder.source} is missing")
-            flushes.enter_context(trees.flushed(folder.source + STAGE))
+            flushes.enter_context(trees.written_back(folder.source + STAGE))
             for _ in range(PASSES):
                 Work(mirror.prepare).wait(watch(folder, shown))
         with standstill.frozen() as mapped:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ctypes
 import os
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -57,8 +57,9 @@ def unpack(archive: str, tree: str, watch: Watch) -> None:
 
     def task(work: Work) -> None:
         work.begin("unpacking", os.path.getsize(archive), files=2)
-        with flushed(tree, work.advance):
+        with written_back(tree):
             _run(work, [*words, *EXTRACT, "--warning=no-timestamp"])
+        flush_files(tree, work)
         with images.comparing(work, tree, files=2):
             work.run([*words, "--compare"])
 
@@ -97,17 +98,14 @@ def remove(path: str) -> None:
     Work(task).wait(Watch(f"deleting {path}", lambda _: None))
 
 
-@contextmanager
-def flushed(folder: str, advance: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Have the storage keep a tree that is written meanwhile, and that nobody uses.
+def flush_files(tree: str, work: Work) -> None:
+    """Have the storage keep a tree that is ``written_back``, and that nobody uses.
 
     Linux does not pass syncfs(2) on to a FUSE server, such as that of GlusterFS
     (fs/fuse/inode.c, fuse_sync_fs). There each file needs a flush of its own.
     """
-    with written_back(folder):
-        yield
-    if _is_on_fuse(folder):
-        durable.sync_tree(folder, advance)
+    if _is_on_fuse(tree):
+        durable.sync_tree(tree, work.advance)
 
 
 def _is_on_fuse(folder: str) -> bool:
