@@ -173,7 +173,7 @@ def _ask(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
     root = _document(result.stdout, "crm_mon")
     if resources := pending.monitored(root):
         text = pacemaker.answer([*pending.QUERY], deadline, environ)
-        histories = _document(text, "cibadmin")
+        histories = _document(text, pending.QUERY[0])
         for resource in resources:
             pending.correct(resource, histories)
     return _observed(root)
