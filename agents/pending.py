@@ -11,12 +11,7 @@ from vmha.agents.protocol.exitcodes import DEGRADED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Union
-    from xml.etree import ElementTree
-
-    from lxml import etree
-
-    Element = Union[ElementTree.Element, etree._Element]
+    from vmha.agents.cib import Element
 
 MONITORING = "Monitoring"
 _PENDING = "lrm_rsc_op[@op-status='-1']"
