@@ -19,6 +19,7 @@ from __future__ import annotations
 
 PANIC = "kernel panic"
 HANG = "hang"
+LOST_HERE = "on this node only"  # ends the words for a lost storage; it never changes
 
 
 def labelled(cause: str, sentence: str) -> str:
@@ -33,3 +34,8 @@ def cause_of(reason: str) -> str:
     """
     label = reason.partition(": ")[0]
     return label if label in (PANIC, HANG) else ""
+
+
+def has_lost_storage(reason: str) -> bool:
+    """Return whether an exit reason names a storage that only its node has lost."""
+    return LOST_HERE in reason.partition("its storage ")[2]

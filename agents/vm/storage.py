@@ -19,7 +19,7 @@ import stat
 import time
 
 from vmha.agents import blockdevices
-from vmha.agents.protocol import daemon
+from vmha.agents.protocol import crashes, daemon
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.notes import RUNTIME, Notes
 
@@ -158,7 +158,7 @@ class Guarded:
         self.is_lost = is_lost
 
     def __str__(self) -> str:
-        where = "on this node only" if self.is_lost else "on this node"
+        where = crashes.LOST_HERE if self.is_lost else "on this node"
         return f"its storage {self.name} {self.condition.value} {where}"
 
     @property

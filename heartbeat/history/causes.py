@@ -44,6 +44,8 @@ def of_monitor(event: Event) -> str:
     """Return the cause that a failed monitor shows."""
     if label := crashes.cause_of(event.text):
         return _LABELS[label]
+    if crashes.has_lost_storage(event.text):
+        return STORAGE
     if event.is_reported:
         return UNKNOWN
     if event.result == FAILED_PROMOTED and "QEMU hangs" not in event.text:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
 
+from vmha.agents.protocol import crashes
 from vmha.heartbeat.history import wording
 from vmha.heartbeat.history.incident import (
     ADMIN,
@@ -180,6 +181,8 @@ def _cause(loss: Loss, events: Sequence[Event]) -> tuple[str, str]:
         if disks and not disks[-1].is_ok:
             return STORAGE, f"Storage. {disks[-1].text.rstrip('.')}."
         stop = _failed_stop(node, failed[0], events)
+        if stop is not None and crashes.has_lost_storage(stop.text):
+            return STORAGE, f"Storage. {stop.text.rstrip('.')}."  # the node is away
         if stop is not None:
             told = f": {stop.text.rstrip('.')}" if stop.text else ""
             return HANG, f"{stop.subject} could not be stopped on {node}{told}."

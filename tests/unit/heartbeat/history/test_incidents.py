@@ -9,6 +9,7 @@ from collections.abc import Iterator
 import pytest
 from unit.heartbeat.records.logs import COROSYNC, PACEMAKER, POWER_LOST_S
 
+from vmha.agents.vm.storage import Condition, Guarded
 from vmha.heartbeat.history.finding import incidents
 from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.records import corosync, pacemaker
@@ -27,6 +28,9 @@ def in_utc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     yield
     monkeypatch.undo()
     time.tzset()
+
+
+NO_STORAGE = str(Guarded("guard", "/srv", Condition.HANGS, is_lost=True))
 
 
 def event(
@@ -209,6 +213,13 @@ def test_the_log_of_a_nodes_controller_explains_its_loss_at_that_time() -> None:
             ],
             "hang",
         ),
+        (  # the fenced node is still away with its own events
+            [
+                event(499.0, "stop", "db1", "node2", result="1", text=NO_STORAGE),
+                event(499.1, "fencing", "node2", result="failed-there"),
+            ],
+            "storage",
+        ),
         (
             [
                 event(480.0, "storage", "node2", "node2", result="lost", text="x"),
@@ -256,6 +267,14 @@ STANDBY = event(190.0, "standby", "node1", result="on")
                 event(216.0, "start", "db1"),
             ],
             ("db1", 200.0, 16.0, "hang"),
+        ),
+        (
+            [
+                event(210.0, "monitor", "db1", result="1", took_s=10, text=NO_STORAGE),
+                event(215.0, "stop", "db1"),
+                event(216.0, "start", "db1"),
+            ],
+            ("db1", 200.0, 16.0, "storage"),
         ),
         (
             [
