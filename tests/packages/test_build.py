@@ -48,6 +48,7 @@ SHARED = (
     "agents/lockstep/validation.py",
     "agents/mirror/",
     "agents/pacemaker.py",
+    "agents/pending.py",
     "agents/protocol/",
     "agents/vm/__init__.py",
     "agents/vm/declared/",
