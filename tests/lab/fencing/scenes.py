@@ -25,11 +25,12 @@ if TYPE_CHECKING:
     from lab.fencing.calls import Outcome
 
 FENCER = {"PCMK_service": "pacemaker-fenced"}
-SHORT: dict[str, object] = {
-    "login_timeout": 1,
-    "shell_timeout": 1,
-    "power_timeout": 2,
-}
+# A scene shortens only the waits that are in vain: on a busy machine, what is to
+# succeed can take longer.
+NO_LOGIN: dict[str, object] = {"login_timeout": 1}
+NO_ANSWER: dict[str, object] = {"shell_timeout": 1}
+NO_PROOF: dict[str, object] = {**NO_ANSWER, "power_timeout": 2}
+SHORT = {**NO_LOGIN, **NO_PROOF}
 ALWAYS = 1000  # so many answers of a kind are more than any call asks for
 REPLAY_S = 0.3  # for packets that are sent again to be carried out
 AT_A_TIME = 4  # more would take each other's time

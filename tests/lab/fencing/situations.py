@@ -10,7 +10,16 @@ from dataclasses import dataclass
 
 from lab.controllers.ipmi.plan import Plan
 from lab.controllers.ipmi.proxy import TO_AGENT, TO_BMC, Trouble
-from lab.fencing.scenes import ALWAYS, FENCER, QUIET, SHORT, Scene
+from lab.fencing.scenes import (
+    ALWAYS,
+    FENCER,
+    HEALTHY,
+    NO_ANSWER,
+    NO_LOGIN,
+    NO_PROOF,
+    QUIET,
+    Scene,
+)
 
 POWERED_OFF, ALREADY_OFF = "Success: Powered OFF\n", "Success: Already OFF\n"
 REBOOTED = "Success: Rebooted\n"
@@ -84,7 +93,7 @@ LOGIN = {
         Scene("reboot", Plan(sessions=1)), REBOOTED, ("off", "on")
     ),
     "a BMC that does not tell unknown users anything is silent": Row(
-        Scene("off", Plan(unknown_user=None), {**SHORT, "username": "nobody"}),
+        Scene("off", Plan(unknown_user=None), {**NO_LOGIN, "username": "nobody"}),
         words=("answer",),
         within_s=6,
     ),
@@ -176,7 +185,7 @@ ANSWERS = {
         Scene("status", Plan(bridge=0x72, embeds_bridged=True), BRIDGED), STATUS_ON
     ),
     "a second controller that is not there": Row(
-        Scene("status", Plan(bridge=0x20), {**BRIDGED, **SHORT}),
+        Scene("status", Plan(bridge=0x20), {**BRIDGED, **NO_ANSWER}),
         words=("named by target",),
     ),
 }
@@ -187,12 +196,12 @@ DANGERS = {
         Scene("reboot", Plan(cycle_s=2.0), CYCLE), REBOOTED, ("cycle",)
     ),
     "a cycle that is ignored is not claimed": Row(
-        Scene("reboot", Plan(ignored={"cycle": 1}), {**SHORT, **CYCLE}),
+        Scene("reboot", Plan(ignored={"cycle": 1}), {**NO_PROOF, **CYCLE}),
         orders=("cycle",),
         words=("not proven off",),
     ),
     "a cycle that is too short to be seen is not claimed": Row(
-        Scene("reboot", Plan(cycle_s=0.01), {**SHORT, **CYCLE}),
+        Scene("reboot", Plan(cycle_s=0.01), {**NO_PROOF, **CYCLE}),
         orders=("cycle",),
         words=("not proven off",),
     ),
@@ -201,7 +210,9 @@ DANGERS = {
     ),
     "a cycle whose answer is lost is not sent again": Row(
         Scene(
-            "reboot", Plan(cycle_s=1.0, fates=("",) * 6 + ("lost",)), {**SHORT, **CYCLE}
+            "reboot",
+            Plan(cycle_s=1.0, fates=("",) * 6 + ("lost",)),
+            {**NO_PROOF, **CYCLE},
         ),
         orders=("cycle",),
         words=("not proven off",),
@@ -221,7 +232,7 @@ DANGERS = {
         Scene("diag"), "Success: Diagnostic interrupt sent\n", ("diag",)
     ),
     "an interrupt whose answer is lost is not sent again": Row(
-        Scene("diag", Plan(fates=("",) * 6 + ("lost",)), SHORT),
+        Scene("diag", Plan(fates=("",) * 6 + ("lost",)), NO_ANSWER),
         orders=("diag",),
         words=("stopped answering",),
     ),
@@ -281,17 +292,22 @@ DANGERS = {
 
 SILENCES = {
     "nothing reaches the BMC after login": Row(
-        Scene("off", parameters=SHORT, trouble=Trouble(session_packets=1)),
+        Scene("off", parameters=NO_ANSWER, trouble=Trouble(session_packets=1)),
         words=("stopped answering",),
         within_s=8,
     ),
     "nothing reaches the BMC after the look": Row(
-        Scene("off", parameters=SHORT, trouble=Trouble(session_packets=2)),
+        Scene("off", parameters=NO_PROOF, trouble=Trouble(session_packets=2)),
         words=("not proven off",),
         within_s=8,
     ),
     "nothing reaches the BMC after the order, in each session": Row(
-        Scene("off", parameters=SHORT, trouble=Trouble(session_packets=3)),
+        Scene("off", parameters=NO_ANSWER, trouble=Trouble(session_packets=3)),
+        POWERED_OFF,
+        ("off",),
+    ),
+    "the same where each new login takes long": Row(
+        Scene("off", HEALTHY, NO_ANSWER, Trouble(session_packets=3, delay_s=0.1)),
         POWERED_OFF,
         ("off",),
     ),
