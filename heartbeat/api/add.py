@@ -26,7 +26,6 @@ from vmha.heartbeat.domain.prerequisites import (
     storage,
 )
 from vmha.heartbeat.forecast import locks
-from vmha.heartbeat.guests import mirror
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
@@ -34,6 +33,8 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
 from vmha.heartbeat.render.model import ClusterFile, Guest
 from vmha.heartbeat.setup.names import present_as, resource_name
+from vmha.heartbeat.storage import kinds
+from vmha.heartbeat.storage.interface import Storage
 from vmha.heartbeat.text.sizes import of_mib
 
 
@@ -58,12 +59,12 @@ def add(
     draft = editable(context, path)
     file = draft.file
     deadline = context.deadline(limits.timeout_s)
-    guest = _guest(wanted, file, context, deadline)
+    guest, own_storage = _guest(wanted, file, context, deadline)
     changed = with_guest(draft, guest)
     nodes = file.hosts_of(guest)
     problems = [] if context.is_saved else ask_nodes(context, nodes, guest, deadline)
     refusals = [Refusal("cannot-run", problem, "--force") for problem in problems]
-    refusals += mirror.objections(guest, deadline)
+    refusals += own_storage.objections(guest, deadline)
     if standing := runner.standing(context, refusals, consent):
         facts = {"objections": [refusal.text for refusal in refusals]}
         plan: ChangePlan = Plan(None, "", None, standing, facts)
@@ -89,8 +90,8 @@ def _guest(
     file: ClusterFile,
     context: Context,
     deadline: Deadline,
-) -> Guest:
-    """Return the guest of a definition, as the cluster file is to have it."""
+) -> tuple[Guest, Storage]:
+    """Return a definition's guest for the cluster file, and its storage."""
     path = os.path.abspath(wanted.config)
     text = read_text(path, deadline)
     domain = document.parse(text, path)
@@ -110,9 +111,9 @@ def _guest(
         after=storage(cib, [path, *needs.of(domain).paths]),
         host_group=host_groups.chosen(cib, wanted.host_group),
         answers=wanted.answers,
-        mirror=mirror.of_definition(context, domain),
     )
-    return single.routed(cib, guest)
+    own_storage = kinds.of_definition(context, domain)
+    return single.routed(cib, own_storage.entered(guest)), own_storage
 
 
 def _name(

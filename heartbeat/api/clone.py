@@ -20,7 +20,6 @@ from vmha.heartbeat.backup.selection import BackupChoice
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.clusterfile import schema
 from vmha.heartbeat.forecast.newcomer import objections
-from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
@@ -28,7 +27,6 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render import guest_nodes, recovery
-from vmha.heartbeat.render.mirror import PARAMETER
 from vmha.heartbeat.storage.seed import MAKES_ISO, Network
 
 __all__ = ["BackupChoice", "CloneOptions", "Network", "clone", "restore_as"]
@@ -106,13 +104,12 @@ class Clone(Operation[Newcomer, CloneResult]):
             copy = selection.named_backup(store, *self.wanted)
         view = context.view(FORECAST_S)
         new = register.planned(
-            view.cib, store, copy, self.options, self.is_clone, context.nodes
+            context, view.cib, store, copy, self.options, self.is_clone
         )
         progress = context.forecast_progress
         context.progress(ASKING)
         after = resource.added(view.document, copy.guest, new.wanted)
-        mirrors = [name] if new.wanted.parameters.get(PARAMETER) else []
-        then = view.forecast.of(in_sync(after, mirrors))
+        then = view.forecast.of(new.storage.when_ready(after))
         against = objections(view.forecast, then, name, progress=progress)
         refusals = [Refusal("forecast", text, "--force") for text in against]
         if copy.guest in guest_nodes.by_guest(view.cib):
@@ -126,13 +123,14 @@ class Clone(Operation[Newcomer, CloneResult]):
                 f"note: {name} does not get the key answers of {copy.guest}: set its "
                 "own with vmha edit"
             )
-        for attempt in new_guest.abandoned(name, new.guest.files):
+        allocation = new_guest.allocation(new.guest, new.storage)
+        for attempt in allocation.abandoned(new.guest.paths):
             left = ", ".join(map(str, (attempt.folder, *attempt.published())))
             context.notice(
                 f"note: what a killed clone has left is deleted first: {left}"
             )
         facts = {"guest": name, "copy": copy.name, "lacks": new.guest.lacks}
-        facts["files"] = [file.path for file in new.guest.files]
+        facts["files"] = new.written
         return Plan(new, f"Make {name}?", None, refusals, facts)
 
     def look_again(self, context: Context, plan: Plan[Newcomer]) -> Sequence[Refusal]:
@@ -145,7 +143,7 @@ class Clone(Operation[Newcomer, CloneResult]):
         new = plan.details
         name = self.options.name
         with held(new.guest.place.parent, new.copy.name):
-            same = register.join(new, context.cluster, context.nodes, context.progress)
+            same = register.join(context, new)
         context.progress(f"{name}: waiting for its start")
         node = register.started(context, name)
         guest_entry.copy(context, new.copy.guest, name)

@@ -1,7 +1,6 @@
 """``vmha create``: a new guest, from its source to its first answer.
 
-The resource comes last, because Pacemaker starts the guest at once. Until then every
-failure takes the files back. They stay if the cluster may have the guest.
+``apply.registration`` takes its disks and files back after a failure.
 """
 
 from __future__ import annotations
@@ -19,8 +18,8 @@ from vmha.heartbeat.apply import cluster_file, host_groups, register, single
 from vmha.heartbeat.apply.change import Limits
 from vmha.heartbeat.apply.outside_group import before_definition
 from vmha.heartbeat.apply.proposal import Proposal
+from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.cluster import disks, shutdown
-from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Moved
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
@@ -33,7 +32,7 @@ from vmha.heartbeat.guests.create.arrival import Arrival
 from vmha.heartbeat.guests.create.choices import Options
 from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import Files, Machine
-from vmha.heartbeat.guests.create.place import Folder, Mirrored, is_mirrored
+from vmha.heartbeat.guests.create.place import Place
 from vmha.heartbeat.guests.create.source import Offer, Source
 from vmha.heartbeat.guests.foreign import owners
 from vmha.heartbeat.operation import runner
@@ -44,8 +43,7 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.render.model import Guest
-from vmha.heartbeat.storage import images
-from vmha.heartbeat.storage.staging import Staging
+from vmha.heartbeat.storage import images, kinds
 
 __all__ = ["Limits", "Options", "create"]
 FORCE = "--force"
@@ -59,7 +57,7 @@ class Design(NamedTuple):
 
     machine: Machine
     platform: Platform
-    place: Folder
+    place: Place
     guest: Guest
     nodes: list[str]
     absent: list[str]
@@ -92,7 +90,7 @@ class CreatePlan(NamedTuple):
 class Created(NamedTuple):
     """``risk`` says why it may not survive the loss of a node, "" if it would.
 
-    ``copies`` has the condition of its mirror on the other node.
+    ``copies`` has the condition of each other node's copy of its disks.
     """
 
     design: Design
@@ -123,7 +121,6 @@ class Create(Operation[CreatePlan, Created]):
     source: Source
     options: Options
     consent: Consent
-    may_be_registered: bool = False
 
     def plan(self, context: Context) -> Plan[CreatePlan]:
         """Ask the source, the nodes and the scheduler."""
@@ -154,20 +151,15 @@ class Create(Operation[CreatePlan, Created]):
     def execute(self, context: Context, plan: Plan[CreatePlan]) -> Created:
         """Write the files, add the guest, and wait for it."""
         design = plan.details.design
+        place = design.place
         name = self.options.name
         with staging.alone(context, design.nodes, design.machine):
-            _require_free_name(context.view(), name)  # or its files would be taken back
-            with design.place.attempt() as attempt:
-                try:
-                    design.place.prepare(design.nodes, attempt)
-                    design = self._write(context, plan.details, attempt)
-                    risk = self._ask_nodes(context, design)
-                    self._register(context, design, plan.details.proposal)
-                except BaseException:
-                    with uninterrupted():
-                        self._give_up(context, design.place, attempt)
-                    raise
-                attempt.close()
+            _require_free_name(context.view(), name)
+            registration = Registration(context, name, place.allocation)
+            with registration.attempt(place.paths(design.machine)):
+                design = self._write(context, plan.details, place.prepare(design.nodes))
+                risk = self._ask_nodes(context, design)
+                self._register(context, registration, design, plan.details.proposal)
         context.stage(f"{name} is in the cluster.")
         seen = arrival.started(context, name)
         if seen.node and self.limits.wait_s and design.machine.cards:
@@ -176,21 +168,23 @@ class Create(Operation[CreatePlan, Created]):
             seen = arrival.answered(context, name, seen.node, expected, limit_s)
         risk = seen.problem or risk or _risk(context, design)
         try:
-            return Created(design, seen, risk, design.place.copies(seen.node))
+            return Created(design, seen, risk, place.storage.copies(seen.node))
         except AgentError as error:
-            return Created(design, seen, risk or f"its mirror is unknown: {error}")
+            unknown = f"its {place.storage.noun} is unknown: {error}"
+            return Created(design, seen, risk or unknown)
 
     def _place(
         self,
         context: Context,
         view: ClusterView,
         known: Sequence[inventory.KnownDefinition],
-    ) -> Folder:
+    ) -> Place:
         name, folder = self.options.name, self.options.storage
-        if not folder and is_mirrored(view.cib):
-            return Mirrored(context, name)
+        usual = None if folder else kinds.default(context, view.cib, name)
+        if usual:
+            return Place(context, usual, name)
         folder = os.path.abspath(folder or choices.storage(view.cib, known))
-        return Folder(context, Files(folder, name))
+        return Place(context, kinds.in_folder(folder), name)
 
     def _designed(
         self,
@@ -198,7 +192,7 @@ class Create(Operation[CreatePlan, Created]):
         view: ClusterView,
         machine: Machine,
         offer: Offer,
-        place: Folder | None,
+        place: Place | None,
     ) -> Design:
         context.progress("asking every node what it can give the guest")
         nodes = [name for name, node in view.state.nodes.items() if node.is_online]
@@ -232,7 +226,7 @@ class Create(Operation[CreatePlan, Created]):
             group,
         )
 
-    def _guest(self, view: ClusterView, machine: Machine, place: Folder) -> Guest:
+    def _guest(self, view: ClusterView, machine: Machine, place: Place) -> Guest:
         paths = [place.files.definition]
         if machine.has_tpm:
             paths.append(f"{TPM_FOLDER}/")
@@ -245,13 +239,11 @@ class Create(Operation[CreatePlan, Created]):
             after=storage(view.cib, [*paths, *map(os.path.realpath, paths)]),
             host_group=self.options.host_group,
             answers=self.options.answers,
-            mirror=place.mirror or None,
         )
-        return single.routed(view.cib, guest)
+        return single.routed(view.cib, place.storage.entered(guest))
 
-    def _write(self, context: Context, plan: CreatePlan, attempt: Staging) -> Design:
+    def _write(self, context: Context, plan: CreatePlan, staged: Files) -> Design:
         """Make all files. Hours may pass, and the source may change the machine."""
-        staged = Files(str(attempt.folder), self.options.name)
         machine = self.source.fill(plan.design.machine, staged, context.progress)
         filled = 0 if plan.offer.is_blank else len(plan.offer.machine.disks)
         for number, disk in enumerate(machine.disks):
@@ -260,7 +252,7 @@ class Create(Operation[CreatePlan, Created]):
         view = context.view()
         self._stop_for(context, list(_refusals(view, machine.name)))
         design = self._designed(context, view, machine, plan.offer, plan.design.place)
-        design.place.publish(attempt, design.machine, design.platform)
+        design.place.publish(staged, design.machine, design.platform)
         return design
 
     def _ask_nodes(self, context: Context, design: Design) -> str:
@@ -273,7 +265,11 @@ class Create(Operation[CreatePlan, Created]):
         return next(iter(problems), "")
 
     def _register(
-        self, context: Context, design: Design, agreed: Proposal | None
+        self,
+        context: Context,
+        registration: Registration,
+        design: Design,
+        agreed: Proposal | None,
     ) -> None:
         """Plan the change again; it must touch nothing that the plan did not show."""
         limits = self.limits._replace(wait_s=None)
@@ -283,7 +279,7 @@ class Create(Operation[CreatePlan, Created]):
             # A change aborts Pacemaker's transition, which may be a migration.
             cluster_file.await_idle(context, context.deadline(IDLE_S))
             _require_free_name(context.view(), name)
-            design.place.keep()
+            registration.offer()
             change = register.adding(context, limits, self.options.file, design.guest)
             plan = change.plan(context)
             self._stop_for(context, plan.refusals)
@@ -294,7 +290,6 @@ class Create(Operation[CreatePlan, Created]):
                             f"{part.subject} has changed meanwhile: try again"
                         )
             change.look_again(context, plan)
-            self.may_be_registered = True
             with suppress(Moved, cluster_file.Overtaken):
                 change.execute(context, plan)
                 return
@@ -305,18 +300,6 @@ class Create(Operation[CreatePlan, Created]):
             refusal = standing[0]
             way = f"; {refusal.override} accepts that" if refusal.override else ""
             raise Refused(f"{self.options.name} was not made: {refusal.text}{way}")
-
-    def _give_up(self, context: Context, place: Folder, attempt: Staging) -> None:
-        """Take the files back, unless the cluster has the guest or cannot be asked."""
-        name = self.options.name
-        try:
-            if self.may_be_registered and name in context.view().cib.primitives:
-                attempt.close()
-                context.notice(f"{name} is complete and in the cluster all the same")
-            else:
-                place.take_back(attempt)
-        except (AgentError, OSError) as error:
-            context.notice(f"the files of {name} stay until you try again: {error}")
 
 
 def described(design: Design) -> dict[str, object]:

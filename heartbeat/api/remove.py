@@ -25,7 +25,7 @@ from vmha.heartbeat.cluster import connections, lockstep, ownership
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.forecast.guests import AGENTS
-from vmha.heartbeat.guests import deletion, deletion_journal, mirror
+from vmha.heartbeat.guests import deletion, deletion_journal
 from vmha.heartbeat.guests.deletion import Deletion
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
@@ -37,6 +37,7 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records.restores import RestoreRecord
 from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED
 from vmha.heartbeat.render.model import ClusterFile
+from vmha.heartbeat.storage import kinds
 
 STOPS_S = 1800.0
 PROBES_S = 30.0
@@ -45,7 +46,7 @@ PROBES_S = 30.0
 class DeletionPlan(NamedTuple):
     """The removal of the resource, and the files that go after it.
 
-    There is no ``removal`` for files or a mirror whose guest was removed earlier.
+    There is no ``removal`` for files or volumes whose guest was removed earlier.
     """
 
     removal: ConfigurationChange | None
@@ -129,7 +130,7 @@ class Delete(Operation[DeletionPlan, str]):
         journal = deletion_journal.read(self.guest)  # no newer one may be replaced
         if self.guest in view.cib.primitives:
             journal = None
-        if is_guest or not (journal or mirror.of_guest(context, view.cib, self.guest)):
+        if is_guest or not (journal or kinds.owned_by(context, view.cib, self.guest)):
             removal = _removal(context, limits, self.path, self.guest, False)
             if not is_guest:
                 raise unknown("guest", self.guest, view.guests)

@@ -32,9 +32,9 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
 from vmha.heartbeat.render import guest_nodes
-from vmha.heartbeat.render.mirror import PARAMETER
 from vmha.heartbeat.snapshot import container, listing, running
 from vmha.heartbeat.snapshot.reverting import Reverting
+from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import moment, stamp
 
@@ -110,10 +110,11 @@ class _SnapshotOperation(DiskOperation[Result]):
         ownership.require_own_disks(cib, guest)
         self._parameters = cib.parameters(guest) or {}
         self._is_node = guest in guest_nodes.by_guest(cib)
-        if self._parameters.get(PARAMETER):
+        storage = kinds.of_parameters(context, self._parameters)
+        if not storage.has_snapshots:
             raise CannotDo(
-                f"{guest} is on a mirror, which has no snapshots: use vmha backup "
-                f"create {guest}, and vmha backup restore {guest} to go back"
+                f"{guest} is on a {storage.noun}, which has no snapshots: use vmha "
+                f"backup create {guest}, and vmha backup restore {guest} to go back"
             )
         self._others = cache(partial(disks_of_others, cib, guest))
         self._name = stamp(context.now_s()) if name is None else name

@@ -30,6 +30,7 @@ What they share:
 
 - ``store``         the folder of one guest: its own copies, and foreign ones
 - ``verification``  reads copies back
+- ``volumes``       writes a copy to volumes
 - ``hold``          keeps a copy while it is written or read, and deletes the others
 - ``schedule``      which guests are to be copied or tried out now; pure
 

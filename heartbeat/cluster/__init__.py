@@ -11,6 +11,6 @@ every capability. Decides nothing.
 
 For operations: ``arming`` changes a node with a timer that repairs it,
 ``interruption`` lets a signal wait, ``locks`` has the file locks, ``failures`` removes
-those that an operation has caused. ``pair`` makes, grows and deletes a mirror.
-``precedence`` has a replica's cycle give way. ``clock`` compares the nodes' clocks.
+those that an operation has caused. ``precedence`` has a replica's cycle give way.
+``clock`` compares the nodes' clocks.
 """

@@ -10,13 +10,14 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.heartbeat.storage import kinds
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from vmha.agents.domainxml.document import Document
 
-DRBD_DEVICES = "/dev/drbd"
 RECORDING = "qcow2"
 """The format whose images can record which of their parts change (bitmaps)."""
 
@@ -110,6 +111,6 @@ def alone(checkpoint: str) -> str:
 
 
 def nvram_device(definition: Document) -> str:
-    """Return the DRBD device with a guest's UEFI variables, "" for none."""
+    """Return the volume with a guest's UEFI variables, "" for none."""
     paths = definition.attributes("os/nvram/source", "dev")
-    return next((path for path in paths if path.startswith(DRBD_DEVICES)), "")
+    return next((path for path in paths if kinds.is_volume(path)), "")

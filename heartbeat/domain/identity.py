@@ -44,6 +44,8 @@ _FOREIGN = {
     "*[local-name()='commandline']": "arguments for QEMU itself",
 }
 """What a copy does not get, as XPath, with its name for people."""
+# The children of a <disk> that describe where its data is.
+OF_THE_IMAGE = ("source", "backingStore", "mirror", "auth", "encryption")
 
 
 class Identity(NamedTuple):
@@ -157,7 +159,7 @@ def _own_image(disk: etree._Element, path: str) -> None:
 
     The image in a copy has what the guest sees, so it is neither encrypted nor remote.
     """
-    for tag in ("source", "backingStore", "mirror", "auth", "encryption"):
+    for tag in OF_THE_IMAGE:
         for one in disk.findall(tag):
             disk.remove(one)
     disk.set("type", "file")

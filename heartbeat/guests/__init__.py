@@ -6,7 +6,6 @@
 - ``deletion``     deletes its files; ``usage`` has those that other guests need, and
                    ``node_files`` what each node has at a path; ``deletion_journal``
                    lets a killed deletion be repeated
-- ``mirror``       which mirror is its own
 - ``address``      another IP address
 - ``resize``       another size, network cards and limits
 """

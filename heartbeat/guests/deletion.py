@@ -16,21 +16,19 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import connections
-from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.guest_details import query
 from vmha.heartbeat.domain.inventory import KnownDefinition
-from vmha.heartbeat.guests import deletion_journal, mirror, node_files, usage
+from vmha.heartbeat.guests import deletion_journal, node_files, usage
 from vmha.heartbeat.guests.deletion_journal import DeletionJournal
 from vmha.heartbeat.guests.node_files import NodeFile, is_one_file
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.render.mirror import configured
-from vmha.heartbeat.storage import seed
+from vmha.heartbeat.storage import kinds, seed
+from vmha.heartbeat.storage.interface import VolumeStorage
 
 _UNLOCKED = '[ ! -f "$p" ] || [ ! -s "$p" ] || qemu-io -f raw -c quit -- "$p"'
-_DRBD = "/dev/drbd"
 _NOWHERE = "no node has it"
 
 
@@ -38,17 +36,18 @@ class Deletion(NamedTuple):
     """The paths that go, the definition last, and why each other one stays.
 
     ``identities`` has the guest's UUID, and its name only if its definition has none.
-    ``mirrored`` are the volumes and files that go with its ``mirror``. ``per_node`` are
-    the paths of which each node may have its own copy. ``files`` are those that go, as
-    each node sees them. ``is_repeat``: an earlier command has removed the resource.
+    ``with_volumes`` are the paths that its storage deletes with the ``volumes``.
+    ``per_node`` are the paths of which each node may have its own copy. ``files`` are
+    those that go, as each node sees them. ``is_repeat``: an earlier command has removed
+    the resource.
     """
 
     guest: str
     identities: frozenset[str]
     paths: tuple[str, ...]
     kept: dict[str, str]
-    mirror: str = ""
-    mirrored: tuple[str, ...] = ()
+    volumes: VolumeStorage | None = None
+    with_volumes: tuple[str, ...] = ()
     per_node: frozenset[str] = frozenset()
     files: tuple[NodeFile, ...] = ()
     is_repeat: bool = False
@@ -56,7 +55,7 @@ class Deletion(NamedTuple):
     @property
     def everything(self) -> list[str]:
         """All that is deleted."""
-        return list(dict.fromkeys((*self.mirrored, *self.paths)))
+        return list(dict.fromkeys((*self.with_volumes, *self.paths)))
 
     def is_own(self, entry: KnownDefinition) -> bool:
         """Return whether a definition is of this guest."""
@@ -86,12 +85,16 @@ def planned(context: Context, cib: Configuration, guest: str) -> Deletion:
         reasons[config] = ""
         per_node.add(config)
     paths = tuple(path for path, why in reasons.items() if not why)
-    name = mirror.of_guest(context, cib, guest)
-    plan = Deletion(guest, _identities(guest, known), paths, {}, name)
-    mirrored = _of_mirror(context, cib, known, plan)
-    kept = {path: why for path, why in reasons.items() if why and path not in mirrored}
+    volumes = kinds.owned_by(context, cib, guest)
+    plan = Deletion(guest, _identities(guest, known), paths, {}, volumes)
+    with_volumes = _with_volumes(cib, known, plan)
+    kept = {
+        path: why for path, why in reasons.items() if why and path not in with_volumes
+    }
     plan = plan._replace(
-        kept=kept, mirrored=mirrored, per_node=frozenset({*per_node, *mirrored})
+        kept=kept,
+        with_volumes=with_volumes,
+        per_node=frozenset({*per_node, *with_volumes}),
     )
     plan = _sifted(context, cib, known, plan)
     return _without_unread(plan, config, {entry.node for entry in own})
@@ -110,12 +113,13 @@ def remaining(
         per_node=frozenset(journal.per_node),
         is_repeat=True,
     )
-    if journal.mirror == guest:
-        plan = plan._replace(mirror=mirror.of_guest(context, cib, guest))
-    elif journal.mirror:
-        how = f"if it is left, run vmha remove {journal.mirror} --delete-disks"
-        plan = plan._replace(kept={f"the mirror {journal.mirror}": how})
-    plan = plan._replace(mirrored=_of_mirror(context, cib, known, plan))
+    former = kinds.of_parameters(context, journal.storage).volumes
+    if former and former.name == guest:
+        plan = plan._replace(volumes=kinds.owned_by(context, cib, guest))
+    elif former:
+        how = f"if it is left, run vmha remove {former.name} --delete-disks"
+        plan = plan._replace(kept={str(former): how})
+    plan = plan._replace(with_volumes=_with_volumes(cib, known, plan))
     plan = _sifted(context, cib, known, plan)
     if not journal.is_stopped:
         _require_all(plan)
@@ -127,7 +131,7 @@ def remaining(
     why = "it is not the file of the first plan, or was written since"
     kept.update(dict.fromkeys(sorted(changed), why))
     return plan._replace(
-        paths=(), kept={**plan.kept, **kept}, mirror="", mirrored=(), files=()
+        paths=(), kept={**plan.kept, **kept}, volumes=None, with_volumes=(), files=()
     )
 
 
@@ -149,7 +153,7 @@ def record(
         tuple(sorted(deletion.identities)),
         tuple(sorted(deletion.per_node)),
         deletion.files,
-        deletion.mirror,
+        deletion.volumes.parameters if deletion.volumes else {},
         is_stopped,
     )
     deletion_journal.write(context, connections.hosts(cib), deletion.guest, journal)
@@ -171,14 +175,13 @@ def delete(context: Context, cib: Configuration, deletion: Deletion) -> None:
     for node, own in paths.items():  # in turn: the test takes the lock itself
         node_files.each(context, node, _UNLOCKED, own)
     record(context, cib, deletion._replace(files=tuple(files)), is_stopped=True)
-    if deletion.mirror:
-        pair = Pair(context.nodes, deletion.mirror)
-        with pair.alone():  # a vmha create may have ended since the inventory
+    if volumes := deletion.volumes:
+        with volumes.alone():  # a vmha create may have ended since the inventory
             cib = context.view().cib
-            now = _of_mirror(context, cib, known, deletion)
-            if now != deletion.mirrored or deletion.guest in cib.primitives:
-                raise Refused(f"the mirror {pair.name} has changed meanwhile")
-            pair.delete()
+            now = _with_volumes(cib, known, deletion)
+            if now != deletion.with_volumes or deletion.guest in cib.primitives:
+                raise Refused(f"{volumes} has changed meanwhile")
+            volumes.delete()
     for node, own in paths.items():
         node_files.each(context, node, 'rm -rf --one-file-system -- "$p"', own)
     try:
@@ -207,7 +210,7 @@ def _identities(guest: str, known: Sequence[KnownDefinition]) -> frozenset[str]:
 def _without_unread(plan: Deletion, config: str, readers: set[str]) -> Deletion:
     """Keep the definition's file if some node has another thing in its place."""
     strangers = {file.node for file in plan.files if file.path == config} - readers
-    if not strangers or config in plan.mirrored:
+    if not strangers or config in plan.with_volumes:
         return plan
     return plan._replace(
         paths=tuple(path for path in plan.paths if path != config),
@@ -231,26 +234,28 @@ def _still_as_planned(plan: Deletion, now: Deletion) -> list[NodeFile]:
     return list(now.files)
 
 
-def _of_mirror(
-    context: Context,
-    cib: Configuration,
-    known: Sequence[KnownDefinition],
-    plan: Deletion,
+def _with_volumes(
+    cib: Configuration, known: Sequence[KnownDefinition], plan: Deletion
 ) -> tuple[str, ...]:
-    if not plan.mirror:
+    """Return all that goes with its volumes; no other guest may need any of it."""
+    volumes = plan.volumes
+    if volumes is None:
         return ()
-    for guest, name in configured(cib.root).items():
-        if name == plan.mirror and guest != plan.guest:
-            raise Refused(f"the mirror {name} must stay, because {guest} uses it")
-    others = [entry for entry in known if not plan.is_own(entry)]
-    paths = mirror.paths(context, plan.mirror, others)
-    volumes = {path for path in paths if path.startswith(_DRBD)}
+    if users := [guest for guest in volumes.users(cib) if guest != plan.guest]:
+        raise Refused(f"{volumes} must stay, because {users[0]} uses it")
+    paths = volumes.paths()
+    for other in (entry for entry in known if not plan.is_own(entry)):
+        named = (other.xml.attributes(".//source", key) for key in ("dev", "file"))
+        if shared := set(paths) & set().union(*named):
+            user = other.resource or other.name
+            raise Refused(f"{volumes} must stay, because {user} uses {min(shared)}")
+    devices = set(filter(volumes.is_volume, paths))
     for entry in known:
-        is_foreign = volumes.isdisjoint(entry.xml.attributes(".//source", "dev"))
-        if entry.resource == plan.guest and volumes and is_foreign:
+        is_foreign = devices.isdisjoint(entry.xml.attributes(".//source", "dev"))
+        if entry.resource == plan.guest and devices and is_foreign:
             raise Refused(
-                f"the mirror {plan.mirror} may be another guest's: the definition of "
-                f"{plan.guest} on {entry.node} names none of its volumes"
+                f"{volumes} may be another guest's: the definition of {plan.guest} on "
+                f"{entry.node} names none of its volumes"
             )
     return tuple(paths)
 
@@ -303,11 +308,9 @@ def _sifted(
         lambda node: node_files.find(context, node, paths, follows_links=False),
     )
     users = _users(context, cib, others, plan)
-    for path in plan.mirrored:
+    for path in plan.with_volumes:
         if user := users.get(path):
-            raise Refused(
-                f"the mirror {plan.mirror} must stay, because {user} uses {path}"
-            )
+            raise Refused(f"{plan.volumes} must stay, because {user} uses {path}")
     kept = dict(plan.kept)
     going = []
     for path in paths:
@@ -317,7 +320,7 @@ def _sifted(
             why = f"{listed(v.node for v in views)} do not have the same file there"
         if not why:
             going += views
-        elif path not in plan.mirrored:
+        elif path not in plan.with_volumes:
             kept[path] = why
     left = tuple(dict.fromkeys(file.path for file in going))
     return plan._replace(paths=left, kept=kept, files=tuple(going))

@@ -8,7 +8,7 @@ itself: ``deletion`` proves everything again. Readers raise BadRecord.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 from urllib.parse import quote
 
@@ -31,13 +31,14 @@ _ERASE = "if [ -d {folder} ]; then rm -f {path} {path}.new; sync {folder}; fi"
 class DeletionJournal(NamedTuple):
     """The fields are those of a ``Deletion``.
 
+    ``storage`` has the parameters by which its resource has named its volumes.
     ``is_stopped``: the files were examined after the guest's proven stop.
     """
 
     identities: tuple[str, ...]
     per_node: tuple[str, ...]
     files: tuple[NodeFile, ...]
-    mirror: str = ""
+    storage: Mapping[str, str] = {}
     is_stopped: bool = False
 
     def has(self, file: NodeFile) -> bool:

@@ -16,6 +16,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.site import blocks
+from vmha.heartbeat.storage import kinds
 
 
 def against(definition: Document, disk: disks.Disk) -> str:
@@ -43,14 +44,14 @@ def against(definition: Document, disk: disks.Disk) -> str:
 def writable(definition: Document, among: Collection[str] = ()) -> list[disks.Disk]:
     """Return the disks that can take the other site's changes; raises AgentError.
 
-    The others, and mirrors, stay as they are: the guest comes back on new images. With
+    The others, and volumes, stay as they are: the guest comes back on new images. With
     ``among``, only disks with these paths are examined.
     """
     return [
         disk
         for disk in disks.chosen(definition)[0]
         if (disk.source in among or not among)
-        and not (disk.source.startswith("/dev/drbd") or against(definition, disk))
+        and not (kinds.is_volume(disk.source) or against(definition, disk))
     ]
 
 

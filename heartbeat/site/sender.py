@@ -15,7 +15,6 @@ from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.mirror import resource
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.cluster.observed import Observed
@@ -33,7 +32,7 @@ from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.owners import Owners, lacks_quorum
 from vmha.heartbeat.site.running import RunningGuest
 from vmha.heartbeat.site.stopped import CHANGED, StoppedGuest
-from vmha.heartbeat.storage import local_mirror
+from vmha.heartbeat.storage import kinds
 
 VERIFIES_S = 7 * 86400
 """The cycles of so long a time compare each block once."""
@@ -179,7 +178,7 @@ class _Sending:
                 source = RunningGuest(guest, record, definition.xml(), say).moment
             else:
                 source = self._stopped(definition).moment
-                self._open_mirror(stack, proves)
+                self._open_volumes(stack, proves)
             share = stack.enter_context(turns.bandwidth(self._paired, guest, other))
             connection = stack.enter_context(
                 SiteConnection(self._paired, other.hosts, share())
@@ -233,11 +232,13 @@ class _Sending:
             raise GaveWay(f"vmha {command} is exchanging its disks")
         return _history(cib, self._guest)
 
-    def _open_mirror(self, stack: ExitStack, proves: bool) -> None:
-        if name := self._outgoing.parameters.get("mirror"):
-            if not proves:
+    def _open_volumes(self, stack: ExitStack, proves: bool) -> None:
+        storage = kinds.of_parameters(self._context, self._outgoing.parameters)
+        if volumes := storage.volumes:
+            if volumes.is_exclusive and not proves:
                 raise Refused(
-                    "it is stopped, and reading its mirror would hinder a start: run "
-                    f"vmha site send {self._guest} --verify while it stays stopped"
+                    f"it is stopped, and reading its {volumes.noun} would hinder a "
+                    f"start: run vmha site send {self._guest} --verify while it stays "
+                    "stopped"
                 )
-            stack.enter_context(local_mirror.opened(resource.read(name)))
+            stack.enter_context(volumes.opened())

@@ -25,8 +25,8 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import snapshot
 from vmha.heartbeat.domain.container import moment, trees
 from vmha.heartbeat.domain.container.folders import Folder, check_replaceable
-from vmha.heartbeat.domain.container.mirror import TREE, Mirror
 from vmha.heartbeat.domain.container.moment import STAGE
+from vmha.heartbeat.domain.container.tree_copy import TREE, TreeCopy
 from vmha.heartbeat.domain.freeze import Standstill
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.snapshot.reverting import KEPT_S, Stopped
@@ -69,10 +69,10 @@ def _tags(folder: Folder) -> dict[str, int]:
 def create(folders: Sequence[Folder], new: Snapshot, standstill: Standstill) -> None:
     """Make a snapshot of a running container."""
     with _failing("the snapshot cannot be written"), moment.staged(folders):
-        mirrors = moment.take(folders, standstill, lambda _: None).mirrors
-        for folder, mirror in mirrors.items():
-            _flush(mirror.tree, folder, lambda _: None)
-            _shelve(mirror.tree, folder, new)
+        copies = moment.take(folders, standstill, lambda _: None).copies
+        for folder, copied in copies.items():
+            _flush(copied.tree, folder, lambda _: None)
+            _shelve(copied.tree, folder, new)
 
 
 def _flush(tree: str, folder: Folder, say: Say) -> None:
@@ -148,12 +148,12 @@ class Reverting:
         return all(os.path.isdir(folder.source) for folder in self._folders)
 
     def _copied(self, folder: Folder, wanted: Snapshot) -> str:
-        mirror = Mirror(str(_place(folder, wanted) / TREE), folder.source + STAGE)
+        copied = TreeCopy(str(_place(folder, wanted) / TREE), folder.source + STAGE)
         with trees.written_back(folder.source + STAGE):
-            Work(mirror.capture).wait(moment.watch(folder, self._say))
-            Work(mirror.finish).wait(moment.watch(folder, self._say))
-        _flush(mirror.tree, folder, self._say)
-        return mirror.tree
+            Work(copied.capture).wait(moment.watch(folder, self._say))
+            Work(copied.finish).wait(moment.watch(folder, self._say))
+        _flush(copied.tree, folder, self._say)
+        return copied.tree
 
     def _kept(self, is_resumed: bool) -> Snapshot:
         """Move the present trees into a snapshot; a killed revert has begun one."""

@@ -1,13 +1,17 @@
-"""The files of guests, for backups and for new guests.
+"""Where guests have their disks, and the work on images and volumes.
 
-- ``images``    disk images through QEMU's own tools
-- ``iso``       whether QEMU can reach an ISO
-- ``work``      runs long work, and ends it if nothing moves
-- ``progress``  bytes, rate and time left of long work
-- ``seed``      the small disk from which cloud-init reads its settings
-- ``staging``   the files of a new guest, until the cluster has it
-- ``volumes``   the logical volumes below mirrors
+What the commands use:
 
-``local_mirror`` has this node's steps that make, grow and delete a mirror, and
-``mirror_status`` its state here.
+- ``interface``   what they may ask of a ``Storage``, whatever its kind
+- ``kinds``       finds a guest's storage: a ``folder`` or a ``mirror``
+- ``allocation``  the disks and files of a new guest, until the cluster has it
+- ``staging``     the folder in which those files are written
+- ``images``      disk images through QEMU's own tools
+- ``iso``         whether QEMU can reach an ISO
+- ``seed``        the small disk from which cloud-init reads its settings
+- ``work``        runs long work, and ends it if nothing moves
+- ``progress``    bytes, rate and time left of long work
+
+Below a mirror: ``pair`` works on both nodes, ``local_mirror`` has this node's steps,
+``mirror_status`` its state here, and ``volumes`` the logical volumes.
 """

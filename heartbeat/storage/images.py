@@ -108,6 +108,17 @@ def fill(source: str, device: str, watch: Watch, is_zeroed: bool = False) -> Non
     Work(task).wait(watch)
 
 
+def fill_with_bytes(source: str, device: str) -> None:
+    """Write a small file as it is to a block device; raises Refused or OSError."""
+    with open(source, "rb") as file:
+        content = file.read()
+    with open(device, "r+b", buffering=0) as volume:
+        volume.write(content)
+        flush(volume.fileno())
+        if os.pread(volume.fileno(), len(content), 0) != content:
+            raise Refused(f"{device} does not read back as written")
+
+
 @contextmanager
 def written(path: str) -> Iterator[str]:
     """Create a file that only its owner can read, and then flush it and its name.

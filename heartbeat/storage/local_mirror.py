@@ -1,6 +1,6 @@
 """This node's part of the mirrors: the steps that make, grow and delete one.
 
-``cluster.pair`` sends them to both nodes, to the other one by ``vmha node-volumes``.
+``pair`` sends them to both nodes, to the other one by ``vmha node-volumes``.
 """
 
 from __future__ import annotations

@@ -51,6 +51,7 @@ CAPABILITIES = (
 FOUNDATIONS = (
     "apply",
     "domain",
+    "storage",
     "operation",
     "forecast",
     "records",
@@ -58,7 +59,6 @@ FOUNDATIONS = (
     "clusterfile",
     "corosync",
     "render",
-    "storage",
     "text",
 )
 

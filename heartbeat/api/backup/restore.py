@@ -18,13 +18,11 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import selection
 from vmha.heartbeat.backup.restore import losses
 from vmha.heartbeat.backup.restore.losses import Losses
-from vmha.heartbeat.backup.restore.mirrored import MirroredRestoring
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.restoring import Restoring
 from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.domain import hosts
-from vmha.heartbeat.domain.disks import DRBD_DEVICES
 from vmha.heartbeat.domain.downtime import Downtime
 from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.domain.relay import DiskOperation, DiskOutcome, Route, other_node
@@ -36,7 +34,7 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Plan
 from vmha.heartbeat.records import restores
 from vmha.heartbeat.records.copies import Copy
-from vmha.heartbeat.render.mirror import PARAMETER
+from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text import times
 from vmha.heartbeat.text.durations import duration
 
@@ -89,8 +87,10 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         nodes = hosts.of_cluster(context)
         self._online = nodes.online
         self._files = GuestFiles(guest, "", ())
-        kind = MirroredRestoring if self._store.parameters.get(PARAMETER) else Restoring
-        self._machine = kind(self._store, downtime, nodes, others, context.progress)
+        self._storage = kinds.of_parameters(context, self._store.parameters)
+        self._machine = Restoring(
+            self._store, self._storage, downtime, nodes, others, context.progress
+        )
         return Route(other_node(context, guest), [*self.name.split(), guest, "--yes"])
 
     def _node(self, context: Context, route: Route) -> str:
@@ -104,10 +104,10 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         cib = selection.configuration(context)
         asked = {*self._online} & {*connections.hosts(cib)} | {context.nodes.own}
         files = self._files
-        if self._store.parameters.get(PARAMETER):
-            # Only volumes of its own mirror are written. If that is lost, it gets new
-            # ones, and the old numbers may be another guest's.
-            disks = [path for path in files.disks if not path.startswith(DRBD_DEVICES)]
+        if volumes := self._storage.volumes:
+            # Only its own volumes are written. If they are lost, it gets new ones, and
+            # the old paths may be another guest's.
+            disks = [path for path in files.disks if not volumes.is_volume(path)]
             files = files._replace(disks=disks)
         by_path, unknown = users.of_files(context, cib, sorted(asked), files)
         refusals = []

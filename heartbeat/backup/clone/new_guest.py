@@ -1,8 +1,7 @@
 """Makes a new guest from a copy, beside the original: its definition and its images.
 
 Called by ``vmha clone`` and ``vmha backup restore --as``. The original and the copy are
-only read. The files are written in ``storage.staging``, one for each of their folders,
-so the next command for the same guest takes back what a killed one has left.
+only read.
 """
 
 from __future__ import annotations
@@ -17,8 +16,7 @@ from vmha.agents.domainxml import document, firmware
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.backup import verification
+from vmha.heartbeat.backup import verification, volumes
 from vmha.heartbeat.backup.clone import container, sysprep
 from vmha.heartbeat.backup.clone.sizing import sized
 from vmha.heartbeat.cluster.locks import exclusive
@@ -29,9 +27,9 @@ from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.lookup import resolved
 from vmha.heartbeat.records.copies import NVRAM
 from vmha.heartbeat.storage import images, staging
+from vmha.heartbeat.storage.allocation import Allocation
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Watch
 from vmha.heartbeat.storage.seed import Network, write_seed
-from vmha.heartbeat.storage.staging import Staging
 from vmha.heartbeat.text.sizes import size
 
 TYPE_CHECKING = False
@@ -41,9 +39,9 @@ if TYPE_CHECKING:
 
     from vmha.agents.domainxml.document import Document
     from vmha.heartbeat.records.copies import CopiedDisk, Copy
+    from vmha.heartbeat.storage.interface import Storage, Volume, VolumeStorage
 
 PREFIX = ".vmha-clone"
-DEFINITION = ".definition.xml"  # in the staging folder of the first file
 
 
 class CloneOptions(NamedTuple):
@@ -87,16 +85,14 @@ class NewGuest(NamedTuple):
     folders: tuple[Folder, ...] = ()  # only a container has them
 
     @property
+    def paths(self) -> list[str]:
+        """The paths of all its files."""
+        return [file.path for file in self.files]
+
+    @property
     def images(self) -> list[str]:
         """The paths of its disks."""
         return [one.path for one in self.files if one.path.endswith(images.COPIED)]
-
-
-class NewFiles(NamedTuple):
-    """The published files; the caller closes or takes back each of the ``attempts``."""
-
-    attempts: list[Staging]
-    not_renewed: str
 
 
 def planned(
@@ -120,7 +116,6 @@ def planned(
     if options.network:
         seed = os.path.join(os.path.dirname(files[0].path), f"{options.name}-seed.iso")
         files.append(File("", seed, files[0].like, sysprep.seed(who, options.network)))
-    _check_free(options.name, files)
     renewed = identity.renewed(definition, who)
     xml, lost = sized(
         sysprep.with_seed(renewed.xml, seed), options.cpu, options.memory_mib
@@ -129,6 +124,23 @@ def planned(
         xml = identity.link_down(xml)
     lacks = (*renewed.lacks, *_left_behind(original, own, nvram), *lost)
     return NewGuest(who.name, who.uuid, xml, tuple(files), lacks, place)
+
+
+def on_volumes(
+    copy: Copy, place: Path, options: CloneOptions, storage: VolumeStorage
+) -> tuple[NewGuest, list[Volume]]:
+    """Return a guest whose only file is a seed, and the volumes it would get now."""
+    if options.folder:
+        raise Refused(
+            f"{options.name} gets a {storage.noun}, as {copy.guest} has one: leave "
+            "--disks out"
+        )
+    volumes.check_whole(storage, verification.definition(copy, place), copy, place)
+    new = storage.planned([*volumes.contents(copy, place).values()])
+    guest = planned(copy, place, options._replace(folder=storage.folder))
+    xml = volumes.defined(guest.xml, copy, storage.form, new)
+    seeds = tuple(file for file in guest.files if file.texts)
+    return guest._replace(xml=xml, files=seeds), new
 
 
 def _container(
@@ -148,7 +160,6 @@ def _container(
         paths[folder] = os.path.join(parent, f"{options.name}-{folder.name}")
     pairs = zip(copy.disks, paths.values())
     files = tuple(File(str(place / disk.file), path, "") for disk, path in pairs)
-    _check_free(options.name, files)
     who = identity.new(options.name, {})
     network = (options.is_connected, options.network)
     renewed = container.defined(definition, who, paths, *network)
@@ -175,27 +186,6 @@ def _left_behind(original: Document, own: Container[str], nvram: str) -> Iterato
         yield "its UEFI variables"
     if firmware.has_emulated_tpm(original):
         yield "the state of its TPM (keys that are sealed there, as BitLocker's)"
-
-
-def _folders(files: Sequence[File]) -> list[Path]:
-    return list(dict.fromkeys(Path(file.path).parent for file in files))
-
-
-def _earlier(name: str, files: Sequence[File]) -> list[Staging]:
-    prefix = f"{PREFIX}.{name}"
-    return [
-        one for folder in _folders(files) for one in staging.earlier(folder, prefix)
-    ]
-
-
-def abandoned(name: str, files: Sequence[File]) -> list[Staging]:
-    """Return what killed commands have left; nothing if the guest may have run."""
-    attempts = _earlier(name, files)
-    return [] if any(attempt.has_changed() for attempt in attempts) else attempts
-
-
-def _check_free(name: str, files: Sequence[File]) -> None:
-    staging.require_free([file.path for file in files], abandoned(name, files))
 
 
 def _image(copy: Copy, place: Path, disk: CopiedDisk, options: CloneOptions) -> File:
@@ -234,72 +224,50 @@ def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
         )
 
 
+def allocation(guest: NewGuest, storage: Storage) -> Allocation:
+    """Return an attempt to give the guest its disks and files."""
+    return Allocation(storage, f"{PREFIX}.{guest.name}")
+
+
 def alone(guest: NewGuest) -> AbstractContextManager[None]:
-    """Be the only command that makes this guest; raises Refused."""
+    """Be the only command that makes this guest's files; raises Refused."""
+    if not guest.files:
+        return nullcontext()
     first = Path(guest.files[0].path)
     return exclusive(first.with_name(f".{first.name}.vmha-lock"), f"writes {first}")
 
 
-def take_back_earlier(guest: NewGuest, undefine: Callable[[str], None]) -> None:
-    """Delete what killed commands have left; only ``alone``, and without its resource.
-
-    ``undefine`` gets each definition that they may have given to the nodes.
-    """
-    _check_free(guest.name, guest.files)  # the plan is as old as the question
-    for attempt in abandoned(guest.name, guest.files):
-        definition = attempt.folder / DEFINITION
-        if definition.exists() and attempt.published():  # else it was never given out
-            undefine(definition.read_text("utf-8"))
-        attempt.take_back()
-    for attempt in _earlier(guest.name, guest.files):
-        attempt.close()
-    for file in guest.files:  # released versions wrote it here
-        trees.remove(f"{file.path}.{images.NEW}")
-
-
 def make(
     guest: NewGuest,
+    attempt: Allocation,
     say: Callable[[str], None],
     checked: AbstractContextManager[object] | None = None,
     renew: Callable[[NewGuest], str] = lambda _: "",
-) -> NewFiles:
-    """Make the guest's files; after an error none of them is left. Only ``alone``.
+) -> str:
+    """Make and publish the guest's files, while ``alone``; raises OSError, AgentError.
 
     ``checked`` verifies the copy meanwhile. ``renew`` changes the files before they get
-    their paths, and returns why it has not. Raises OSError or AgentError.
+    their paths, and returns why it has not; so does this.
     """
-    paths = [file.path for file in guest.files]
     write = _unpack if guest.folders else _write
-    staging.require_free(paths)
-    attempts: dict[Path, Staging] = {}
     mask = os.umask(0o077)  # an image is readable by others only if the original is
     try:
-        for folder in _folders(guest.files):
-            attempts[folder] = staging.begin(folder, f"{PREFIX}.{guest.name}")
-        staged = _staged(guest, attempts)
+        for path in guest.paths:  # released versions wrote it here
+            trees.remove(f"{path}.{images.NEW}")
+        staged = _staged(guest, attempt.staged)
         with checked or nullcontext():
             for file, new in zip(guest.files, staged.files):
                 write(file, new.path, say)
         not_renewed = renew(staged)
-        first, *_ = attempts.values()
-        write_atomically(str(first.folder / DEFINITION), guest.xml, 0o600)
-        for folder, attempt in attempts.items():
-            attempt.publish([path for path in paths if Path(path).parent == folder])
-    except BaseException:
-        for attempt in attempts.values():
-            attempt.take_back()
-        raise
+        attempt.note(guest.xml)
+        attempt.publish(guest.paths)
     finally:
         os.umask(mask)
-    return NewFiles(list(attempts.values()), not_renewed)
+    return not_renewed
 
 
-def _staged(guest: NewGuest, attempts: Mapping[Path, Staging]) -> NewGuest:
+def _staged(guest: NewGuest, inside: Callable[[str], str]) -> NewGuest:
     """Return the guest with the paths that its files have until they are published."""
-
-    def inside(path: str) -> str:
-        return str(attempts[Path(path).parent].folder / Path(path).name)
-
     files = [file._replace(path=inside(file.path)) for file in guest.files]
     folders = [one._replace(source=inside(one.source)) for one in guest.folders]
     return guest._replace(files=tuple(files), folders=tuple(folders))

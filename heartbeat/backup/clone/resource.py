@@ -20,9 +20,10 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import conventions, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import guest_nodes, mirror, recovery, rendering
+from vmha.heartbeat.render import guest_nodes, recovery, rendering
 from vmha.heartbeat.render.configuration import Operation, Primitive
 from vmha.heartbeat.render.marks import MARK, PREFIX
+from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -63,8 +64,7 @@ def added(
         raise Refused("the cluster's configuration has no resources")
     resources.append(writing.resource_element(_primitive(cib, original, wanted)))
     _constrain(made, cib, original, wanted.name)
-    if name := wanted.parameters.get(mirror.PARAMETER):
-        mirror.add(made, wanted.name, name)
+    kinds.add_rules(made, wanted.name, wanted.parameters)
     return made
 
 
@@ -125,7 +125,7 @@ def _constrain(
     if constraints is None:
         return
     for one in list(constraints):
-        if one.get("id") in mirror.ids(original) or ownership.is_own(one):
+        if one.get("id") in kinds.rule_ids(original) or ownership.is_own(one):
             continue
         ends = {end: one.get(end) for end in ENDS if one.get(end)}
         is_temporary = str(one.get("id")).startswith((MOVED_BY_HAND, HOLD))

@@ -36,12 +36,12 @@ def copy(
     running = document.parse(backups.running_definition(), guest)
     own, left_out = folders.to_copy(guest, running, taken)
     with moment.staged(own), hold.begun(site.folder, site.owner, known) as place:
-        mirrors, at_s, frozen_s = moment.take(own, standstill, say)
+        copies, at_s, frozen_s = moment.take(own, standstill, say)
         archives = []
-        for folder, mirror in mirrors.items():
+        for folder, copied in copies.items():
             file, watch = f"{folder.name}.tar", Watch(f"{guest}: {folder.target}", say)
-            digest = trees.pack(mirror.tree, str(place / file), watch, site.compression)
-            content = (ARCHIVE, mirror.size_bytes, digest)
+            digest = trees.pack(copied.tree, str(place / file), watch, site.compression)
+            content = (ARCHIVE, copied.size_bytes, digest)
             archives.append(CopiedDisk(folder.target, file, folder.source, *content))
         checksums = state.keep(place, {DEFINITION: definition.encode()})
         made = Copy(

@@ -7,6 +7,7 @@
 - ``abandon``      gives up an exchange that nobody can finish
 - ``preparation``  writes the new files while the guest runs
 - ``exchange``     the steps for an image and for a block device
+- ``anew``         makes volumes again that all hosts have lost
 - ``version1``     reads a restore that was begun with the first format
 
 The record is ``records.restores``. The guest is kept stopped by ``domain.downtime``.

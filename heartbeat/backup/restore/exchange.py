@@ -19,7 +19,7 @@ from typing import Protocol
 
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import mirror
+from vmha.heartbeat.backup import volumes
 from vmha.heartbeat.domain.container import folders
 from vmha.heartbeat.records.restores import Kind, Part, Step
 from vmha.heartbeat.storage import images
@@ -134,7 +134,7 @@ class DeviceSteps:
 
     def put(self, part: Part) -> str:
         """Write the copy's disk to it."""
-        mirror.write(part.new, part.path, self._say)
+        volumes.write(part.new, part.path, self._say)
         return ""
 
     def take_back(self, part: Part) -> str:

@@ -28,7 +28,7 @@ from vmha.heartbeat.domain.container import folders
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.lookup import OtherDisks, definition_of, resolved
 from vmha.heartbeat.records import protection
-from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
+from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM, CopiedDisk
 from vmha.heartbeat.records.restores import Kind, Part
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.text.sizes import size
@@ -39,7 +39,8 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.domain.disks import Disk
     from vmha.heartbeat.domain.hosts import Hosts
-    from vmha.heartbeat.records.copies import CopiedDisk, Copy
+    from vmha.heartbeat.records.copies import Copy
+    from vmha.heartbeat.storage.interface import Volume, VolumeStorage
 
 HAS_FILE = "[ ! -e {} ] || echo yes"
 RECORD_BYTES = 1024**2
@@ -71,8 +72,16 @@ class RestorePlan(NamedTuple):
 class Planner:
     """Plans the restore of one copy; ``work`` is the folder of the restore's record."""
 
-    def __init__(self, store: Store, copy: Copy, work: Path, hosts: Hosts) -> None:
+    def __init__(
+        self,
+        store: Store,
+        copy: Copy,
+        work: Path,
+        hosts: Hosts,
+        volumes: VolumeStorage | None = None,
+    ) -> None:
         self._store = store
+        self._volumes = volumes
         self._copy = copy
         self._place = store.folder / copy.name
         self._work = work
@@ -208,6 +217,8 @@ class Planner:
             )
 
     def _has_moved(self, was: tuple[str, str], disk: Disk) -> bool:
+        if own_volume(self._volumes, disk.source):  # new ones may have other paths
+            return False
         return was != (disk.source, disk.kind) and os.path.exists(disk.source)
 
     def _disk(self, copied: CopiedDisk, disk: Disk, now: Document) -> Source:
@@ -250,6 +261,8 @@ class Planner:
         return Source(part, file_in_copy)
 
     def _size_bytes(self, device: str) -> int:
+        if self._volumes and (volume := own_volume(self._volumes, device)):
+            return self._volumes.size_bytes(volume)
         with open(device, "rb") as file:
             return file.seek(0, os.SEEK_END)
 
@@ -282,7 +295,20 @@ class Planner:
             part = part._replace(node=self._hosts.nodes.own)
         return Source(self._owned(part, file), self._place / file)
 
+    def _nvram_volume(self, device: str) -> Iterator[Source]:
+        file = self._place / NVRAM
+        has_bytes = self._size_bytes(device)
+        if file.exists() and file.stat().st_size == has_bytes:
+            copied = CopiedDisk(NVRAM, NVRAM, device, RAW, has_bytes)
+            yield self._device(copied, device)
+        else:
+            why = "the backup has none of this size"
+            self._notes.append(f"the UEFI variables are not restored: {why}")
+
     def _nvram(self, now: Document) -> Iterator[Source]:
+        if self._volumes and (device := disks.nvram_device(now)):
+            yield from self._nvram_volume(device)
+            return
         path = firmware.nvram_path(now)
         is_copied = (self._place / NVRAM).exists()
         origin = self._copy.origins.get(NVRAM)
@@ -320,3 +346,13 @@ class Planner:
                 yield self._firmware(str(one.relative_to(self._place)), str(path))
         if why:
             self._notes.append(f"the TPM state is not restored: {why}")
+
+
+def own_volume(storage: VolumeStorage | None, path: str) -> Volume | None:
+    """Return the guest's volume at a path; raises Refused for one that is not its."""
+    if storage is None:
+        return None
+    volume = storage.find(path)
+    if volume is None and storage.is_volume(path):
+        raise Refused(f"{path} is no longer a disk of {storage}: {BESIDE}")
+    return volume

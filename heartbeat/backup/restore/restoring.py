@@ -27,7 +27,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.formats import Newer
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.hold import held
-from vmha.heartbeat.backup.restore import abandon, losses, version1
+from vmha.heartbeat.backup.restore import abandon, anew, losses, version1
 from vmha.heartbeat.backup.restore.exchange import (
     DeviceSteps,
     FolderSteps,
@@ -35,7 +35,7 @@ from vmha.heartbeat.backup.restore.exchange import (
     Steps,
 )
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
-from vmha.heartbeat.backup.restore.plan import Planner, RestorePlan
+from vmha.heartbeat.backup.restore.plan import BESIDE, Planner, RestorePlan, own_volume
 from vmha.heartbeat.backup.restore.preparation import prepare
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.cluster.locks import exclusive
@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.domain.downtime import Downtime
     from vmha.heartbeat.domain.hosts import Hosts
     from vmha.heartbeat.records.copies import Copy
+    from vmha.heartbeat.storage.interface import Storage, VolumeStorage
 
 LOCK = "restore.lock"
 SPREADS_S = 120.0
@@ -71,12 +72,14 @@ class Restoring:
     def __init__(
         self,
         store: Store,
+        storage: Storage,
         downtime: Downtime,
         hosts: Hosts,
         other_disks: OtherDisks,
         say: Say,
     ) -> None:
         self._store = store
+        self._volumes = storage.volumes
         self._downtime = downtime
         self._hosts = hosts
         self._other_disks = other_disks
@@ -127,8 +130,14 @@ class Restoring:
 
     def plan(self, copy: Copy, is_forced: bool = False) -> RestorePlan:
         """Return what a new restore would do; nothing is changed."""
-        planner = Planner(self._store, copy, self._record.folder, self._hosts)
+        store = self._store
+        volumes = self._volumes
         with failing("nothing was changed"):
+            if volumes and volumes.is_lost():
+                return anew.plan(store, volumes, copy)
+            if volumes:
+                volumes.require_current(BESIDE)
+            planner = Planner(store, copy, self._record.folder, self._hosts, volumes)
             return planner.plan(self._other_disks, is_forced)
 
     def restore(self, copy: Copy, is_forced: bool = False) -> tuple[str, ...]:
@@ -147,7 +156,10 @@ class Restoring:
             if before:
                 raise Refused(obstacle(self._store.guest, before))
             with held(self._store.folder, copy.name):
-                self._begin(copy)
+                if self._volumes and self._volumes.is_lost():
+                    self._begin_anew(self._volumes, copy)
+                else:
+                    self._begin(copy)
             return (*self._now.notes, *left)
 
     def finish(self, copy: str) -> tuple[str, ...]:
@@ -264,6 +276,22 @@ class Restoring:
             self._write(phase=Phase.EXCHANGING)
             self._exchange()
 
+    def _begin_anew(self, volumes: VolumeStorage, copy: Copy) -> None:
+        store = self._store
+        plan = anew.plan(store, volumes, copy)
+        verification.check_chain(store.folder, copy.name, self._say)
+        # Its definition is away meanwhile, and then no backup counts as its own.
+        command = f"{self._command(copy.name)} --foreign"
+        done = Restore(copy.name, Phase.RESTORED, (), plan.notes, uuid=plan.uuid)
+        stopped = self._downtime.stopped(lambda: self._now == done, command)
+        with volumes.alone(), stopped:
+            with failing(f"the guest stays stopped until vmha {command} succeeds"):
+                if not volumes.is_lost():  # the verification may have taken hours
+                    raise Refused(f"{volumes} has appeared meanwhile")
+                nodes = self._hosts.nodes
+                anew.make(store, volumes, copy, plan.definition, nodes, self._say)
+            self._now = self._record.write(done)
+
     def _resume(self) -> None:
         folder = self._store.folder
         copy = self._now.copy
@@ -346,8 +374,17 @@ class Restoring:
 
     @contextmanager
     def _stopped(self, command: str) -> Iterator[None]:
+        """Keep the guest stopped, with its disks usable on this node."""
+        volumes = self._volumes
+        if volumes:
+            volumes.require_current(BESIDE)
+            for part in self._now.parts:  # the record may be older than the volumes
+                own_volume(volumes, part.path)
         self._say("stopping the guest")
-        with self._downtime.stopped(self._is_whole, command):
+        with ExitStack() as stack:
+            stack.enter_context(self._downtime.stopped(self._is_whole, command))
+            if volumes:
+                stack.enter_context(volumes.opened())
             yield
 
     def _command(self, copy: str) -> str:

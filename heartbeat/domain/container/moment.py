@@ -18,7 +18,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.domain.container.folders import Folder
-from vmha.heartbeat.domain.container.mirror import Mirror
+from vmha.heartbeat.domain.container.tree_copy import TreeCopy
 from vmha.heartbeat.domain.freeze import Standstill
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
@@ -30,7 +30,7 @@ PASSES = 2  # the second one copies what has changed during the long first one
 class Moment(NamedTuple):
     """The copies by folder, their time, and for how long the container was frozen."""
 
-    mirrors: dict[Folder, Mirror]
+    copies: dict[Folder, TreeCopy]
     at_s: float
     frozen_s: float
 
@@ -49,26 +49,26 @@ def staged(folders: Sequence[Folder]) -> Iterator[None]:
 
 def take(folders: Sequence[Folder], standstill: Standstill, say: Say) -> Moment:
     """Copy folders to their stages; raises AgentError or OSError."""
-    mirrors = {own: Mirror(own.source, own.source + STAGE) for own in folders}
+    copies = {own: TreeCopy(own.source, own.source + STAGE) for own in folders}
 
     def shown(sentence: str) -> None:
         standstill.check()
         say(sentence)
 
     with ExitStack() as flushes:
-        for folder, mirror in mirrors.items():
+        for folder, copied in copies.items():
             if not os.path.isdir(folder.source):
                 raise Refused(f"{folder.source} is missing")
             flushes.enter_context(trees.written_back(folder.source + STAGE))
             for _ in range(PASSES):
-                Work(mirror.prepare).wait(watch(folder, shown))
+                Work(copied.prepare).wait(watch(folder, shown))
         with standstill.frozen() as mapped:
             at_s = time.time()
-            for folder, mirror in mirrors.items():
-                Work(partial(mirror.capture, mapped=mapped)).wait(watch(folder, shown))
-        for folder, mirror in mirrors.items():
-            Work(mirror.finish).wait(watch(folder, say))
-    return Moment(mirrors, at_s, standstill.frozen_s)
+            for folder, copied in copies.items():
+                Work(partial(copied.capture, mapped=mapped)).wait(watch(folder, shown))
+        for folder, copied in copies.items():
+            Work(copied.finish).wait(watch(folder, say))
+    return Moment(copies, at_s, standstill.frozen_s)
 
 
 def watch(folder: Folder, say: Say) -> Watch:

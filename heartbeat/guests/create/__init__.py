@@ -6,7 +6,7 @@
 - ``choices``     the administrator's options, and the evident storage and network; pure
 - ``hosts``       what the nodes have in common
 - ``definition``  its XML; pure
-- ``place``       a shared folder or a mirror
+- ``place``       puts its disks and files on its storage
 - ``staging``     its lock, its room, and its folder on the storage
 - ``arrival``     waits until it runs and answers
 """

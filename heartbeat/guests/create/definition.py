@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.mirror.resource import CACHE
 from vmha.heartbeat.guests.create.machine import BIOS, Q35, SECURE_BOOT, Files, Machine
 from vmha.heartbeat.storage import seed
 
@@ -23,8 +22,6 @@ MOST_ROOM_MIB = 768 * 1024
 MEMORY_SLOTS = 16
 PORTS = 12  # beside disks and cards; at least six stay free for vmha resize
 SCSI_UNITS = 7  # the disks that libvirt puts on one controller
-# No discard: afterwards the two disks of a mirror need not read the same.
-ON_MIRROR = {"type": "raw", "cache": CACHE}
 _PREFIXES = {"virtio": "vd", "scsi": "sd", "sata": "sd", "ide": "hd"}
 # AMD and Intel both have these, and none hinders a migration (QEMU: hyperv.rst).
 _HYPERV = ("relaxed", "vapic", "vpindex", "runtime", "synic", "stimer")
@@ -112,7 +109,8 @@ def _firmware(
         secure = "yes" if machine.firmware == SECURE_BOOT else "no"
         _add(boot, "loader", code, readonly="yes", secure=secure, type="pflash")
         if files.devices:
-            _add(_add(boot, "nvram", type="block"), "source", dev=files.nvram)
+            variables = _add(boot, "nvram", type=files.form.type)
+            _add(variables, "source", **{files.form.key: files.nvram})
         else:
             _add(boot, "nvram", files.nvram, template=template)
     if machine.system:
@@ -156,18 +154,12 @@ def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
             _add(element, "boot", order=len(devices.findall("*/boot")) + 1)
         return element
 
-    driver = {"type": "qcow2", "cache": "none", "discard": "unmap"}
-    kind = "file"
-    key = "file"
-    if files.devices:
-        driver = {**ON_MIRROR}
-        kind = "block"
-        key = "dev"
-    driver.update(error_policy="stop", rerror_policy="stop")
+    form = files.form
+    driver = {**form.driver, "error_policy": "stop", "rerror_policy": "stop"}
     for number, disk in enumerate(machine.disks):
         element = drive("disk", disk.bus, disk.boots, **driver)
-        element.set("type", kind)
-        _add(element, "source", **{key: files.disk(number)})
+        element.set("type", form.type)
+        _add(element, "source", **{form.key: files.disk(number)})
         if (disk.bus, machine.scsi_model) == ("scsi", "vmpvscsi"):  # it has no LUN 1
             _add(element, "address", type="drive", target=number)
         if disk.serial:

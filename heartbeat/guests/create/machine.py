@@ -7,6 +7,7 @@ import os
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from vmha.heartbeat.storage.interface import IMAGE, DiskForm
 from vmha.heartbeat.storage.staging import TPM_STATE
 
 BIOS, UEFI, SECURE_BOOT = "bios", "uefi", "secure-boot"
@@ -59,12 +60,14 @@ class Machine(NamedTuple):
 class Files(NamedTuple):
     """The paths of a guest's own files in a folder.
 
-    On a mirror, its disks and then its UEFI variables are ``devices`` instead.
+    Where its storage has volumes, its disks and then its UEFI variables are
+    ``devices`` instead.
     """
 
     folder: str
     name: str
     devices: tuple[str, ...] = ()
+    form: DiskForm = IMAGE
 
     def disk(self, number: int) -> str:
         """Return the image of a disk, counted from 0."""

@@ -57,20 +57,21 @@ def alone(context: Context, nodes: Iterable[str], machine: Machine) -> Iterator[
         yield
 
 
-def begin(files: Files) -> Staging:
-    """Take earlier attempts back, and make a folder; only while ``alone``."""
-    for attempt in earlier(files):
-        attempt.take_back()
-    return staging.begin(Path(files.folder), f"{PREFIX}.{files.name}")
-
-
-def require_shared(context: Context, nodes: Iterable[str], attempt: Staging) -> None:
+def require_shared(context: Context, nodes: Iterable[str], folder: Path) -> None:
     """Raise Refused unless every node sees the new folder, and may write there."""
     problem = (
         f"it cannot write to what {context.nodes.own} has made in "
-        f"{attempt.folder.parent}: name a folder that all nodes share with --storage"
+        f"{folder.parent}: name a folder that all nodes share with --storage"
     )
-    _require(context, nodes, f"[ -w {shlex.quote(str(attempt.folder))} ]", problem)
+    _require(context, nodes, f"[ -w {shlex.quote(str(folder))} ]", problem)
+
+
+def clear_others(context: Context, nodes: Iterable[str], files: Files) -> None:
+    """Delete what attempts on other nodes have staged in their own folders."""
+    left = shlex.quote(f"{files.folder}/{PREFIX}.{files.name}.")
+    for node in nodes:
+        if node != context.nodes.own:
+            inventory.run(context, node, f"rm -rf -- {left}{'[!.]' * 32}")
 
 
 def _require(context: Context, nodes: Iterable[str], test: str, problem: str) -> None:

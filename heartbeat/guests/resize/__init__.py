@@ -12,7 +12,7 @@
 - ``container``    what a container cannot get; pure
 - ``live``         the running guest itself
 - ``edits``        new disks, the ISO, and a size for the next start
-- ``mirrored``     new and larger volumes of a mirror
+- ``volumes``      new and larger disks where the storage has volumes
 - ``calls``        has a node carry out a step, over ssh
 - ``plan``         what is known before the first step
 - ``journal``      the change that is under way, as the CIB has it; pure

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.heartbeat.guests.resize import mirrored
+from vmha.heartbeat.guests.resize import volumes
 from vmha.heartbeat.guests.resize.cards import Card, Networks
 from vmha.heartbeat.guests.resize.change import Definition, Disk, Presence, Running
 from vmha.heartbeat.guests.resize.definition import Hardware
@@ -110,8 +110,8 @@ class Nodes:
         self, node: str, request: edit.EditRequest, deadline: Deadline
     ) -> edit.EditReply:
         """Have a node answer a request about edits; raises as ``do``."""
-        if request.edit.kind in edit.OF_MIRROR:
-            is_taken = mirrored.carry_out(self._context, request.step, request.edit)
+        if request.edit.kind in edit.OF_VOLUMES:
+            is_taken = volumes.carry_out(self._context, request.step, request.edit)
             return edit.EditReply(is_taken=is_taken)
         left_s = max(0.0, deadline.remaining_s() - MARGIN_S)
         text = edit.REQUEST.text(request._replace(timeout_s=left_s))

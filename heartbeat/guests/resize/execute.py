@@ -14,7 +14,7 @@ from functools import partial
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.cluster.interruption import uninterrupted
-from vmha.heartbeat.guests.resize import calls, journal, mirrored, utilization
+from vmha.heartbeat.guests.resize import calls, journal, utilization, volumes
 from vmha.heartbeat.guests.resize.calls import Declined, Nodes, Request
 from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Edit, EditRequest
@@ -167,7 +167,7 @@ def terms(guest: str, environ: Mapping[str, str], edits: Sequence[Edit] = ()) ->
     """Return the claim; if this process is killed, its guard undoes the change."""
     known = [f"{n}={shlex.quote(v)}" for n, v in remote.passed(environ).items()]
     ending = " ".join([*known, "vmha", "resize", "--undo", "--", shlex.quote(guest)])
-    zeroes_s = mirrored.zeroed_bytes(edits) / mirrored.SLOWEST_BYTES_S
+    zeroes_s = volumes.zeroed_bytes(edits) / volumes.SLOWEST_BYTES_S
     return Terms(LONGEST_S + zeroes_s, ending=ending)
 
 
@@ -182,7 +182,7 @@ def undo(
     back = _Back(change, nodes)
     for part in dict.fromkeys(edit.part for edit in reversed(edits)):
         own = [edit for edit in edits if edit.part == part]
-        if own[0].kind in kinds.OF_MIRROR:
+        if own[0].kind in kinds.OF_VOLUMES:
             back.attempt(partial(_undo_volume, change, own, nodes))
         else:
             back.attempt(partial(_undo_part, change, own, back, cluster))

@@ -26,8 +26,8 @@ from vmha.heartbeat.guests.resize import (
     change,
     container,
     margin,
-    mirrored,
     utilization,
+    volumes,
 )
 from vmha.heartbeat.guests.resize.calls import Nodes
 from vmha.heartbeat.guests.resize.cards import Card, Networks, NewCard
@@ -40,6 +40,7 @@ from vmha.heartbeat.guests.resize.journal import CLUSTER_S, NODE_S, Change, Resi
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
@@ -70,7 +71,7 @@ class ResizePlan(NamedTuple):
     def takes_s(self) -> int:
         """Return about how long it takes, with the edits."""
         least_s = CLUSTER_S if self.edits else 0
-        least_s += mirrored.zeroed_bytes(self.edits) / mirrored.USUAL_BYTES_S
+        least_s += volumes.zeroed_bytes(self.edits) / volumes.USUAL_BYTES_S
         return round(max(self.change.takes_s, least_s) + NODE_S * len(self.edits))
 
 
@@ -89,7 +90,7 @@ class Subject(NamedTuple):
     where: Place
     running: Running | None
     definitions: Mapping[str, Definition]
-    room: mirrored.Room | None = None
+    room: volumes.Room | None = None
 
     @property
     def defined(self) -> Hardware:
@@ -130,12 +131,13 @@ def look(
     where = place(guest, view, may_be_stopped=asked.limits is None)
     against = view.refusals("a resize", context.cluster.is_idle(deadline))
     sleepers.check_awake(connections.hosts(cib), view.state)  # each has the definition
-    mirrored.require_both_nodes(cib, guest, view.state)
+    storage = kinds.of_parameters(context, cib.parameters(guest) or {})
+    volumes.require_resizable(storage, cib, view.state, guest, asked)
     presences = ask(where, connections.hosts(cib), nodes, deadline.part(ANSWERS_S))
     running = _running(guest, where, presences)
     definitions = {n: s.definition for n, s in presences.items() if s.definition}
     where = where._replace(node=where.node or min(definitions))
-    room = mirrored.room(context, cib, guest, asked, definitions)
+    room = volumes.room(storage, cib, guest, asked, definitions)
     subject = Subject(guest, where, running, definitions, room)
     asked = asked.absolute(running.disks) if running else asked._replace(is_later=True)
     live = None if asked.is_later else running

@@ -15,6 +15,7 @@ from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.domain.container.folders import Folder
 from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.folder import FolderStorage
 from vmha.heartbeat.storage.progress import Watch
 
 CLONE = ("clone", "db1", "db2", "--at", NAME, "--force", "--yes")
@@ -88,7 +89,7 @@ def test_a_guest_that_another_clone_has_just_added_keeps_its_files(context):
     context.added = resource.added(context.view().document, "db1", new.wanted)
     before = (context.folder / FILES[1]).read_text()
     with pytest.raises(Refused, match="already"):
-        register.join(new, context.cluster, context.nodes, print)
+        register.join(context, new)
     assert (context.folder / FILES[1]).read_text() == before
 
 
@@ -101,14 +102,15 @@ def test_the_tree_of_a_container_is_taken_back_only_unchanged(tmp_path, has_run)
     tree = tmp_path / "box2-root"
     file, folder = new_guest.File(archive, str(tree), ""), Folder("/", str(tree))
     guest = new_guest.NewGuest("box2", "12", "xml", (file,), (), tmp_path, (folder,))
-    new_guest.make(guest, print, renew=partial(register._renew, True, print))
+    killed, later = (new_guest.allocation(guest, FolderStorage()) for _ in range(2))
+    new_guest.make(guest, killed, print, renew=partial(register._renew, True, print))
     assert (tree / "etc/hostname").read_text() == "box2\n"
     undefined = []
     if has_run:
         (tree / "etc/hostname").write_text("its own data")
         with pytest.raises(Refused, match="exists already"):
-            new_guest.take_back_earlier(guest, undefined.append)
+            later.take_back_earlier(guest.paths, undefined.append)
         assert (tree.exists(), undefined) == (True, [])
     else:
-        new_guest.take_back_earlier(guest, undefined.append)
+        later.take_back_earlier(guest.paths, undefined.append)
         assert (list(tmp_path.glob("*box2*")), undefined) == ([], ["xml"])

@@ -20,7 +20,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import Newer
 from vmha.heartbeat.backup.clone import container
 from vmha.heartbeat.domain import identity
-from vmha.heartbeat.domain.container import folders, freezer, mirror, trees
+from vmha.heartbeat.domain.container import folders, freezer, tree_copy, trees
 from vmha.heartbeat.domain.container.folders import Folder
 from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.records import copies
@@ -73,8 +73,11 @@ def test_only_changes_are_copied_during_the_freeze_and_none_is_missed(
     tree = tmp_path / "root"
     fill(tree)
     (tree / "mapped").write_text("old")
-    copy, before = mirror.Mirror(str(tree), str(tmp_path)), (tree / "listed").stat()
-    monkeypatch.setattr(mirror, "SETTLED_NS", 0)
+    copy, before = (
+        tree_copy.TreeCopy(str(tree), str(tmp_path)),
+        (tree / "listed").stat(),
+    )
+    monkeypatch.setattr(tree_copy, "SETTLED_NS", 0)
     with (tree / "mapped").open("r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
         memory[:] = b"one"
         time.sleep(0.05)  # the clock of files is coarse

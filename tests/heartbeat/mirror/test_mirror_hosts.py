@@ -11,9 +11,11 @@ import pytest
 from lab.backups.site import loop_device
 
 from vmha.agents.protocol import process
-from vmha.heartbeat.backup import mirror as restored
+from vmha.heartbeat.backup import volumes as restored
 from vmha.heartbeat.setup import mirror as setup
 from vmha.heartbeat.storage import images, local_mirror, volumes
+from vmha.heartbeat.storage.kinds import volume_of
+from vmha.heartbeat.storage.mirror import MirrorStorage
 from vmha.heartbeat.storage.progress import STALLS_S, Watch
 from vmha.heartbeat.storage.work import Stalled
 
@@ -63,8 +65,8 @@ def test_a_restore_waits_while_its_device_zeroes(zeroes, end, tmp_path, monkeypa
 def test_a_guest_that_is_restored_to_a_mirror_discards_nothing():
     disk = "<disk><driver discard='unmap'/><target dev='vda'/></disk>"
     copy = SimpleNamespace(disks=[SimpleNamespace(target="vda")])
-    new = SimpleNamespace(volumes=[volumes.volume("web", 0, 0)])
-    text = restored.defined(f"<domain><devices>{disk}</devices></domain>", copy, new)
+    xml = f"<domain><devices>{disk}</devices></domain>"
+    text = restored.defined(xml, copy, MirrorStorage.form, [volume_of("web/0/0")])
     assert "/dev/drbd0" in text
     assert "discard" not in text
 

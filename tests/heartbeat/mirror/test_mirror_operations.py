@@ -13,7 +13,9 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import local_files
 from vmha.heartbeat.cluster.mirrors import WITHOUT_PEER, GuestMirror
 from vmha.heartbeat.cluster.observed import NodeState, Observed
-from vmha.heartbeat.guests.resize.mirrored import require_both_nodes
+from vmha.heartbeat.guests.resize.change import HardwareRequest
+from vmha.heartbeat.guests.resize.volumes import require_resizable
+from vmha.heartbeat.storage import kinds
 
 IN_SYNC, RESYNC = ("in-sync", "in-sync"), ("sync-source", "sync-target")
 APART = ("unconfirmed", "unconfirmed")
@@ -134,7 +136,13 @@ def test_rebuild_gives_a_node_the_current_mirrors_of_its_peer(monkeypatch, disk)
 def test_a_resize_names_the_mirror_when_a_node_is_offline():
     cib = live(2, shutdown.guest("a"))
     state = Observed("n1", "", True, {"n2": NodeState("n2", False)}, {}, (), ())
-    require_both_nodes(Configuration(cib), "a", state)
+
+    def check():
+        known = Configuration(cib)
+        storage = kinds.of_parameters(None, known.parameters("a"))
+        require_resizable(storage, known, state, "a", HardwareRequest())
+
+    check()
     mirrored(cib, "a")
     with pytest.raises(Refused, match=r"n2 is offline.* must be in sync"):
-        require_both_nodes(Configuration(cib), "a", state)
+        check()

@@ -10,10 +10,10 @@ from lab.operations.create import Site, domain
 
 from vmha.agents.domainxml.document import parse
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.forecast.state import in_sync
-from vmha.heartbeat.guests.mirror import of_definition
 from vmha.heartbeat.storage import images, local_mirror
+from vmha.heartbeat.storage.kinds import of_definition
+from vmha.heartbeat.storage.pair import Pair
 
 MIB = 1024**2
 
@@ -104,7 +104,7 @@ def test_only_its_own_guest_is_added_on_a_kept_mirror(halves):
     finished(halves)
     Path(local_mirror.files("db")[0]).write_text(definition("a", 200).text)
     halves.nodes["n2"].minors.clear()  # the clone has stopped before the last guest
-    assert of_definition(context, definition("a", 200)) == "db"
+    assert of_definition(context, definition("a", 200)).name == "db"
     with pytest.raises(Refused, match="another UUID"):
         of_definition(context, definition("b", 200))
     with pytest.raises(Refused, match="drbd201 is not of"):
@@ -136,7 +136,9 @@ def create(site, *more):
 
 def remains(halves):
     nodes = halves.nodes.values()
-    files = [f for node in nodes for f in node.folder.glob("*db.[!sc]*")]
+    in_run = (".command", ".step", ".role", ".surplus")  # locks and marks, until a boot
+    named = [file for node in nodes for file in node.folder.glob("*db.*")]
+    files = [file for file in named if file.suffix not in in_run]
     return files + [path for node in nodes for path in node.parts]
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 from lab.backups.site import BLOCK, BLOCKS, RESOURCE, Site, loop_device, run
 from vmha.agents.mirror import drbd, resource, state
 from vmha.agents.mirror.resource import Host, Mirror
-from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.storage import local_mirror, volumes
+from vmha.heartbeat.storage.pair import Pair
 
 SIZE = BLOCK * (BLOCKS + 1)
 OLD, NEW = 200, 203
@@ -128,5 +128,6 @@ class MirroredSite(Site):
         resource.FOLDER = str(self.local(node, "drbd.d"))
         local_mirror.link, local_mirror.size_bytes = lambda: LINK, lambda _: SIZE
         Pair.look, Pair.make, Pair.delete = look, make, delete
+        Pair._both = lambda pair, step: {"delete": delete}[step](pair)
         Pair.alone = lambda _: ExitStack()
         Pair.keep = lambda pair: self.change(kept=[*self.state()["kept"], pair.name])

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from vmha.agents.mirror import drbd, marks, resource, state
 from vmha.agents.mirror.resource import Host
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster.pair import Pair
 from vmha.heartbeat.storage import local_mirror, volumes
+from vmha.heartbeat.storage.pair import Pair
 
 HOSTS = (Host("n1", "192.0.2.1"), Host("n2", "192.0.2.2"))
 NEW = state.VolumeState("Connected", disk="Inconsistent", peer_disk="Inconsistent")

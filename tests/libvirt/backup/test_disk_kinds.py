@@ -6,6 +6,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
+from lab.backups import clones
 from lab.hosts import guests
 from lab.hosts.backups import STORE, back_up, configure, write
 from lab.hosts.command import CIB, vmha
@@ -180,7 +181,7 @@ def test_it_is_copied_and_its_copy_starts_in_a_drill_and_as_a_clone(
 
     folder = "" if kind == "volume" else str(tmp_path)
     new = new_guest.planned(copy, place, new_guest.CloneOptions("clone", folder))
-    new_guest.make(new, print, verification.checked(place.parent, name, print))
+    clones.make(new, verification.checked(place.parent, name, print))
     (image,) = new.images
     assert content(image) == ({0, 1, 2} if "chain" in kind else {1, 2})
     assert any("encryption" in one for one in new.lacks) == ("luks" in kind)

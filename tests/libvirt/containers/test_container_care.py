@@ -42,13 +42,13 @@ from vmha.heartbeat.storage.seed import Network
 
 SLOW = """
 import os, time
-from vmha.heartbeat.domain.container.mirror import Mirror
-capture = Mirror.capture
+from vmha.heartbeat.domain.container.tree_copy import TreeCopy
+capture = TreeCopy.capture
 def slow(*words, **more):
     while os.path.exists({!r}):
         time.sleep(0.05)
     capture(*words, **more)
-Mirror.capture = slow
+TreeCopy.capture = slow
 """
 KILLED = """
 import os

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from lab import Progress
+from lab.backups import clones
 from lab.commands import run
 from lab.hosts import guests
 from lab.images import root
@@ -101,7 +102,7 @@ def cloned(folder: Path, options: new_guest.CloneOptions) -> new_guest.NewGuest:
     guest = new_guest.planned(
         Copy("web1", "c1", 0.0, "alpha", (disk,), 0), folder, options
     )
-    new_guest.make(guest, print)
+    clones.make(guest)
     return guest
 
 

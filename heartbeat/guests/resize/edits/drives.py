@@ -10,13 +10,12 @@ from collections.abc import Mapping
 from lxml import etree
 
 from vmha.heartbeat.domain.definition import Definition, Disk
-from vmha.heartbeat.guests.create.definition import ON_MIRROR
 from vmha.heartbeat.guests.resize import layout, slots
 from vmha.heartbeat.guests.resize.edits.edit import Drive
+from vmha.heartbeat.storage.interface import DiskForm
 
 CDROM = "cdrom"
 # No cache, for a migration; a full or lost storage pauses the guest.
-_DRIVER = {"name": "qemu", "type": "qcow2", "cache": "none", "discard": "unmap"}
 _ERRORS = {"error_policy": "stop", "rerror_policy": "stop"}
 
 
@@ -54,19 +53,12 @@ def made(
     path: str,
     slot: str,
     limits: Mapping[str, int],
-    is_mirrored: bool = False,
+    form: DiskForm,
 ) -> str:
     """Return a new disk; by its serial it is /dev/disk/by-id/virtio-NAME in Linux."""
-    kind = "file"
-    key = "file"
-    driver = _DRIVER
-    if is_mirrored:
-        kind = "block"
-        key = "dev"
-        driver = {"name": "qemu", **ON_MIRROR}
-    disk = etree.Element("disk", type=kind, device="disk")
-    etree.SubElement(disk, "driver", {**driver, **_ERRORS})
-    etree.SubElement(disk, "source", {key: path})
+    disk = etree.Element("disk", type=form.type, device="disk")
+    etree.SubElement(disk, "driver", {"name": "qemu", **form.driver, **_ERRORS})
+    etree.SubElement(disk, "source", {form.key: path})
     etree.SubElement(disk, "target", dev=name, bus="virtio")
     etree.SubElement(disk, "serial").text = name
     if limits:

@@ -14,9 +14,9 @@ DISK = "disk"  # a name such as vdb; "" or the disk's XML
 MEDIUM = "medium"  # a CD drive; "" or the path of an ISO
 SIZE = "size"  # nothing; the text of ``size.of``
 GROW = "grow"  # a disk of a stopped guest; its bytes
-VOLUME = "volume"  # MIRROR/NUMBER/MINOR; "" or the bytes of a new volume
+VOLUME = "volume"  # a volume's key; "" or the bytes of a new volume
 EXTEND = "extend"  # the same; its bytes
-OF_MIRROR = (VOLUME, EXTEND)  # these are for both nodes at once: see ``mirrored``
+OF_VOLUMES = (VOLUME, EXTEND)  # these are for all hosts at once: see ``volumes``
 # What a request asks for:
 LOOK, DO, UNDO, IS_TAKEN = "look", "do", "undo", "is-taken"
 

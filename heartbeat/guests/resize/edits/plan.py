@@ -13,7 +13,7 @@ from string import ascii_lowercase
 
 from vmha.agents.cib import Configuration, is_true
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.guests.resize import cards, change, limits, mirrored
+from vmha.heartbeat.guests.resize import cards, change, limits, volumes
 from vmha.heartbeat.guests.resize.change import (
     Definition,
     Disk,
@@ -25,6 +25,7 @@ from vmha.heartbeat.guests.resize.edits import drives, size
 from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Edit, EditReply
 from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.storage.interface import IMAGE
 from vmha.heartbeat.text import sizes
 
 
@@ -32,7 +33,7 @@ class Planner:
     """Collects ``edits`` and ``refusals`` from the answers of the guest's nodes.
 
     Images are made on ``home``. With ``is_live`` the guest runs there, and is changed.
-    ``room`` is that of its mirror, which then takes new disks.
+    ``room`` is that of its volumes, if it has any: new disks are volumes then.
     """
 
     def __init__(
@@ -41,7 +42,7 @@ class Planner:
         nodes: Mapping[str, EditReply],
         home: str,
         is_live: bool,
-        room: mirrored.Room | None = None,
+        room: volumes.Room | None = None,
     ) -> None:
         self._room = room
         self._guest = guest
@@ -121,10 +122,10 @@ class Planner:
             text = f"{guest} has no free slot for a disk. {change.later(guest)}"
             self._refuse("disk-needs-restart", text)
         elif self._room:
-            first = next(iter(self._mirrored()), "")
+            first = next(iter(self._on_volumes()), "")
             for name, slot, edit in zip(names, slots, self._room.added(wanted)):
                 self.edits.append(edit._replace(part=name))
-                self._plug(name, mirrored.volume_of(edit).device, slot, has, first)
+                self._plug(name, volumes.path_of(edit), slot, has, first)
         else:
             self._add_images(wanted, dict(zip(names, slots)), has)
 
@@ -158,21 +159,22 @@ class Planner:
 
     def _plug(self, name: str, path: str, slot: str, has: Hardware, like: str) -> None:
         limited = has.limits.get(f"{limits.DISK} {like}", {})
-        xml = drives.made(name, path, slot, limited, bool(self._room))
+        form = self._room.form if self._room else IMAGE
+        xml = drives.made(name, path, slot, limited, form)
         disk = Edit(self._home, kinds.DISK, name, "", xml, name)
         self._everywhere(disk)
         if self._is_live:
             self.edits.append(disk._replace(is_live=True))
 
     def extend(self, wanted: Mapping[str, int]) -> None:
-        """Grow those of these disks' devices that are on the mirror."""
-        for name, has in self._mirrored().items():
+        """Grow those of these disks' devices that are volumes of its storage."""
+        for name, has in self._on_volumes().items():
             if self._room and wanted.get(name, 0) > has:
                 device = self._own.defined[name].block_device
                 edit = self._room.grown(device, wanted[name])
                 self.edits.append(edit._replace(part=name))
 
-    def _mirrored(self) -> dict[str, int]:
+    def _on_volumes(self) -> dict[str, int]:
         known = self._room.sizes if self._room else {}
         devices = {name: d.block_device for name, d in self._own.defined.items()}
         return {name: known[path] for name, path in devices.items() if path in known}
@@ -180,8 +182,8 @@ class Planner:
     def grow(self, asked: HardwareRequest) -> None:
         """Grow disks of a stopped guest."""
         own = self._own
-        on_mirror = self._mirrored()
-        known = {**own.sizes, **on_mirror}
+        on_volumes = self._on_volumes()
+        known = {**own.sizes, **on_volumes}
         disks = {
             name: Disk(known.get(name, 0), is_fixed=not drive.is_written)
             for name, drive in own.defined.items()
@@ -189,7 +191,7 @@ class Planner:
         for name, wanted in asked.absolute(disks).disks.items():
             if against := list(change.of_disk(self._guest, name, wanted, disks)):
                 self.refusals += against
-            elif name in on_mirror:
+            elif name in on_volumes:
                 self.extend({name: wanted})
             elif name not in own.sizes:
                 text = f"{name} is no file: it can grow only while {self._guest} runs"
@@ -234,7 +236,7 @@ def as_json(edits: Sequence[Edit]) -> dict[str, object]:
     """Return what edits add to a change for ``--json``, or replace there."""
     facts: dict[str, object] = {"iso": None}
     paths = {edit: edit.name for edit in distinct(edits, kinds.IMAGE)}
-    paths |= {e: mirrored.volume_of(e).device for e in distinct(edits, kinds.VOLUME)}
+    paths |= {e: volumes.path_of(e) for e in distinct(edits, kinds.VOLUME)}
     facts["new_disks"] = {
         edit.part: {"path": path, "size_bytes": int(edit.after)}
         for edit, path in paths.items()

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from lab.backups import clones
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
@@ -13,6 +14,7 @@ from vmha.heartbeat.backup.clone import new_guest, register, sysprep
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions, planned
 from vmha.heartbeat.backup.clone.resource import NewResource
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
+from vmha.heartbeat.storage.folder import FolderStorage
 
 DEFINITION = """<domain type='kvm'><name>db1</name><memory>1048576</memory>
 <vcpu current='1'>4</vcpu><cpu><topology sockets='4' cores='1' threads='1'/></cpu>
@@ -48,7 +50,7 @@ def test_a_disk_that_is_no_file_needs_a_folder(tmp_path: Path) -> None:
     assert made.files[0].path == f"{tmp_path}/db2-vda.qcow2"
     Path(made.files[0].path).touch()
     with pytest.raises(Refused, match="exists already"):
-        planned(one, tmp_path / "c1", CloneOptions("db2", str(tmp_path)))
+        new_guest.allocation(made, FolderStorage()).require_free(made.paths)
 
 
 def test_storage_of_other_guests_is_not_filled(
@@ -137,7 +139,7 @@ def test_a_disk_that_appears_while_the_question_is_open_stays(tmp_path: Path) ->
     disk = Path(made.files[0].path)
     disk.write_text("of a clone from another terminal")
     with pytest.raises(Refused):
-        new_guest.make(made, print)
+        clones.make(made)
     assert disk.read_text() == "of a clone from another terminal"
 
 
@@ -154,7 +156,7 @@ def test_nothing_is_left_if_the_copy_turns_out_to_be_damaged(tmp_path, monkeypat
     )
     monkeypatch.setattr(new_guest.images, "copy", lambda *a, **_: Path(a[2]).touch())
     with pytest.raises(Refused, match="damaged"):
-        new_guest.make(made, print, checked())
+        clones.make(made, checked())
     assert not list(tmp_path.glob("*db2*"))
 
 
@@ -182,23 +184,23 @@ def test_a_file_that_appears_during_the_copy_stays(tmp_path, monkeypatch):
 
     monkeypatch.setattr(new_guest.images, "copy", copied)
     with pytest.raises(Refused, match="exists already"):
-        new_guest.make(made, print)
+        clones.make(made)
     assert [file.read_text() for file in tmp_path.glob("*db2*")] == ["foreign"]
 
 
 def test_a_second_clone_of_that_name_leaves_the_first_alone(tmp_path, monkeypatch):
     options = CloneOptions("db2", str(tmp_path))
     made = planned(copy(tmp_path, ""), tmp_path / "c1", options)
-    new = register.Newcomer(None, made, None, NewResource("db2", {}, 1, 64, True))
+    wanted = NewResource("db2", {}, 1, 64, True)
+    new = register.Newcomer(None, made, None, wanted, FolderStorage())
 
     @contextmanager
     def meanwhile():
         yield
         with pytest.raises(Refused, match="another command"):
-            register.join(new, None, None, print)
+            register.join(None, new)
 
     monkeypatch.setattr(new_guest.images, "copy", lambda *a, **_: Path(a[2]).touch())
     with new_guest.alone(made):
-        (attempt,) = new_guest.make(made, print, meanwhile()).attempts
-    attempt.close()
+        clones.make(made, meanwhile())
     assert [file.name for file in tmp_path.glob("*db2*")] == ["db2-vda.qcow2"]

@@ -69,12 +69,17 @@ class Pair:
         """Return the mirror that ``make`` would make now, or raise why it would not."""
         inventories = self.look()
         self._require_unfinished(inventories)
+        self.require_room_for(inventories, sizes)
+        return self._numbered(inventories, len(sizes))
+
+    def require_room_for(
+        self, inventories: MirrorInventories, sizes: Sequence[int]
+    ) -> None:
+        """Raise Refused unless these disks fit in the place of its present ones."""
+        needed = sum(map(volumes.needed_bytes, sizes))
         for node, inventory in inventories.items():
             left = sum(part.size_bytes for part in inventory.parts)
-            self.require_room(
-                node, inventory, sum(map(volumes.needed_bytes, sizes)) - left
-            )
-        return self._numbered(inventories, len(sizes))
+            self.require_room(node, inventory, needed - left)
 
     @contextmanager
     def alone(self) -> Iterator[None]:

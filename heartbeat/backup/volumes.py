@@ -1,25 +1,23 @@
-"""Writes a backup to a guest's DRBD mirror, for a restore or a clone.
+"""Writes a backup to a guest's volumes, for a restore or a clone.
 
-All writes go through DRBD, so both nodes get them. DRBD's device numbers are used again
-after a mirror is deleted: those in a backup are never trusted.
+The paths of deleted volumes are used again: those in a backup are never trusted.
 """
 
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from pathlib import Path
 
 from lxml import etree
 
-from vmha.agents.mirror.resource import CACHE, Mirror
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import identity
 from vmha.heartbeat.domain.definition import Definition
-from vmha.heartbeat.domain.disks import DRBD_DEVICES
 from vmha.heartbeat.records.copies import NVRAM, Copy
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.interface import DiskForm, Volume, VolumeStorage
 from vmha.heartbeat.storage.progress import Say, Watch
-from vmha.heartbeat.storage.work import flush
 
 
 def contents(copy: Copy, place: Path) -> dict[str, int]:
@@ -32,38 +30,37 @@ def contents(copy: Copy, place: Path) -> dict[str, int]:
 
 def write(file: str, device: str, say: Say, is_zeroed: bool = False) -> None:
     """Write a backup's file to a device and read it back; raises Refused, OSError."""
-    if os.path.basename(file) != NVRAM:
+    if os.path.basename(file) == NVRAM:
+        images.fill_with_bytes(file, device)
+    else:
         watch = Watch(f"writing {device}", say)
         images.fill(file, device, watch, is_zeroed=is_zeroed)
-        return
-    variables = Path(file).read_bytes()
-    with open(device, "r+b", buffering=0) as volume:
-        volume.write(variables)
-        flush(volume.fileno())
-        if os.pread(volume.fileno(), len(variables), 0) != variables:
-            raise Refused(f"{device} does not read back as written")
 
 
-def fill(new: Mirror, copy: Copy, place: Path, say: Say) -> None:
-    """Write a backup to a mirror that was just made for its ``contents``."""
-    for file, volume in zip(contents(copy, place), new.volumes):
-        write(file, volume.device, say, is_zeroed=True)
+def fill(new: Sequence[Volume], copy: Copy, place: Path, say: Say) -> None:
+    """Write a backup to volumes that were just made for its ``contents``."""
+    for file, volume in zip(contents(copy, place), new):
+        write(file, volume.path, say, is_zeroed=True)
 
 
-def check_whole(definition: str, copy: Copy, place: Path) -> None:
-    """Raise Refused unless a new mirror would have all that the guest needs."""
+def check_whole(
+    storage: VolumeStorage, definition: str, copy: Copy, place: Path
+) -> None:
+    """Raise Refused unless new volumes would have all that the guest needs."""
     root = identity.parsed(definition)
     copied = {disk.target for disk in copy.disks}
     if copy.is_container or identity.at(root, "devices/tpm/backend[@type='emulator']"):
-        raise Refused(f"{copy.name} has a container or a TPM: neither can be mirrored")
+        raise Refused(
+            f"{copy.name} has a container or a TPM: neither can be on a {storage.noun}"
+        )
     if identity.at(root, "os/nvram") and not (place / NVRAM).exists():
         raise Refused(f"the backup {copy.name} lacks the UEFI variables")
     for disk in Definition(root).disks:
-        if disk.source("dev").startswith(DRBD_DEVICES) and disk.target not in copied:
+        if storage.is_volume(disk.source("dev")) and disk.target not in copied:
             raise Refused(f"the backup {copy.name} lacks disk {disk.target}")
 
 
-def defined(definition: str, copy: Copy, new: Mirror) -> str:
+def defined(definition: str, copy: Copy, form: DiskForm, new: Sequence[Volume]) -> str:
     """Return a definition with the volumes that ``fill`` writes. Pure."""
     root = identity.parsed(definition)
     disks = Definition(root).disks
@@ -72,17 +69,18 @@ def defined(definition: str, copy: Copy, new: Mirror) -> str:
         for copied in copy.disks
     ]
     users.append(identity.at(root, "os/nvram"))
-    former = "source|backingStore|mirror|auth|encryption|driver/metadata_cache"
-    for elements, volume in zip(users, new.volumes):
+    former = "|".join([*identity.OF_THE_IMAGE, "driver/metadata_cache"])
+    for elements, volume in zip(users, new):
         for element in elements:
             for child in identity.at(element, former):
                 identity.remove(child)
             element.text = None
-            element.set("type", "block")
-            etree.SubElement(element, "source", dev=volume.device)
+            element.set("type", form.type)
+            etree.SubElement(element, "source", {form.key: volume.path})
             for driver in element.iterfind("driver"):
-                driver.attrib.update({"type": "raw", "cache": CACHE})
-                identity.strip(driver, "discard")  # the copies could differ after one
+                identity.strip(driver, "discard")  # not every storage can take one
+                for name, value in form.driver.items():
+                    driver.set(name, value)
                 if driver.get("io") == "native":  # that needs direct I/O
                     identity.strip(driver, "io")
     return identity.written(root)

@@ -32,7 +32,7 @@ _HAS_CHANGED = (errno.ENOENT, errno.ESTALE, errno.ENODATA, errno.ENXIO)
 Attributes = dict[str, bytes]
 
 
-class Mirror:
+class TreeCopy:
     """Copies ``source`` to TREE in the empty folder ``place``; raises OSError."""
 
     def __init__(self, source: str, place: str) -> None:
