@@ -14,7 +14,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.domain import running
 from vmha.heartbeat.domain.guest_agent import GuestAgent
-from vmha.heartbeat.domain.running import Guest
+from vmha.heartbeat.domain.running import ActiveGuest
 from vmha.heartbeat.guests import address
 from vmha.heartbeat.guests.address import AddressState, Exchange
 from vmha.heartbeat.operation import runner
@@ -31,7 +31,7 @@ MARGIN_S = 120.0
 class AddressPlan(NamedTuple):
     """A guest, its agent, and the addresses that it has."""
 
-    guest: Guest
+    guest: ActiveGuest
     agent: GuestAgent
     state: AddressState
 

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from vmha.agents.hypervisor.uri import LXC, SYSTEM, driver
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply import guest_entry
 from vmha.heartbeat.backup import selection
@@ -19,6 +18,7 @@ from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.selection import BackupChoice
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.clusterfile import schema
+from vmha.heartbeat.domain.guest import Guest, Kind
 from vmha.heartbeat.forecast.newcomer import objections
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
@@ -53,8 +53,8 @@ def clone(
     A dry run makes no backup, and plans with the newest one.
     """
     if options.network and not os.path.exists(MAKES_ISO):
-        given = selection.configuration(context).parameters(guest) or {}
-        if driver(given.get("hypervisor") or SYSTEM) != LXC:  # that gets no seed
+        original = Guest.of(selection.configuration(context), guest)
+        if original.kind is not Kind.CONTAINER:  # that gets no seed
             raise CannotDo(
                 "--address needs the package xorriso on this node", "--address"
             )

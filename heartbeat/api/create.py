@@ -279,7 +279,7 @@ class Create(Operation[CreatePlan, Created]):
             # A change aborts Pacemaker's transition, which may be a migration.
             cluster_file.await_idle(context, context.deadline(IDLE_S))
             _require_free_name(context.view(), name)
-            registration.offer()
+            design.place.allocation.keep()  # it takes time, in which a plan ages
             change = register.adding(context, limits, self.options.file, design.guest)
             plan = change.plan(context)
             self._stop_for(context, plan.refusals)
@@ -290,6 +290,7 @@ class Create(Operation[CreatePlan, Created]):
                             f"{part.subject} has changed meanwhile: try again"
                         )
             change.look_again(context, plan)
+            registration.offer()
             with suppress(Moved, cluster_file.Overtaken):
                 change.execute(context, plan)
                 return

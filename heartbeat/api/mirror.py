@@ -73,10 +73,9 @@ def verify(
     return runner.run(VerifyMirrors(guests, is_timer), context, consent)
 
 
-def node_mirror(text: str) -> object:
+def node_mirror(context: Context, text: str) -> object:
     """Answer the other node's request; raises BadRecord if it cannot be read."""
-    request = steps.REQUEST.read(text, "standard input")
-    return steps.REPLY.as_json(steps.answered(request))
+    return steps.CALL.serve(context, text, context.deadline(steps.STEP_S))
 
 
 def _peer(cib: Configuration, node: str) -> str:

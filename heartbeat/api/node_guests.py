@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from vmha.heartbeat.domain.guest_details import NODE_S, REQUEST, GuestDetails, here
+from vmha.heartbeat.domain.guest_details import CALL, NODE_S
 from vmha.heartbeat.operation.context import Context
 
 
-def describe(context: Context, request: str) -> dict[str, GuestDetails]:
+def describe(context: Context, request: str) -> object:
     """Answer another node's request; raises BadRecord if it cannot be read."""
-    return here(REQUEST.read(request, "standard input"), context.deadline(NODE_S))
+    return CALL.serve(context, request, context.deadline(NODE_S))

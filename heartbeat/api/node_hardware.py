@@ -6,8 +6,8 @@ from vmha.heartbeat.guests.resize import calls
 from vmha.heartbeat.operation.context import Context
 
 
-def node_hardware(
-    context: Context, request: str, is_edit: bool = False
-) -> dict[str, object]:
+def node_hardware(context: Context, request: str, is_edit: bool = False) -> object:
     """Carry out a request in JSON; a refusal is part of the reply."""
-    return (calls.edited if is_edit else calls.answered)(request, context.deadline)
+    if is_edit:
+        return calls.EDIT_CALL.serve(context, request, context.deadline())
+    return calls.served(context, request)

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from vmha.heartbeat.nodes.preflight import LONGEST_S, REQUEST, Rehearsed, here
+from vmha.heartbeat.nodes.preflight import CALL, LONGEST_S
 from vmha.heartbeat.operation.context import Context
 
 
-def rehearse(context: Context, request: str) -> dict[str, Rehearsed]:
+def rehearse(context: Context, request: str) -> object:
     """Answer another node's request; raises BadRecord if it cannot be read."""
-    moves = REQUEST.read(request, "standard input")
-    return here(context, moves, context.deadline(LONGEST_S))
+    return CALL.serve(context, request, context.deadline(LONGEST_S))

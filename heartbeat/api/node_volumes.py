@@ -1,4 +1,4 @@
-"""``vmha node-volumes``: one step on this node's half of a mirror."""
+"""``vmha node-volumes``: one step on this node's side of a mirror."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from vmha.heartbeat.storage import local_mirror
 
 def node_volumes(context: Context, text: str) -> object:
     """Carry out a request in JSON; a refusal of the step is part of the reply."""
-    request = local_mirror.REQUEST.read(text, "standard input")
     if context.is_saved:
         raise Refused("vmha node-volumes does not work on a saved CIB: unset CIB_file")
-    return local_mirror.REPLY.as_json(local_mirror.answered(request))
+    return local_mirror.CALL.serve(context, text, context.deadline(local_mirror.STEP_S))

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import running
-from vmha.heartbeat.domain.running import Guest
+from vmha.heartbeat.domain.running import ActiveGuest
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
@@ -26,13 +26,13 @@ Restart = virsh.Restart
 
 def reboot(
     context: Context, guest: str, limit_s: int, may_reset: bool, consent: Consent
-) -> Outcome[Guest, Restart]:
+) -> Outcome[ActiveGuest, Restart]:
     """Restart a guest; ``may_reset`` resets it if it has not reacted in the limit."""
     return runner.run(Reboot(guest, limit_s, may_reset), context, consent)
 
 
 @dataclass
-class Reboot(Operation[Guest, Restart]):
+class Reboot(Operation[ActiveGuest, Restart]):
     """It needs no journal: a killed command leaves nothing to repair."""
 
     name = "reboot"
@@ -46,7 +46,7 @@ class Reboot(Operation[Guest, Restart]):
         """Return the time for one attempt: shutdown and boot each have the limit."""
         return 2 * self.limit_s + MARGIN_S
 
-    def plan(self, context: Context) -> Plan[Guest]:
+    def plan(self, context: Context) -> Plan[ActiveGuest]:
         """Find the guest, and what speaks against its restart."""
         guest = running.find(context, self.guest)
         return Plan(
@@ -57,12 +57,12 @@ class Reboot(Operation[Guest, Restart]):
             facts={"guest": guest.name, "node": guest.node},
         )
 
-    def look_again(self, context: Context, plan: Plan[Guest]) -> list[Refusal]:
+    def look_again(self, context: Context, plan: Plan[ActiveGuest]) -> list[Refusal]:
         """Raise Refused if the guest has moved or become busy since the plan."""
         running.require_unchanged(context, plan.details)
         return []
 
-    def execute(self, context: Context, plan: Plan[Guest]) -> Restart:
+    def execute(self, context: Context, plan: Plan[ActiveGuest]) -> Restart:
         """Restart the guest and wait for it; raises Refused if libvirt declines."""
         guest = plan.details
         context.progress(f"waiting until {guest.name} has restarted")
@@ -73,7 +73,7 @@ class Reboot(Operation[Guest, Restart]):
             restart = self._attempt(context, guest, is_reset=True)
         return restart
 
-    def _attempt(self, context: Context, guest: Guest, is_reset: bool) -> Restart:
+    def _attempt(self, context: Context, guest: ActiveGuest, is_reset: bool) -> Restart:
         script = virsh.restart(
             guest.uri, guest.domain, guest.mode, guest.answers, self.limit_s, is_reset
         )

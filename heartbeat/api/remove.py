@@ -21,9 +21,10 @@ from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.apply.register import SingleChange, has_file
 from vmha.heartbeat.backup.store import stores
-from vmha.heartbeat.cluster import connections, lockstep, ownership
+from vmha.heartbeat.cluster import connections, ownership
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.clusterfile.guesses import Guesser
+from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.guests import deletion, deletion_journal
 from vmha.heartbeat.guests.deletion import Deletion
@@ -210,10 +211,8 @@ class Delete(Operation[DeletionPlan, str]):
         elif held := ownership.why_held(view.cib, self.guest):
             text = f"it is not certain that {self.guest} belongs to this site: {held}"
             yield Refusal("replica", text)
-        if view.cib.is_lockstep(self.guest):
-            yield Refusal(
-                "lockstep", lockstep.unsupported(self.guest, "--delete-disks")
-            )
+        if obstacle := Guest.of(view.cib, self.guest).obstacle(Feature.DELETE_DISKS):
+            yield Refusal("lockstep", obstacle)
         own = view.state.resources.get(self.guest)
         if own and not own.is_managed:
             text = f"Pacemaker does not manage {self.guest} now, and would not stop it"

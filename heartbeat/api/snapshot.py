@@ -19,6 +19,7 @@ from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.container import folders
 from vmha.heartbeat.domain.downtime import Downtime
+from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.domain.lookup import definition_of, disks_of_others
 from vmha.heartbeat.domain.relay import (
     DiskOperation,
@@ -34,7 +35,6 @@ from vmha.heartbeat.operation.runner import Consent, Plan, require_root
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.snapshot import container, listing, running
 from vmha.heartbeat.snapshot.reverting import Reverting
-from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import moment, stamp
 
@@ -108,14 +108,10 @@ class _SnapshotOperation(DiskOperation[Result]):
         name = self._request.name
         named_guests(cib, [guest])
         ownership.require_own_disks(cib, guest)
-        self._parameters = cib.parameters(guest) or {}
+        known = Guest.of(cib, guest)
+        known.require(Feature.SNAPSHOT)
+        self._parameters = known.parameters
         self._is_node = guest in guest_nodes.by_guest(cib)
-        storage = kinds.of_parameters(context, self._parameters)
-        if not storage.has_snapshots:
-            raise CannotDo(
-                f"{guest} is on a {storage.noun}, which has no snapshots: use vmha "
-                f"backup create {guest}, and vmha backup restore {guest} to go back"
-            )
         self._others = cache(partial(disks_of_others, cib, guest))
         self._name = stamp(context.now_s()) if name is None else name
         if not NAME.fullmatch(self._name):

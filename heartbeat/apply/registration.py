@@ -82,14 +82,11 @@ class Registration:
         """Take all back, unless the cluster has the guest or cannot be asked."""
         name = self._name
         notice = self._context.notice
-        until = "you try again"
         try:
             if self._is_offered and name in self._cib().primitives:
                 self._allocation.close()
                 notice(f"{name} is complete and in the cluster all the same")
                 return
-            if self._allocation.has_kept_volumes:
-                until = f"you run vmha remove {name} --delete-disks"
             if self._place and self._definition:
                 definitions.withdraw(
                     self._context.nodes,
@@ -100,7 +97,13 @@ class Registration:
                 )
             self._allocation.take_back()
         except (AgentError, OSError) as error:
-            notice(f"the files of {name} stay until {until}: {error}")
+            if self._allocation.has_kept_volumes:
+                notice(
+                    f"the disks of {name} stay ({error}): unless vmha list shows it, "
+                    f"delete them with vmha remove {name} --delete-disks"
+                )
+            else:
+                notice(f"the files of {name} stay until you try again: {error}")
 
     def _undefine(self, definition: str) -> None:
         """Take the definition of a killed command away; every host must answer."""

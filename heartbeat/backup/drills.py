@@ -8,7 +8,7 @@ from pathlib import Path
 
 from vmha.agents.cib import Configuration
 from vmha.agents.hypervisor.connection import connect
-from vmha.agents.hypervisor.uri import LXC, SYSTEM, driver
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup import schedule, verification
 from vmha.heartbeat.backup.create.node import runs_here
@@ -16,6 +16,7 @@ from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.clusterfile import sizes
+from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.domain.sandbox.boot import LOCK, Trials, available_mib
 from vmha.heartbeat.domain.sandbox.life import Result, Sign
 from vmha.heartbeat.domain.sandbox.network import Enclosure
@@ -61,19 +62,16 @@ def run(
 def _machines(
     context: Context, stores: Mapping[str, Store], are_named: bool, only_due: bool
 ) -> dict[str, Store]:
-    """Leave out the containers: they share the node's kernel, and are not shut in."""
+    """Leave out the guests that cannot be drilled."""
     machines = {}
     for guest, store in stores.items():
-        if driver(store.parameters.get("hypervisor") or SYSTEM) != LXC:
+        obstacle = Guest(guest, store.parameters).obstacle(Feature.BACKUP_DRILL)
+        if not obstacle:
             machines[guest] = store
         elif not only_due:
-            text = (
-                f"{guest} is a container, and a drill boots only virtual machines; to "
-                f"try its backup: vmha backup restore {guest} --as {guest}-check"
-            )
             if are_named:
-                raise Refused(text)
-            context.notice(text)
+                raise Refused(obstacle)
+            context.notice(obstacle)
     return machines
 
 

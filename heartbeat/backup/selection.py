@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.backup.store import Store, stores, whose
-from vmha.heartbeat.cluster import lockstep
 from vmha.heartbeat.clusterfile.guesses import Guesser
+from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.records.copies import Copy
@@ -38,8 +38,8 @@ def named_guests(cib: Configuration, names: Sequence[str]) -> Sequence[str]:
     """Return the named guests, or all."""
     guests = sorted(cib.guests("vmha", "VirtualMachine"))
     for name in names:
-        if cib.is_lockstep(name):
-            raise CannotDo(lockstep.unsupported(name, "backups, clones and snapshots"))
+        if obstacle := Guest.of(cib, name).obstacle(Feature.BACKUP):
+            raise CannotDo(obstacle)
         if name not in guests:
             guess = Guesser().meant(name, guests)
             raise BadUsage(f"the cluster has no guest {name}{guess}", "GUEST")

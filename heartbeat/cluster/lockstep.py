@@ -139,11 +139,3 @@ def how_to_vacate(cib: Configuration, seen: Observed, guest: str, node: str) -> 
             return "wait until it is in lockstep, or stop it"
     words = shlex.join([placed_as(cib, guest), node])
     return f"run pcs resource ban {words}, and later pcs resource clear {words}"
-
-
-def unsupported(guest: str, what: str) -> str:
-    """Return the sentence that refuses ``what`` ("a resize")."""
-    return (
-        f"{guest} is a lockstep guest, which rules out {what}: stop it and turn "
-        "lockstep off first (docs/lockstep.md)"
-    )

@@ -109,8 +109,8 @@ def _plan(new: Newcomer, streams: Streams) -> None:
     streams.line(f"{wanted.name}, from the backup {copy.name} of {copy.guest}:")
     streams.line(f"  taken at {both(copy.at_s)}")
     streams.line(f"  processors: {wanted.cpu}, memory: {of_mib(wanted.memory_mib)}")
-    for file in guest.files:
-        streams.line(f"  {file.path}")
+    for path in new.written:
+        streams.line(f"  {path}")
     for lacking in guest.lacks:
         streams.line(f"  without {lacking}")
 

@@ -23,6 +23,5 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the answer."""
     from vmha.heartbeat.api.node_guests import describe
 
-    answers = describe(terminal.context(arguments, streams), sys.stdin.read())
-    streams.json({guest: details._asdict() for guest, details in answers.items()})
+    streams.json(describe(terminal.context(arguments, streams), sys.stdin.read()))
     return 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 
+from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
 
 DESCRIPTION = """\
@@ -22,5 +23,5 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do it; 0 also for a step that was refused, for that is an answer."""
     from vmha.heartbeat.api.mirror import node_mirror
 
-    streams.json(node_mirror(sys.stdin.read()))
+    streams.json(node_mirror(terminal.context(arguments, streams), sys.stdin.read()))
     return 0

@@ -29,6 +29,5 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Print the answer; 0 also for guests that cannot move, for that is an answer."""
     from vmha.heartbeat.api.node_rehearsal import rehearse
 
-    answers = rehearse(terminal.context(arguments, streams), sys.stdin.read())
-    streams.json({guest: answer._asdict() for guest, answer in answers.items()})
+    streams.json(rehearse(terminal.context(arguments, streams), sys.stdin.read()))
     return 0

@@ -12,7 +12,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.reboot import Restart
     from vmha.heartbeat.command.streams import Streams
-    from vmha.heartbeat.domain.running import Guest
+    from vmha.heartbeat.domain.running import ActiveGuest
     from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\
@@ -52,7 +52,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Restart the guest."""
     from vmha.heartbeat.api.reboot import reboot
 
-    def show(plan: Plan[Guest]) -> None:
+    def show(plan: Plan[ActiveGuest]) -> None:
         if not plan.refusals:
             limit = f"vmha waits up to {duration(arguments.wait, exact=True)}"
             streams.say(f"It takes as long as the guest's shutdown and boot; {limit}.")

@@ -1,5 +1,7 @@
 """A guest, as all capabilities need it.
 
+``guest`` has what it is, its storage, and what each kind of guest cannot do.
+
 What the nodes know of it:
 
 - ``inventory``      the definitions of all guests on all nodes

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.heartbeat.domain.running import Guest
+    from vmha.heartbeat.domain.running import ActiveGuest
     from vmha.heartbeat.operation.context import Context
 
 SHELL = "/bin/sh"
@@ -33,7 +33,7 @@ class Failed(Refused):
 class GuestAgent:
     """The agent in a running guest."""
 
-    def __init__(self, context: Context, guest: Guest) -> None:
+    def __init__(self, context: Context, guest: ActiveGuest) -> None:
         self._context = context
         self._guest = guest
 

@@ -18,6 +18,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
@@ -70,6 +71,7 @@ class GuestDetails(NamedTuple):
 
 REQUEST = Record("guests request", dict[str, GuestQuery], remedy=SAME_VERSION)
 ANSWER = Record("guests answer", dict[str, GuestDetails], remedy=SAME_VERSION)
+CALL = NodeCall(["node-guests"], REQUEST, ANSWER, lambda _, *asked: here(*asked))
 
 
 def query(
@@ -95,17 +97,8 @@ def ask(
 ) -> dict[str, GuestDetails]:
     """Ask all nodes at once; one that is silent is a problem of each of its guests."""
     deadline = context.deadline(limit_s)
-    nodes = context.nodes
-
-    def of_node(node: str) -> dict[str, GuestDetails]:
-        if node == nodes.own:
-            return here(by_node[node], deadline)
-        said = nodes.call(node, ["node-guests"], deadline, REQUEST.text(by_node[node]))
-        return ANSWER.read(said.stdout, "its answer")
-
     details = {}
-    questions = {node: partial(of_node, node) for node in by_node}
-    for node, answer in together(questions, deadline).items():
+    for node, answer in CALL.ask_each(context, by_node, deadline).items():
         for guest in by_node[node]:
             if isinstance(answer, AgentError):
                 own = GuestDetails(str(answer))

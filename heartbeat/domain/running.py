@@ -10,6 +10,7 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import site
 from vmha.heartbeat.cluster.mirrors import FROZEN
+from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.render import guest_nodes
 
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 KEEPS = ("", "restart", "rename-restart")  # libvirt's domain XML, on_reboot
 
 
-class Guest(NamedTuple):
+class ActiveGuest(NamedTuple):
     """A running guest; ``domain`` is its UUID, as virsh needs it.
 
     ``answers``: an agent in it answers. ``on_reboot`` is libvirt's setting, and
@@ -43,25 +44,25 @@ class Guest(NamedTuple):
     is_node: bool = False  # Pacemaker has a connection into it
 
 
-def find(context: Context, name: str) -> Guest:
+def find(context: Context, name: str) -> ActiveGuest:
     """Ask the cluster and the guest's node; raises AgentError if it does not run."""
     view = context.view()
-    if view.cib.is_lockstep(name):
-        raise Refused(f"{name} is a lockstep guest: do that from inside the guest")
+    known = Guest.of(view.cib, name)
+    known.require(Feature.CONTROL)
     node = view.node_of(name)
-    parameters = view.cib.parameters(name) or {}
+    parameters = known.parameters
     script = site.question(parameters, "")
     domain = site.read(context.nodes.run(node, script, view.deadline)).domain
     if not domain:
         raise Refused(f"libvirt on {node} does not say what {name} is called there")
-    script = virsh.describe(parameters.get("hypervisor") or SYSTEM, domain)
+    script = virsh.describe(known.uri, domain)
     guest = read(name, node, parameters, context.nodes.run(node, script, view.deadline))
     frozen = {m.guest: m.text for m in context.mirrors(view.cib) if m.state == FROZEN}
     is_node = name in guest_nodes.by_guest(view.cib)
     return guest._replace(frozen=frozen.get(name, ""), is_node=is_node)
 
 
-def require_unchanged(context: Context, guest: Guest) -> None:
+def require_unchanged(context: Context, guest: ActiveGuest) -> None:
     """Raise Refused if Pacemaker is busy, or the guest is no longer as it was found."""
     if not context.cluster.settle(context.deadline()):
         raise Refused("Pacemaker has an operation under way: try again later")
@@ -69,13 +70,13 @@ def require_unchanged(context: Context, guest: Guest) -> None:
         raise Refused(f"{guest.name} has moved, changed or become busy: try again")
 
 
-def read(name: str, node: str, parameters: Mapping[str, str], text: str) -> Guest:
+def read(name: str, node: str, parameters: Mapping[str, str], text: str) -> ActiveGuest:
     """Read a node's answer; raises AgentError for a definition that is none."""
     answers, is_busy, definition = virsh.description(text)
     parsed = document.parse(definition, f"the definition of {name}")
     modes = parameters.get("shutdown_mode", "").replace(",", " ").split()
     known = [mode for mode in modes if mode in ("acpi", "agent", "initctl", "signal")]
-    return Guest(
+    return ActiveGuest(
         name,
         node,
         parsed.child("uuid"),
@@ -95,7 +96,7 @@ def _watched_by(parameters: Mapping[str, str]) -> str:
     return "guest_agent=required" if is_required else ""
 
 
-def against_reboot(guest: Guest) -> Iterator[Refusal]:
+def against_reboot(guest: ActiveGuest) -> Iterator[Refusal]:
     """Yield why a guest cannot restart in place now."""
     remedy = f"use vmha restart {guest.name}"
     if guest.is_busy:

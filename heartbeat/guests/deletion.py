@@ -113,12 +113,11 @@ def remaining(
         per_node=frozenset(journal.per_node),
         is_repeat=True,
     )
-    former = kinds.of_parameters(context, journal.storage).volumes
-    if former and former.name == guest:
+    if journal.volumes == guest:
         plan = plan._replace(volumes=kinds.owned_by(context, cib, guest))
-    elif former:
-        how = f"if it is left, run vmha remove {former.name} --delete-disks"
-        plan = plan._replace(kept={str(former): how})
+    elif journal.volumes:
+        how = f"if it is left, run vmha remove {journal.volumes} --delete-disks"
+        plan = plan._replace(kept={f"the storage {journal.volumes}": how})
     plan = plan._replace(with_volumes=_with_volumes(cib, known, plan))
     plan = _sifted(context, cib, known, plan)
     if not journal.is_stopped:
@@ -153,7 +152,7 @@ def record(
         tuple(sorted(deletion.identities)),
         tuple(sorted(deletion.per_node)),
         deletion.files,
-        deletion.volumes.parameters if deletion.volumes else {},
+        deletion.volumes.name if deletion.volumes else "",
         is_stopped,
     )
     deletion_journal.write(context, connections.hosts(cib), deletion.guest, journal)

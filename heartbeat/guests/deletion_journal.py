@@ -8,7 +8,7 @@ itself: ``deletion`` proves everything again. Readers raise BadRecord.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from typing import NamedTuple
 from urllib.parse import quote
 
@@ -31,15 +31,20 @@ _ERASE = "if [ -d {folder} ]; then rm -f {path} {path}.new; sync {folder}; fi"
 class DeletionJournal(NamedTuple):
     """The fields are those of a ``Deletion``.
 
-    ``storage`` has the parameters by which its resource has named its volumes.
+    ``mirror`` is the name of its ``volumes``, whatever their kind.
     ``is_stopped``: the files were examined after the guest's proven stop.
     """
 
     identities: tuple[str, ...]
     per_node: tuple[str, ...]
     files: tuple[NodeFile, ...]
-    storage: Mapping[str, str] = {}
+    mirror: str = ""
     is_stopped: bool = False
+
+    @property
+    def volumes(self) -> str:
+        """The name of the guest's volumes, "" if it had none."""
+        return self.mirror
 
     def has(self, file: NodeFile) -> bool:
         """Return whether this is a recorded file, not written since the proven stop."""

@@ -16,8 +16,8 @@ from vmha.agents.protocol import daemon
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
-from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.storage import local_mirror, mirror_status, volumes
 from vmha.heartbeat.storage.mirror_status import MirrorStatus
 from vmha.heartbeat.storage.volumes import LogicalVolume
@@ -57,14 +57,17 @@ class Reply(NamedTuple):
 
 REQUEST = Record("mirror request", Request, remedy=SAME_VERSION)
 REPLY = Record("mirror answer", Reply, remedy=SAME_VERSION)
+# A step has its own time, whoever still waits for it.
+CALL = NodeCall(["node-mirror"], REQUEST, REPLY, lambda _, asked, __: answered(asked))
 
 
 def look(context: Context, nodes: Iterable[str]) -> dict[str, Reply]:
     """Ask nodes for all their sides; a silent one has ``refused``."""
-    questions = {node: partial(_ask, context, node, Request(LOOK)) for node in nodes}
+    requests = dict.fromkeys(nodes, Request(LOOK))
+    replies = CALL.ask_each(context, requests, context.deadline(LOOK_S))
     return {
         node: Reply(refused=str(reply)) if isinstance(reply, AgentError) else reply
-        for node, reply in together(questions, context.deadline(LOOK_S)).items()
+        for node, reply in replies.items()
     }
 
 
@@ -77,21 +80,14 @@ def sides_of(
 
 def take(context: Context, node: str, request: Request) -> Reply:
     """Let a node take a step; raises Refused."""
+    limit = context.deadline(LOOK_S if request.step == LOOK else LOOK_S + STEP_S)
     try:
-        reply = _ask(context, node, request)
+        reply = CALL.ask(context, node, request, limit)
     except AgentError as error:
         raise Refused(f"{node}: {error}") from error
     if reply.refused:
         raise Refused(f"{node}: {reply.refused}")
     return reply
-
-
-def _ask(context: Context, node: str, request: Request) -> Reply:
-    if node == context.nodes.own:
-        return answered(request)
-    limit = context.deadline(LOOK_S if request.step == LOOK else LOOK_S + STEP_S)
-    said = context.nodes.call(node, ["node-mirror"], limit, REQUEST.text(request))
-    return REPLY.read(said.stdout, "its answer")
 
 
 def answered(request: Request) -> Reply:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
@@ -55,38 +56,18 @@ def ask(
     by_node: dict[str, dict[str, str]] = {}
     for guest, (source, target) in moves.items():
         by_node.setdefault(source, {})[guest] = target
-    questions = {
-        node: partial(_of_node, node, guests, context, deadline)
-        for node, guests in by_node.items()
-    }
-    answers = together(questions, deadline) if questions else {}
+    answers = CALL.ask_each(context, by_node, deadline)
     found: dict[str, Rehearsed] = {}
     for node, guests in by_node.items():
         answer = answers[node]
+        if not isinstance(answer, AgentError) and (missing := {*guests} - {*answer}):
+            answer = ANSWER.damaged("its answer", f"{min(missing)} is missing")
         if isinstance(answer, AgentError):
             said = Rehearsed(f"{node} does not say whether it can move: {answer}")
             found.update(dict.fromkeys(guests, said))
         else:
-            found.update(answer)
+            found.update({guest: answer[guest] for guest in guests})
     return found
-
-
-def _of_node(
-    node: str, moves: Mapping[str, str], context: Context, deadline: Deadline
-) -> dict[str, Rehearsed]:
-    if node == context.nodes.own:
-        return here(context, moves, deadline)
-    text = REQUEST.text(dict(moves))
-    answer = context.nodes.call(node, ["node-rehearsal"], deadline, text)
-    return read(answer.stdout, moves)
-
-
-def read(text: str, moves: Mapping[str, str]) -> dict[str, Rehearsed]:
-    """Read a node's answer; raises Refused if it does not name each guest."""
-    answers = ANSWER.read(text, "its answer")
-    if missing := sorted(moves.keys() - answers.keys()):
-        raise ANSWER.damaged("its answer", f"{missing[0]} is missing")
-    return {guest: answers[guest] for guest in moves}
 
 
 def here(
@@ -103,6 +84,9 @@ def here(
         guest: Rehearsed(str(answer)) if isinstance(answer, AgentError) else answer
         for guest, answer in answers.items()
     }
+
+
+CALL = NodeCall(["node-rehearsal"], REQUEST, ANSWER, here)
 
 
 def rehearsed(

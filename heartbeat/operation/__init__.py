@@ -7,6 +7,7 @@
 - ``errors``    a request that cannot be carried out as it is given
 - ``runner``    ``Operation``, and the one way in which it is carried out
 - ``claim``     one operation at a time in the whole cluster
+- ``node_call`` work on one node, with a request and a reply
 - ``tasks``     operations that run without a terminal
 
 Nothing here prints, or knows a capability.

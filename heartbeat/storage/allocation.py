@@ -108,7 +108,10 @@ class Allocation:
             attempt.close()
 
     def _earlier(self, paths: Sequence[str]) -> list[Staging]:
+        folders = [Path(path).parent for path in paths]
+        if self.storage.folder:  # an earlier attempt may have had more files
+            folders.append(Path(self.storage.folder))
         attempts = []
-        for folder in dict.fromkeys(Path(path).parent for path in paths):
+        for folder in dict.fromkeys(folders):
             attempts += staging.earlier(folder, self._prefix)
         return attempts

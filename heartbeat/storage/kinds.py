@@ -23,6 +23,12 @@ if TYPE_CHECKING:
 WITH_VOLUMES: tuple[type[VolumeStorage], ...] = (MirrorStorage,)
 
 
+def kind_of(parameters: Mapping[str, str]) -> type[Storage]:
+    """Return the kind of storage that a guest's resource names."""
+    named = (kind for kind in WITH_VOLUMES if parameters.get(kind.parameter))
+    return next(named, None) or FolderStorage
+
+
 def of_parameters(context: Context, parameters: Mapping[str, str]) -> Storage:
     """Return the storage of a guest's resource; no node is asked."""
     for kind in WITH_VOLUMES:

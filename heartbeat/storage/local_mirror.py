@@ -16,6 +16,7 @@ from vmha.agents.mirror.resource import Host, Mirror, Volume
 from vmha.agents.mirror.state import MirrorState
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.storage import volumes
 from vmha.heartbeat.storage.volumes import DATA, GROWTH, METADATA, LogicalVolume
 from vmha.heartbeat.text.record import SAME_VERSION, Record
@@ -79,6 +80,8 @@ class Reply(NamedTuple):
 LINK = Record("mirror's link", Link, is_stamped=True)
 REQUEST = Record("volumes request", Request, remedy=SAME_VERSION)
 REPLY = Record("volumes answer", Reply, remedy=SAME_VERSION)
+# A step has its own time, whoever still waits for it.
+CALL = NodeCall(["node-volumes"], REQUEST, REPLY, lambda _, asked, __: answered(asked))
 
 
 def link() -> Link | None:

@@ -55,7 +55,7 @@ class MirrorStorage(VolumeStorage):
 
     @cached_property
     def _pair(self) -> Pair:
-        return Pair(self._context.nodes, self.name, self._context.progress)
+        return Pair(self._context, self.name)
 
     @classmethod
     def is_default(cls, cib: Configuration) -> bool:
@@ -72,7 +72,7 @@ class MirrorStorage(VolumeStorage):
         for name in resource.names():
             if devices & {volume.device for volume in resource.read(name).volumes}:
                 _require_owner(name, definition)
-                _require_usable(Pair(context.nodes, name))
+                _require_usable(Pair(context, name))
                 return name
         return ""
 
@@ -83,7 +83,7 @@ class MirrorStorage(VolumeStorage):
             return ""
         if guest in cib.primitives:
             return rules.configured(cib.root).get(guest, "")
-        inventories = Pair(context.nodes, guest).look().values()
+        inventories = Pair(context, guest).look().values()
         if any(inventory.parts or inventory.mirror for inventory in inventories):
             return guest
         return ""

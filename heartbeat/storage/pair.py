@@ -20,10 +20,11 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.cluster.remote import RELAYED_S, Nodes
+from vmha.heartbeat.cluster.remote import RELAYED_S
+from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.storage import local_mirror, volumes
 from vmha.heartbeat.storage.local_mirror import MirrorInventory, Reply, Request
-from vmha.heartbeat.storage.progress import Say, Watch
+from vmha.heartbeat.storage.progress import Watch
 from vmha.heartbeat.storage.volumes import DATA, GROWTH, METADATA, LogicalVolume
 from vmha.heartbeat.text.sizes import size
 
@@ -51,13 +52,14 @@ MirrorInventories = Mapping[str, MirrorInventory]
 class Pair:
     """The mirror ``name``, from one of its two nodes."""
 
-    def __init__(self, nodes: Nodes, name: str, say: Say = lambda _: None) -> None:
+    def __init__(self, context: Context, name: str) -> None:
+        nodes = context.nodes
         link = local_mirror.link()
         if link is None:
             raise Refused(f"{nodes.own} has no disk for mirrors: see vmha setup --help")
+        self._context = context
         self._nodes = nodes
         self.name = name
-        self._say = say
         self.link = link
         self.names = sorted(host.node for host in link)
 
@@ -246,7 +248,7 @@ class Pair:
                 self._zero(dict.fromkeys(self.names, part))
 
     def _zero(self, parts: Mapping[str, LogicalVolume]) -> None:
-        watch = Watch(f"a disk of {self.name}", self._say)
+        watch = Watch(f"a disk of {self.name}", self._context.progress)
         due = {node: Request("zero", self.name, (p,)) for node, p in parts.items()}
         while due:
             last = min(due.values(), key=lambda request: request.offset)
@@ -277,11 +279,7 @@ class Pair:
         return replies
 
     def _ask(self, node: str, request: Request) -> Reply:
-        if node == self._nodes.own:
-            return local_mirror.answered(request)
-        text = local_mirror.REQUEST.text(request)
-        said = self._nodes.call(node, ["node-volumes"], Deadline(ANSWERS_S), text)
-        return local_mirror.REPLY.read(said.stdout, "its answer")
+        return local_mirror.CALL.ask(self._context, node, request, Deadline(ANSWERS_S))
 
 
 def _minors(inventories: MirrorInventories) -> Iterator[int]:

@@ -23,7 +23,7 @@ OPERATIONS = (
     "snapshot",
 )
 
-# The mirror itself is their subject.
+# The mirror itself is their subject, or the word is not theirs to choose.
 ABOUT_MIRRORS = {
     "mirror/": "repairs and verifies them",
     "setup/": "prepares the nodes' disks and link",
@@ -31,6 +31,7 @@ ABOUT_MIRRORS = {
     "history/": "sends alerts and metrics about that state",
     "nodes/": "waits for the resync before a node leaves",
     "importing/": "writes the cluster file's key mirror",
+    "guests/deletion_journal.py": "has the stored field mirror, for any kind's name",
     "site/host_ends.py": "has libvirt's element <mirror>, which is a copy job",
 }
 

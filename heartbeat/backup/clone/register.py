@@ -11,7 +11,6 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
-from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.heartbeat.apply.registration import Registration
@@ -21,6 +20,7 @@ from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.cluster.live import Migrating, Moved, raised
 from vmha.heartbeat.clusterfile import sizes
+from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.records.copies import Copy, ancestors
 from vmha.heartbeat.storage import kinds
@@ -78,24 +78,23 @@ def planned(
 
     It is defined as the original is, and needs as much beyond its own size.
     """
-    given = cib.parameters(copy.guest) or {}
-    uri = given.get("hypervisor") or SYSTEM
+    original = Guest.of(cib, copy.guest)
     chain = ancestors(copy, store.read())
     if chain is None:
         raise Refused(f"a backup that {copy.name} needs is missing")
     folder = store.folder / copy.name
-    storage = kinds.like(context, given, options.name)
+    storage = kinds.like(context, original.parameters, options.name)
     if storage.volumes:
         guest, new = new_guest.on_volumes(copy, folder, options, storage.volumes)
     else:
-        guest = new_guest.planned(copy, folder, options, uri)
+        guest = new_guest.planned(copy, folder, options, original.uri)
         new = []
     new_guest.allocation(guest, storage).require_free(guest.paths)
     if not new:
         new_guest.check_room(guest, chain)
-    place: File | Persistent = Persistent(guest.uuid, uri)
+    place: File | Persistent = Persistent(guest.uuid, original.uri)
     parameters = {"domain": options.name}
-    if former := given.get("config"):
+    if former := original.parameters.get("config"):
         path = os.path.join(os.path.dirname(former), f"{options.name}.xml")
         place = File(path, former)
         parameters = {"config": path}

@@ -6,8 +6,7 @@ hardware and the place of a definition, never a definition.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
@@ -17,6 +16,7 @@ from vmha.heartbeat.guests.resize.change import Definition, Disk, Presence, Runn
 from vmha.heartbeat.guests.resize.definition import Hardware
 from vmha.heartbeat.guests.resize.edits import edit
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 LOOK, NETWORKS = "look", "networks"
 DEFINE, RUN, GROW = "define", "run", "grow"
+_KEYS = {LOOK: ("definition", "running"), NETWORKS: ("links", "macs")}
 MARGIN_S = 2.0  # the node itself ends earlier than we stop to wait for it
 
 
@@ -68,6 +69,8 @@ REQUEST = Record(
     "hardware request", Request, 2, key="form", rows=_ROWS, remedy=SAME_VERSION
 )
 REPLY = Record("hardware answer", Reply, key="form", rows=_ROWS, remedy=SAME_VERSION)
+Asked = TypeVar("Asked")
+Answered = TypeVar("Answered", Reply, edit.EditReply)
 
 
 class Nodes:
@@ -76,7 +79,6 @@ class Nodes:
     def __init__(self, context: Context) -> None:
         self.deadline = context.deadline
         self._context = context
-        self._nodes = context.nodes
 
     def look(self, node: str, request: Request, deadline: Deadline) -> Presence:
         """Return what a node has of a guest; raises AgentError."""
@@ -96,15 +98,8 @@ class Nodes:
         self._answer(node, request, deadline)
 
     def _answer(self, node: str, request: Request, deadline: Deadline) -> Reply:
-        left_s = max(0.0, deadline.remaining_s() - MARGIN_S)
-        text = REQUEST.text(request._replace(timeout_s=left_s))
-        if node == self._nodes.own:
-            reply = REPLY.of(answered(text, self.deadline), f"the answer of {node}")
-        else:
-            said = self._of_other(node, text, deadline)
-            reply = REPLY.read(said, f"the answer of {node}")
-        _check(node, reply)
-        return reply
+        timed = request._replace(timeout_s=_left_s(deadline))
+        return self._ask(CALL, node, timed, deadline)
 
     def edit(
         self, node: str, request: edit.EditRequest, deadline: Deadline
@@ -113,61 +108,74 @@ class Nodes:
         if request.edit.kind in edit.OF_VOLUMES:
             is_taken = volumes.carry_out(self._context, request.step, request.edit)
             return edit.EditReply(is_taken=is_taken)
-        left_s = max(0.0, deadline.remaining_s() - MARGIN_S)
-        text = edit.REQUEST.text(request._replace(timeout_s=left_s))
-        where = f"the answer of {node}"
-        if node == self._nodes.own:
-            reply = edit.REPLY.of(edited(text, self.deadline), where)
-        else:
-            said = self._of_other(node, text, deadline, "--edit")
-            reply = edit.REPLY.read(said, where)
-        _check(node, reply)
-        return reply
+        timed = request._replace(timeout_s=_left_s(deadline))
+        return self._ask(EDIT_CALL, node, timed, deadline)
 
-    def _of_other(self, node: str, text: str, deadline: Deadline, *flags: str) -> str:
-        command = ["node-hardware", *flags]
+    def _ask(
+        self,
+        call: NodeCall[Asked, Answered],
+        node: str,
+        request: Asked,
+        deadline: Deadline,
+    ) -> Answered:
         try:
-            return self._nodes.call(node, command, deadline, text).stdout
+            reply = call.ask(self._context, node, request, deadline)
         except AgentError as error:
             raise Unreachable(f"{node}: {error}") from error
+        if reply.refused is not None:
+            raise Declined(f"{node}: {reply.refused}")
+        if reply.silent is not None:
+            raise Unreachable(f"{node}: {reply.silent}")
+        return reply
 
 
-def _check(node: str, reply: Reply | edit.EditReply) -> None:
-    if reply.refused is not None:
-        raise Declined(f"{node}: {reply.refused}")
-    if reply.silent is not None:
-        raise Unreachable(f"{node}: {reply.silent}")
+def _left_s(deadline: Deadline) -> float:
+    return max(0.0, deadline.remaining_s() - MARGIN_S)
 
 
-def edited(text: str, within: Callable[[float], Deadline]) -> dict[str, Any]:
-    """Carry out a request about edits on this node, and return the answer."""
+def _edited(context: Context, request: edit.EditRequest, _: Deadline) -> edit.EditReply:
     from vmha.heartbeat.guests.resize.edits import node as local  # it needs libvirt
 
-    return dict(edit.REPLY.as_json(local.answered(text, within)))
+    return local.answered(request, context.deadline(request.timeout_s))
 
 
-def answered(
-    text: str, within: Callable[[float], Deadline] = Deadline
-) -> dict[str, Any]:
-    """Carry out a request on this node, and return the answer."""
+def _answered(context: Context, request: Request, _: Deadline) -> Reply:
     from vmha.heartbeat.guests.resize import node as local  # it needs libvirt
 
-    request = REQUEST.read(text, "the request")
-    deadline = within(request.timeout_s)
+    deadline = context.deadline(request.timeout_s)
     try:
         if request.step == LOOK:
-            return _as_json(local.look(request.source, request.uri, deadline))
+            presence = local.look(request.source, request.uri, deadline)
+            return Reply(presence.definition, presence.running)
         if request.step == NETWORKS:
-            return local.networks(request.others, request.uri, deadline)._asdict()
+            networks = local.networks(request.others, request.uri, deadline)
+            return Reply(links=networks.links, macs=networks.macs)
         with local.alone(request.operation, request.undoes, deadline):
             guest = local.Guest(request.source, request.uri, deadline)
             with guest.undisturbed():
                 _carry_out(request, guest)
     except Unreachable as silence:
-        return {"silent": str(silence)}
+        return Reply(silent=str(silence))
     except (AgentError, OSError) as error:
-        return {"refused": str(error)}
-    return {}
+        return Reply(refused=str(error))
+    return Reply()
+
+
+# The request has the time that the node may take.
+CALL = NodeCall(["node-hardware"], REQUEST, REPLY, _answered)
+EDIT_CALL = NodeCall(["node-hardware", "--edit"], edit.REQUEST, edit.REPLY, _edited)
+
+
+def served(context: Context, text: str) -> dict[str, Any]:
+    """Answer another node, with only the keys of its step.
+
+    Released versions take the mere key "refused" or "silent" for a failure.
+    """
+    reply = CALL.serve(context, text, context.deadline())
+    if failure := {k: reply[k] for k in ("refused", "silent") if reply[k] is not None}:
+        return failure
+    step = REQUEST.read(text, "standard input").step
+    return {key: reply[key] for key in _KEYS.get(step, ())}
 
 
 def _carry_out(request: Request, guest: Guest) -> None:
@@ -177,8 +185,3 @@ def _carry_out(request: Request, guest: Guest) -> None:
         change(before, after)
     elif isinstance(before, int) and isinstance(after, int):
         guest.live().grow(request.disk, before, after)
-
-
-def _as_json(presence: Presence) -> dict[str, Any]:
-    parts = presence._asdict().items()
-    return {name: part and part._asdict() for name, part in parts}

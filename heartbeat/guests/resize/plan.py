@@ -13,10 +13,10 @@ from functools import partial
 from typing import Callable, NamedTuple, TypeVar
 
 from vmha.agents.cib import Configuration
-from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import connections, lockstep, ownership, sleepers
+from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.guests import size as counted_size
 from vmha.heartbeat.guests.lifecycle import why_held
@@ -40,7 +40,6 @@ from vmha.heartbeat.guests.resize.journal import CLUSTER_S, NODE_S, Change, Resi
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.view import ClusterView
-from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
@@ -101,17 +100,16 @@ class Subject(NamedTuple):
 def place(guest: str, view: ClusterView, may_be_stopped: bool = False) -> Place:
     """Return where a guest is, without a node if it is stopped; raises Refused."""
     ownership.require_own_disks(view.cib, guest)
-    if view.cib.is_lockstep(guest):
-        raise Refused(lockstep.unsupported(guest, "changes of hardware and limits"))
+    known = Guest.of(view.cib, guest)
+    known.require(Feature.RESIZE)
     is_stopped = guest in view.guests and view.state.where(guest) is None
     node = "" if is_stopped and may_be_stopped else view.node_of(guest)
     if is_stopped and (why := why_held(view.cib, guest)):
         raise Refused(why)
-    given = view.cib.parameters(guest) or {}
-    source = given.get("domain") or given.get("config", "")
+    source = known.parameters.get("domain") or known.parameters.get("config", "")
     if not source:
         raise Refused(f"{guest} has neither config nor domain, or rules decide on them")
-    return Place(node, source, given.get("hypervisor") or SYSTEM)
+    return Place(node, source, known.uri)
 
 
 def look(
@@ -131,7 +129,7 @@ def look(
     where = place(guest, view, may_be_stopped=asked.limits is None)
     against = view.refusals("a resize", context.cluster.is_idle(deadline))
     sleepers.check_awake(connections.hosts(cib), view.state)  # each has the definition
-    storage = kinds.of_parameters(context, cib.parameters(guest) or {})
+    storage = Guest.of(cib, guest).storage(context)
     volumes.require_resizable(storage, cib, view.state, guest, asked)
     presences = ask(where, connections.hosts(cib), nodes, deadline.part(ANSWERS_S))
     running = _running(guest, where, presences)

@@ -16,6 +16,7 @@ from vmha.heartbeat.command import offline
 from vmha.heartbeat.forecast import state
 from vmha.heartbeat.forecast.scheduler import decide
 from vmha.heartbeat.render import mirror
+from vmha.heartbeat.storage.volumes import volume
 
 NEW_DEVICES = ["205", "203", "204"]  # the variables come first in a definition
 
@@ -105,6 +106,8 @@ def test_a_clone_gets_its_own_mirror_and_a_failed_one_leaves_none(site):
     (backup,) = site.folder.glob("*Z")
     words = ("clone", "db1", "db2", "--at", backup.name, "--yes")
     assert "Input/output" in refused(site, *words, prepare=failing)
+    shown = site.vmha(*words, "--dry-run", prepare=without_pacemaker)
+    assert volume("db2", 2, 0).backing in shown.out
     done(site, *words, prepare=without_pacemaker)
     assert (site.volumes(NEW), site.volumes()) == (site.then, site.now)
     assert devices(site.config.with_name("db2.xml")) == NEW_DEVICES

@@ -254,7 +254,7 @@ def test_its_request_and_answer_about_hardware_are_understood(node):
 
 def test_its_answers_about_migration_and_timing_are_understood(node):
     answer = node.text("answers/node1/node-rehearsal")
-    rehearsed = preflight.read(answer, {"data1": "node2"})
+    rehearsed = preflight.ANSWER.read(answer, "its answer")
     assert rehearsed == {"data1": preflight.Rehearsed("", (), 128)}
     measured = measurement.read(node.text("answers/node1/timing"))
     assert_has_all(measurement.as_json(measured), node.json("answers/node1/timing"))

@@ -55,7 +55,9 @@ class Halves:
             self.patch(module, "FOLDER", str(self.at.folder))
 
     def pair(self, name="db"):
-        return Pair(SimpleNamespace(own="n1"), name)
+        return Pair(
+            SimpleNamespace(nodes=SimpleNamespace(own="n1"), progress=bool), name
+        )
 
     def ask(self, node, request):
         with self.lock:

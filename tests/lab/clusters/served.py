@@ -13,7 +13,7 @@ from lab.clusters.context import FakeContext
 from lab.operations.drill import RECORDED, _state
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster import services
-from vmha.heartbeat.domain.running import Guest
+from vmha.heartbeat.domain.running import ActiveGuest
 from vmha.heartbeat.operation.tasks import Task, TaskReport
 from vmha.heartbeat.service import look as api
 
@@ -66,7 +66,7 @@ class Served(FakeContext):
         super().__init__(cluster, SimpleNamespace(own=""), _state(), tools)
         self.members = ["node1", "node2", "node3"]
         self.is_idle = True
-        self.domain = Guest(GUEST, "node1", "")
+        self.domain = ActiveGuest(GUEST, "node1", "")
         self.cut, self.gateways, self.operations = set(), {}, {}
         self.failures, self.moves = [], []
         self.server = socket.create_server(("127.0.0.1", 0), backlog=1024)

@@ -100,7 +100,7 @@ def test_a_new_address_goes_by_itself_or_is_confirmed_and_kept(
 ) -> None:
     context, name = Context({}), administered.name
     context.nodes = Alpha(alpha)
-    agent = GuestAgent(context, running.Guest(name, alpha.name, name))
+    agent = GuestAgent(context, running.ActiveGuest(name, alpha.name, name))
     until(60, lambda: answers(alpha, name), "its agent does not answer")
     until(30, lambda: reaches(alpha, OLD), "it does not answer pings")
     check_listing(alpha, name)

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import shutil
 import stat
-from collections.abc import Callable
 
 from lxml import etree
 
@@ -25,11 +24,9 @@ from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.iso import SIGNATURE_AT, SIGNATURES, obstacle
 
 
-def answered(text: str, within: Callable[[float], Deadline]) -> EditReply:
+def answered(request: EditRequest, deadline: Deadline) -> EditReply:
     """Carry out a request; a failure is part of the answer."""
-    request = kinds.REQUEST.read(text, "the request")
     edit = request.edit
-    deadline = within(request.timeout_s)
     try:
         editor = Editor(request, deadline)
         if request.step == kinds.LOOK:

@@ -15,7 +15,7 @@ from vmha.agents.hypervisor.virsh import Restart
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.reboot import reboot
 from vmha.heartbeat.domain import running
-from vmha.heartbeat.domain.running import Guest
+from vmha.heartbeat.domain.running import ActiveGuest
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
 
 VIRSH = """\
@@ -27,14 +27,14 @@ esac
 """
 
 
-def read(on_reboot: str = "restart", **parameters: str) -> Guest:
+def read(on_reboot: str = "restart", **parameters: str) -> ActiveGuest:
     text = DESCRIPTION.replace("restart", on_reboot)
     return running.read("web1", "n1", parameters, text)
 
 
 def test_the_node_says_what_the_guest_is_like() -> None:
     found = read(shutdown_mode="agent,acpi", hypervisor="qemu:///session")
-    assert found == Guest(
+    assert found == ActiveGuest(
         "web1", "n1", "12ab", "qemu:///session", "agent,acpi", True, False, "restart"
     )
 

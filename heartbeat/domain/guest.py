@@ -1,0 +1,110 @@
+"""A guest of the cluster, and the one table of what each kind of guest cannot do.
+
+It is made from the CIB alone: the guest may be stopped, or run on any node. What its
+state forbids just now (a migration, a lost node) is for each operation to check.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import Enum
+from typing import NamedTuple
+
+from vmha.agents.cib import Configuration
+from vmha.agents.hypervisor.uri import LXC, SYSTEM, driver
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.storage import kinds
+from vmha.heartbeat.storage.interface import Storage
+
+
+class Kind(Enum):
+    """What a guest is."""
+
+    MACHINE = "virtual machine"
+    CONTAINER = "container"
+    LOCKSTEP = "lockstep guest"
+
+
+class Feature(Enum):
+    """What not every guest can have done to it."""
+
+    BACKUP = "backups, and the clones that are made of them"
+    BACKUP_DRILL = "a boot of its backup where it reaches nobody"
+    SNAPSHOT = "snapshots"
+    RESIZE = "other hardware and limits"
+    CONTROL = "a reboot, or a program inside it, by way of libvirt"
+    DELETE_DISKS = "the deletion of its disks with it"
+
+
+def _in_lockstep(what: str) -> str:
+    return (
+        f"{{guest}} is a lockstep guest, which rules out {what}: stop it and turn "
+        "lockstep off first (docs/lockstep.md)"
+    )
+
+
+# A pair that is missing here is supported. Each sentence says what to do instead.
+UNSUPPORTED = {
+    # Both halves must stay equal, and libvirt runs neither of them.
+    (Kind.LOCKSTEP, Feature.BACKUP): _in_lockstep("backups, clones and snapshots"),
+    (Kind.LOCKSTEP, Feature.BACKUP_DRILL): _in_lockstep("backups and their drills"),
+    (Kind.LOCKSTEP, Feature.SNAPSHOT): _in_lockstep("backups, clones and snapshots"),
+    (Kind.LOCKSTEP, Feature.RESIZE): _in_lockstep("changes of hardware and limits"),
+    (Kind.LOCKSTEP, Feature.DELETE_DISKS): _in_lockstep("--delete-disks"),
+    (Kind.LOCKSTEP, Feature.CONTROL): (
+        "{guest} is a lockstep guest: do that from inside the guest"
+    ),
+    # It shares the node's kernel, and is not shut in.
+    (Kind.CONTAINER, Feature.BACKUP_DRILL): (
+        "{guest} is a container, and a drill boots only virtual machines; to try its "
+        "backup: vmha backup restore {guest} --as {guest}-check"
+    ),
+}
+
+
+class Guest(NamedTuple):
+    """``parameters`` are its resource's; there are none if rules decide on them."""
+
+    name: str
+    parameters: Mapping[str, str]
+    is_lockstep: bool = False
+
+    @classmethod
+    def of(cls, cib: Configuration, name: str) -> Guest:
+        """Return a guest; whether the cluster has it is for the caller to say."""
+        return cls(name, cib.parameters(name) or {}, cib.is_lockstep(name))
+
+    @property
+    def uri(self) -> str:
+        """The libvirt that runs it."""
+        return self.parameters.get("hypervisor") or SYSTEM
+
+    @property
+    def kind(self) -> Kind:
+        """What its resource says that it is."""
+        if self.is_lockstep:
+            return Kind.LOCKSTEP
+        return Kind.CONTAINER if driver(self.uri) == LXC else Kind.MACHINE
+
+    def storage(self, context: Context) -> Storage:
+        """Return where it has its disks; no node is asked."""
+        return kinds.of_parameters(context, self.parameters)
+
+    def obstacle(self, feature: Feature) -> str:
+        """Return why its kind or its storage rules a feature out; or ""."""
+        name = self.name
+        if sentence := UNSUPPORTED.get((self.kind, feature)):
+            return sentence.format(guest=name)
+        storage = kinds.kind_of(self.parameters)
+        if feature is Feature.SNAPSHOT and not storage.has_snapshots:
+            return (
+                f"{name} is on a {storage.noun}, which has no snapshots: use vmha "
+                f"backup create {name}, and vmha backup restore {name} to go back"
+            )
+        return ""
+
+    def require(self, feature: Feature) -> None:
+        """Raise Refused if there is an ``obstacle``."""
+        if sentence := self.obstacle(feature):
+            raise Refused(sentence)
