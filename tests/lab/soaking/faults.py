@@ -127,3 +127,15 @@ def reach(kind, cluster, host):
     if kind in OF_WHOLE_SITE or cluster.is_mirrored:
         return frozenset(h.name for h in cluster.hosts if h.site == host.site)
     return frozenset([host.name])
+
+
+def connected(cluster, host):
+    """Return the remote hosts that the cluster sees only through this member."""
+    if not host.is_member:
+        return frozenset()
+    names = set()
+    for remote in (h for h in cluster.hosts if not h.is_member):
+        located = host.shell(f"timeout 5 crm_resource -Q --locate -r {remote.name}")
+        if host.name in located.stdout.split():
+            names.add(remote.name)
+    return frozenset(names)

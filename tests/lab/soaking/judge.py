@@ -253,7 +253,10 @@ def _about_writes(status, guest, writes, events, notice_s):
         host = _steady_host(here, since_s, until_s, notice_s / 10)
         # A guest that the cluster cannot see has failed, whatever it does.
         faults = _faults_on({host, status.host}, since_s - notice_s, until_s, events)
-        if host and not faults:
+        # It also loses sight of a remote host with the member that is connected to it.
+        of_members = _faults_on({*nodes}, since_s, until_s, events)
+        is_unseen = any(host in fault.connected for fault in of_members)
+        if host and not (faults or is_unseen):
             yield f"{guest} is {row['state']}; it wrote"
 
 

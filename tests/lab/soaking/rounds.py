@@ -154,7 +154,9 @@ class Soak:
         if step.kind not in FAULTS:
             self._command(step, host)
             return
+        connected = faults.connected(self._cluster, host)
         event = self._timeline.begin(step.kind, host, step.guest)
+        event.connected = connected
         event.reach = faults.reach(step.kind, self._cluster, host)
         self._timeline.note(f"FAULT {step.kind} on {host.name}")
         with FAULTS[step.kind](self._cluster, host, step.guest) as has_hit:

@@ -33,6 +33,7 @@ class Event:
     """A fault with the hosts in its ``reach``, or a command with its ``outcome``.
 
     A fault ``has_missed`` if it found nothing to hit, as on a host without power.
+    ``connected`` are the remote hosts whose connections its host had when it began.
     """
 
     kind: str
@@ -44,6 +45,7 @@ class Event:
     site: str = ""
     reach: frozenset = frozenset()
     has_missed: bool = False
+    connected: frozenset = frozenset()
 
 
 class Timeline:

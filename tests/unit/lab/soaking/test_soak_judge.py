@@ -138,6 +138,21 @@ def test_status_may_lag_but_not_err(state, node, until_s, faults, is_untrue):
 
 
 @pytest.mark.parametrize(
+    ("connected", "ended_s", "is_untrue"),
+    [({"r1"}, math.inf, False), ({"r2"}, math.inf, True), ({"r1"}, 60, True)],
+)
+def test_a_remote_host_is_out_of_sight_with_its_member(connected, ended_s, is_untrue):
+    guests = [{"name": "db", "state": "down", "node": "r1"}]
+    nodes = [{"name": name} for name in ("n1", "n2", "r1", "r2")]
+    answer = {"guests": guests, "nodes": nodes, "quorum": True, "well": False}
+    fault = fault_on("n2", "kill-pacemaker", ended_s)
+    fault.connected = frozenset(connected)
+    writes = {"db": wrote("r1", "a", 1, 200)}
+    found = judge.untrue_status(Status(100, 101, "n1", answer), writes, [fault], 30)
+    assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+@pytest.mark.parametrize(
     ("outage", "faults", "is_untrue"),
     [
         ((60, 90), [], True),
