@@ -10,8 +10,6 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.heartbeat.storage import kinds
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -112,5 +110,7 @@ def alone(checkpoint: str) -> str:
 
 def nvram_device(definition: Document) -> str:
     """Return the volume with a guest's UEFI variables, "" for none."""
+    from vmha.heartbeat.storage import kinds  # most callers need none of what it loads
+
     paths = definition.attributes("os/nvram/source", "dev")
     return next((path for path in paths if kinds.is_volume(path)), "")

@@ -13,9 +13,11 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.hypervisor.uri import LXC, SYSTEM, driver
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import kinds
-from vmha.heartbeat.storage.interface import Storage
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.storage.interface import Storage
 
 
 class Kind(Enum):
@@ -89,15 +91,22 @@ class Guest(NamedTuple):
 
     def storage(self, context: Context) -> Storage:
         """Return where it has its disks; no node is asked."""
+        from vmha.heartbeat.storage import kinds  # slow, and few callers need it
+
         return kinds.of_parameters(context, self.parameters)
 
     def obstacle(self, feature: Feature) -> str:
         """Return why its kind or its storage rules a feature out; or ""."""
-        name = self.name
         if sentence := UNSUPPORTED.get((self.kind, feature)):
-            return sentence.format(guest=name)
+            return sentence.format(guest=self.name)
+        return self._without_snapshots() if feature is Feature.SNAPSHOT else ""
+
+    def _without_snapshots(self) -> str:
+        from vmha.heartbeat.storage import kinds
+
+        name = self.name
         storage = kinds.kind_of(self.parameters)
-        if feature is Feature.SNAPSHOT and not storage.has_snapshots:
+        if not storage.has_snapshots:
             return (
                 f"{name} is on a {storage.noun}, which has no snapshots: use vmha "
                 f"backup create {name}, and vmha backup restore {name} to go back"

@@ -97,6 +97,7 @@ def ask(
 ) -> dict[str, GuestDetails]:
     """Ask all nodes at once; one that is silent is a problem of each of its guests."""
     deadline = context.deadline(limit_s)
+    _ = context.nodes  # if this node does not know its name, no other one is to blame
     details = {}
     for node, answer in CALL.ask_each(context, by_node, deadline).items():
         for guest in by_node[node]:

@@ -13,8 +13,11 @@ from typing import Any, Generic, TypeVar
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.text.record import Record
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.operation.context import Context
 
 Request = TypeVar("Request")
 Reply = TypeVar("Reply")

@@ -21,12 +21,15 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.cluster.remote import RELAYED_S
-from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.storage import local_mirror, volumes
 from vmha.heartbeat.storage.local_mirror import MirrorInventory, Reply, Request
 from vmha.heartbeat.storage.progress import Watch
 from vmha.heartbeat.storage.volumes import DATA, GROWTH, METADATA, LogicalVolume
 from vmha.heartbeat.text.sizes import size
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.operation.context import Context
 
 # Above those that people usually choose for DRBD by hand.
 FIRST_MINOR, FIRST_PORT = 200, 7800

@@ -147,7 +147,7 @@ class Sites:
             getattr(self, site.paired.site).enter()
 
     def send(self, context, guest, verify=False):
-        source, target = context.cluster, getattr(self, context.storage.paired.site)
+        source, target = context.cluster, getattr(self, context.cluster.paired.site)
         own, epoch = definition(source, guest), source.owners.sending(guest)
         target.owners.admit(guest, epoch)
         place = store.place(target.paired, own.child("uuid"))
