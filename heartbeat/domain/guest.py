@@ -39,21 +39,20 @@ class Feature(Enum):
     DELETE_DISKS = "the deletion of its disks with it"
 
 
-def _in_lockstep(what: str) -> str:
-    return (
-        f"{{guest}} is a lockstep guest, which rules out {what}: stop it and turn "
-        "lockstep off first (docs/lockstep.md)"
-    )
-
+_LOCKSTEP = (
+    "{{guest}} is a lockstep guest, which rules out {}: stop it and turn lockstep off "
+    "first (docs/lockstep.md)"
+)
+_NO_COPIES = _LOCKSTEP.format("backups, clones and snapshots")
 
 # A pair that is missing here is supported. Each sentence says what to do instead.
 UNSUPPORTED = {
-    # Both halves must stay equal, and libvirt runs neither of them.
-    (Kind.LOCKSTEP, Feature.BACKUP): _in_lockstep("backups, clones and snapshots"),
-    (Kind.LOCKSTEP, Feature.BACKUP_DRILL): _in_lockstep("backups and their drills"),
-    (Kind.LOCKSTEP, Feature.SNAPSHOT): _in_lockstep("backups, clones and snapshots"),
-    (Kind.LOCKSTEP, Feature.RESIZE): _in_lockstep("changes of hardware and limits"),
-    (Kind.LOCKSTEP, Feature.DELETE_DISKS): _in_lockstep("--delete-disks"),
+    # Its primary and its secondary must stay equal.
+    (Kind.LOCKSTEP, Feature.BACKUP): _NO_COPIES,
+    (Kind.LOCKSTEP, Feature.BACKUP_DRILL): _NO_COPIES,
+    (Kind.LOCKSTEP, Feature.SNAPSHOT): _NO_COPIES,
+    (Kind.LOCKSTEP, Feature.RESIZE): _LOCKSTEP.format("changes of hardware and limits"),
+    (Kind.LOCKSTEP, Feature.DELETE_DISKS): _LOCKSTEP.format("--delete-disks"),
     (Kind.LOCKSTEP, Feature.CONTROL): (
         "{guest} is a lockstep guest: do that from inside the guest"
     ),

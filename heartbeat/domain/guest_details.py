@@ -71,7 +71,6 @@ class GuestDetails(NamedTuple):
 
 REQUEST = Record("guests request", dict[str, GuestQuery], remedy=SAME_VERSION)
 ANSWER = Record("guests answer", dict[str, GuestDetails], remedy=SAME_VERSION)
-CALL = NodeCall(["node-guests"], REQUEST, ANSWER, lambda _, *asked: here(*asked))
 
 
 def query(
@@ -108,6 +107,15 @@ def ask(
             problem = own.problem and f"{node}: {own.problem}"
             details[guest] = own._replace(problem=problem)
     return details
+
+
+def _handle(
+    _context: Context, queries: dict[str, GuestQuery], deadline: Deadline
+) -> dict[str, GuestDetails]:
+    return here(queries, deadline)
+
+
+CALL = NodeCall(["node-guests"], REQUEST, ANSWER, _handle)
 
 
 def here(

@@ -57,8 +57,6 @@ class Reply(NamedTuple):
 
 REQUEST = Record("mirror request", Request, remedy=SAME_VERSION)
 REPLY = Record("mirror answer", Reply, remedy=SAME_VERSION)
-# A step has its own time, whoever still waits for it.
-CALL = NodeCall(["node-mirror"], REQUEST, REPLY, lambda _, asked, __: answered(asked))
 
 
 def look(context: Context, nodes: Iterable[str]) -> dict[str, Reply]:
@@ -88,6 +86,13 @@ def take(context: Context, node: str, request: Request) -> Reply:
     if reply.refused:
         raise Refused(f"{node}: {reply.refused}")
     return reply
+
+
+def _handle(_context: Context, request: Request, _deadline: Deadline) -> Reply:
+    return answered(request)  # a step has its own time, whoever still waits for it
+
+
+CALL = NodeCall(["node-mirror"], REQUEST, REPLY, _handle)
 
 
 def answered(request: Request) -> Reply:

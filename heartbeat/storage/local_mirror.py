@@ -21,6 +21,10 @@ from vmha.heartbeat.storage import volumes
 from vmha.heartbeat.storage.volumes import DATA, GROWTH, METADATA, LogicalVolume
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.operation.context import Context
+
 LINK_FILE = "/var/lib/vmha/mirror.json"
 FOLDER = "/var/lib/libvirt/images/vmha"  # on each node, for definitions and seeds
 STEP_S = 300.0
@@ -80,8 +84,6 @@ class Reply(NamedTuple):
 LINK = Record("mirror's link", Link, is_stamped=True)
 REQUEST = Record("volumes request", Request, remedy=SAME_VERSION)
 REPLY = Record("volumes answer", Reply, remedy=SAME_VERSION)
-# A step has its own time, whoever still waits for it.
-CALL = NodeCall(["node-volumes"], REQUEST, REPLY, lambda _, asked, __: answered(asked))
 
 
 def link() -> Link | None:
@@ -102,6 +104,13 @@ def primary(mirror: Mirror) -> Iterator[None]:
         yield
     finally:
         drbd.demote(mirror, Deadline(STEP_S))
+
+
+def _handle(_context: Context, request: Request, _deadline: Deadline) -> Reply:
+    return answered(request)  # a step has its own time, whoever still waits for it
+
+
+CALL = NodeCall(["node-volumes"], REQUEST, REPLY, _handle)
 
 
 def answered(request: Request) -> Reply:
