@@ -95,7 +95,7 @@ class Remove(Operation[Optional[Proposal], str]):
 
     def execute(self, context: Context, plan: ChangePlan) -> str:
         """Make the change."""
-        return self._change.execute(context, plan)
+        return self._change.execute(context, plan, lambda: self._refusals(context))
 
     def _refusals(self, context: Context) -> list[Refusal]:
         if context.is_saved:  # no guest is stopped by a change of a file
@@ -174,7 +174,10 @@ class Delete(Operation[DeletionPlan, str]):
         removal, change, files = plan.details
         if removal:
             deletion.record(context, context.view().cib, files)
-            if problem := removal.execute(context, change):
+            problem = removal.execute(
+                context, change, lambda: list(self._refusals(context.view()))
+            )
+            if problem:
                 return f"{problem}, so no file was deleted"
         elif files.is_repeat:  # the guest may still be stopping
             context.progress("waiting until Pacemaker has finished ...")

@@ -1,12 +1,14 @@
 """One patch of the CIB as an operation, with the journal from which it is undone.
 
 It takes no claim, because it may be the remedy that a maintenance waits for. Pacemaker
-refuses it if the CIB is no longer the planned one.
+refuses it if the CIB is no longer the planned one. The status changes by itself, so the
+change is then planned again, and made if that plan is the same.
 """
 
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Optional
 
@@ -17,11 +19,14 @@ from vmha.heartbeat.apply import cluster_file, starts
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.apply.undo import FOLDER, Journal
 from vmha.heartbeat.cluster import fence_keys
+from vmha.heartbeat.cluster.live import Moved
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Operation, Outcome, Plan
 from vmha.heartbeat.records.revisions import named, naming
 from vmha.heartbeat.text.durations import duration
+
+TRIES = 5
 
 ChangePlan = Plan[Optional[Proposal]]
 """It has no proposal if it is refused before one can be made."""
@@ -98,13 +103,21 @@ class ConfigurationChange(Operation[Optional[Proposal], str]):
         """Leave that to Pacemaker: the patch carries the version of the CIB."""
         return ()
 
-    def execute(self, context: Context, plan: ChangePlan) -> str:
-        """Make the change and wait for Pacemaker; a change that was made stays made."""
+    def execute(
+        self,
+        context: Context,
+        plan: ChangePlan,
+        objections: Callable[[], Sequence[Refusal]] = tuple,
+    ) -> str:
+        """Make the change and wait for Pacemaker; a change that was made stays made.
+
+        ``objections`` repeats the caller's own checks, after a change of the status.
+        """
         proposal = plan.details
         (timeout_s, wait_s) = self.limits
         if proposal is None:
             raise Refused("there is no change to make")
-        self.change(context, proposal, context.deadline(timeout_s))
+        proposal = self._changed(context, proposal, objections)
         _spread_keys(context, proposal)
         if wait_s is None:
             return ""
@@ -119,3 +132,30 @@ class ConfigurationChange(Operation[Optional[Proposal], str]):
         except AgentError as error:
             problems.append(f"its result is unknown: {error}")
         return "; ".join(problems)
+
+    def _changed(
+        self,
+        context: Context,
+        agreed: Proposal,
+        objections: Callable[[], Sequence[Refusal]],
+    ) -> Proposal:
+        """Patch the CIB; return the proposal that Pacemaker has taken."""
+        proposal = agreed
+        for _ in range(TRIES - 1):
+            try:
+                self.change(context, proposal, context.deadline(self.limits.timeout_s))
+            except Moved as moved:
+                if not moved.is_status:
+                    raise
+                context.progress("the cluster's status has changed: planning again")
+                again = self.plan(context)
+                if not (again.details and again.details.is_same(agreed)):
+                    raise
+                self.look_again(context, again)
+                if objections():
+                    raise
+                proposal = again.details
+            else:
+                return proposal
+        self.change(context, proposal, context.deadline(self.limits.timeout_s))
+        return proposal

@@ -73,6 +73,12 @@ class Proposal(NamedTuple):
         """The version of the CIB that this was made for."""
         return version(self.before)
 
+    def is_same(self, other: Proposal) -> bool:
+        """Return whether both are for one configuration, and show the same."""
+        if self.version.rpartition(".")[0] != other.version.rpartition(".")[0]:
+            return False
+        return {**self.as_json(), "version": ""} == {**other.as_json(), "version": ""}
+
     def as_json(self) -> dict[str, object]:
         """Return the answer for programs."""
         return {

@@ -43,8 +43,8 @@ class Moved(AgentError):
     def __init__(self, read: str, found: str) -> None:
         self.read = read
         self.found = found
-        is_status = read.rpartition(".")[0] == found.rpartition(".")[0]
-        part = "status" if is_status else "configuration"
+        self.is_status = read.rpartition(".")[0] == found.rpartition(".")[0]
+        part = "status" if self.is_status else "configuration"
         super().__init__(
             f"nothing was changed: the cluster's {part} has changed since the "
             f"difference was shown (version {read} then, {found} now); look at the "
