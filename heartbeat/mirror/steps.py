@@ -89,7 +89,7 @@ def take(context: Context, node: str, request: Request) -> Reply:
 
 
 def _handle(_context: Context, request: Request, _deadline: Deadline) -> Reply:
-    return answered(request)  # a step has its own time, whoever still waits for it
+    return answered(request)  # a step has its own deadline, not the caller's
 
 
 CALL = NodeCall(["node-mirror"], REQUEST, REPLY, _handle)

@@ -166,7 +166,7 @@ class VolumeStorage(Storage):
     @classmethod
     @abstractmethod
     def is_volume(cls, path: str) -> bool:
-        """Return whether a path has the form of its volumes, whoever has it now."""
+        """Return whether a path has the form of its volumes; that proves no owner."""
 
     @classmethod
     @abstractmethod

@@ -107,7 +107,7 @@ def primary(mirror: Mirror) -> Iterator[None]:
 
 
 def _handle(_context: Context, request: Request, _deadline: Deadline) -> Reply:
-    return answered(request)  # a step has its own time, whoever still waits for it
+    return answered(request)  # a step has its own deadline, not the caller's
 
 
 CALL = NodeCall(["node-volumes"], REQUEST, REPLY, _handle)
