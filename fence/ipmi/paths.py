@@ -13,6 +13,7 @@ from __future__ import annotations
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.fence.ipmi import diagnoses
 from vmha.fence.ipmi.access import OPERATOR
+from vmha.fence.ipmi.pace import Pace
 from vmha.fence.ipmi.session import CLOSE_S, open_session
 
 TYPE_CHECKING = False
@@ -32,6 +33,7 @@ class Paths:
         self._paths = access.paths()
         self._login_s = login_s
         self._network = network
+        self._pace = Pace()
         self._guid = b""
 
     @property
@@ -84,7 +86,7 @@ class Paths:
         return ""
 
     def _open(self, path: Access, deadline: Deadline) -> Session:
-        session = open_session(path, deadline, self._network)
+        session = open_session(path, deadline, self._network, self._pace)
         path.suites = (session.suite,)
         if session.guid in NO_GUIDS:
             return session

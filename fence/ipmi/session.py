@@ -12,6 +12,7 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.fence.ipmi import diagnoses
 from vmha.fence.ipmi.access import PRIVILEGES
 from vmha.fence.ipmi.network import Network
+from vmha.fence.ipmi.pace import Pace
 from vmha.fence.ipmi.wire import APPLICATION, CLOSE_SESSION, Wire
 
 TYPE_CHECKING = False
@@ -109,7 +110,10 @@ class Session:
 
 
 def open_session(
-    access: Access, deadline: Deadline, network: Network | None = None
+    access: Access,
+    deadline: Deadline,
+    network: Network | None = None,
+    pace: Pace | None = None,
 ) -> Session:
     """Log in and return the session.
 
@@ -117,12 +121,13 @@ def open_session(
     was no answer, Busy if all sessions are in use, else Refused.
     """
     network = network or Network()
+    pace = pace or Pace()
     failure: AgentError = diagnoses.NoAnswer(access.label)
     addresses = _addresses(access, network, deadline)
     for position, address in enumerate(addresses):
         share_s = deadline.remaining_s() / (len(addresses) - position)
         try:
-            return _log_in(access, address, deadline.part(share_s), network)
+            return _log_in(access, address, deadline.part(share_s), network, pace)
         except Unreachable as error:
             failure = error
     raise failure
@@ -137,12 +142,12 @@ def _addresses(access: Access, network: Network, deadline: Deadline) -> list[Add
 
 
 def _log_in(
-    access: Access, address: Address, deadline: Deadline, network: Network
+    access: Access, address: Address, deadline: Deadline, network: Network, pace: Pace
 ) -> Session:
     """Log in at one address as administrator, or as operator if that is refused."""
     levels = [access.privilege] if access.privilege else ["administrator", "operator"]
     for level in levels:
-        wire = Wire(access, PRIVILEGES[level], address, network)
+        wire = Wire(access, PRIVILEGES[level], address, network, pace)
         try:
             wire.log_in(deadline)
             wire.take_privilege(deadline)

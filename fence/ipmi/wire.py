@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.errors import AgentError
     from vmha.fence.ipmi.access import Access
     from vmha.fence.ipmi.network import Channel, Network
+    from vmha.fence.ipmi.pace import Pace
     from vmha.fence.protocol.names import Address
 
 # IPMI 2.0, table 22-20: pyghmi's name for the hash of each suite, and the
@@ -42,8 +43,6 @@ if TYPE_CHECKING:
 HASHES = {3: 1, 17: 256}
 ALGORITHMS = {3: 1, 17: 3}
 
-FIRST_RESEND_S = 0.3
-LAST_RESEND_S = 2.0
 KEY_EXCHANGE = ("EXPECTINGRAKP2", "EXPECTINGRAKP4")  # as pyghmi names these states
 
 OPENED_BYTES = 36  # IPMI 2.0, table 13-10
@@ -81,7 +80,12 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         return object.__new__(cls)
 
     def __init__(
-        self, access: Access, privilege: int, address: Address, network: Network
+        self,
+        access: Access,
+        privilege: int,
+        address: Address,
+        network: Network,
+        pace: Pace,
     ) -> None:
         self.suites = list(access.suites)  # the first one is requested
         self.granted = 0
@@ -89,6 +93,7 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         self._access = access
         self._address = address
         self._network = network
+        self._pace = pace
         self._failure: AgentError | None = None
         self._answer: tuple[int, bytes] | None = None
         self._asked: tuple[int, int] | None = None
@@ -165,10 +170,16 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         self.ipmicallback = self._answered
         bridge = {"addr": target, "channel": IPMB} if target is not None else None
         self._send_ipmi_net_payload(netfn, command, data, 0, bridge, retry=not once)
+        return self._wait_for_answer(deadline)
+
+    def _wait_for_answer(self, deadline: Deadline) -> tuple[int, bytes] | None:
+        sent_at = self._network.clock()
         while self._answer is None and not deadline.expired():
             self._exchange(deadline)
             if self._failure:
                 raise self._failure
+        if self._answer is not None:
+            self._pace.answered(self._network.clock() - sent_at)
         return self._answer
 
     def send_close(self, session: int) -> None:
@@ -208,6 +219,9 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
             self._handle_ipmi_packet(bytearray(packet), qent=(None, None, None))
         except (IndexError, KeyError, TypeError, ValueError, struct.error):
             return
+        if self.logged and self.lastpayload:  # it was not the awaited answer
+            self._pace.answered_again()
+            self._schedule_resend()
 
     def _resend(self) -> None:
         """Repeat the last message.
@@ -244,14 +258,14 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         self._open_rmcpplus_request()
 
     def _schedule_resend(self) -> None:
-        """Set the time of the next repetition: after 0.3 s, then later each time.
+        """Set the time of the next repetition, later each time.
 
         In the key exchange the wait doubles, because some BMCs need a second to compute
         it.
         """
         growth = 2.0 if self.sessioncontext in KEY_EXCHANGE else 1.5
-        wait_s = FIRST_RESEND_S * 1.5**self._restarts * growth**self._resends
-        self._resend_at = self._network.clock() + min(wait_s, LAST_RESEND_S)
+        wait_s = self._pace.wait_s(1.5**self._restarts * growth**self._resends)
+        self._resend_at = self._network.clock() + wait_s
 
     def _answered(self, response: dict[str, Any]) -> None:
         code = int(response["code"])

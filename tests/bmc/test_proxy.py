@@ -24,7 +24,7 @@ def log_in(proxy: Proxy) -> Session:
 
 def test_a_good_network_passes_everything_on(bmc: Simulator, monkeypatch) -> None:
     # On a busy machine a request would be repeated, and counted twice.
-    monkeypatch.setattr("vmha.fence.ipmi.wire.FIRST_RESEND_S", 5.0)
+    monkeypatch.setattr("vmha.fence.ipmi.pace.FIRST_RESEND_S", 5.0)
     with Proxy(bmc.port) as proxy:
         session = log_in(proxy)
         assert session.command(0, 1, (), Deadline(5))[0] == 0

@@ -20,6 +20,8 @@ from lab.fencing.calls import PEER, Caller, Outcome
 
 FENCER = {"PCMK_service": "pacemaker-fenced"}
 AT_ONCE = 5
+# Over all situations and their seeds: more would starve each other's simulated BMCs.
+STAGES = threading.Semaphore(6)
 
 
 @dataclass(frozen=True)
@@ -78,7 +80,11 @@ def play(agent: Agent, situation: Situation) -> Cell:
 
 def _cell(agent: Agent, situation: Situation, seed: int) -> Cell:
     scene = situation.scene.seeded(seed)
-    with TemporaryDirectory() as at, staged(scene, Path(at) / "bmc") as (face, truth):
+    with (
+        STAGES,
+        TemporaryDirectory() as at,
+        staged(scene, Path(at) / "bmc") as (face, truth),
+    ):
         begin = time.monotonic()
         caller = Caller(agent.executable, face, **agent.standard)
         with Watcher(face.port, situation.looks > 0) as watcher:

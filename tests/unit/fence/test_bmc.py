@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from vmha.agents.protocol.deadline import Deadline
-    from vmha.fence.ipmi.network import Network
 
 CONTROL = 0x02
 SILENT = diagnoses.FellSilent("it")
@@ -77,9 +76,7 @@ class Story:
         self.journal: list[tuple[object, ...]] = []
         self.once: list[bool] = []
 
-    def open(
-        self, access: Access, _deadline: Deadline, _network: Network
-    ) -> FakeSession:
+    def open(self, access: Access, *_: object) -> FakeSession:
         if self.logins:
             raise self.logins.pop(0)
         self.opened += 1

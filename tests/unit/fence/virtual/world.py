@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from vmha.fence.protocol.names import Address
 
 SHORTEST_S = 0.0002  # no packet and no pause takes no time at all
+IN_SESSION = b"\x06\xc0"  # RMCP+, encrypted and authenticated (IPMI 2.0, table 13-8)
 
 
 class World:
@@ -72,6 +73,8 @@ class Link:
     """The way from the agent to one BMC, and what goes wrong on it.
 
     With ``echo_s`` everything that reaches the BMC comes again that much later.
+    With ``work_s`` the BMC takes that long for each packet of a session, copies too,
+    and the others wait in line, as with ipmi_sim and a slow chassis.
     """
 
     def __init__(
@@ -80,6 +83,8 @@ class Link:
         self.world = world
         self.server = server
         self.echo_s = echo_s
+        self.work_s = 0.0
+        self._free_at = 0.0
         self.is_cut = False
         self._begin = world.now
         self._fates = {way: Fate(trouble, way) for way in (TO_BMC, TO_AGENT)}
@@ -97,6 +102,16 @@ class Link:
             self.world.after(delay_s, hand_in)
             if way == TO_BMC and self.echo_s:
                 self.world.after(delay_s + self.echo_s, hand_in)
+
+    def work(self, packet: bytes, carry_out: Callable[[], None]) -> None:
+        """Let the BMC deal with a packet that has arrived, after those before it."""
+        if not self.work_s:
+            carry_out()
+            return
+        self._free_at = max(self._free_at, self.world.now)
+        if packet[4:6] == IN_SESSION:
+            self._free_at += self.work_s
+        self.world.after(self._free_at - self.world.now, carry_out)
 
 
 class Line:
@@ -124,6 +139,9 @@ class Line:
         """Leave; what still arrives is not read."""
 
     def _reach_bmc(self, packet: bytes) -> None:
+        self._link.work(packet, lambda: self._answer(packet))
+
+    def _answer(self, packet: bytes) -> None:
         for answer in self._link.server.receive(packet, id(self)):
             self._link.carry(TO_AGENT, answer, lambda a=answer: self._arrive(a))  # type: ignore[misc]
 
