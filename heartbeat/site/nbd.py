@@ -1,19 +1,22 @@
 """Reads and writes the blocks of a disk that QEMU serves: an export, or an image.
 
-Called at both ends of the line. A disk that does not answer raises Refused in time.
-Source: NetworkBlockDevice/nbd, doc/proto.md.
+Called at both ends of the line. libnbd speaks the protocol. Its blocking calls have no
+time limit and ignore signals, so each request is only begun there, and awaited here.
+A disk that does not answer raises Refused in time.
 """
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
-import struct
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from tempfile import TemporaryDirectory, TemporaryFile
+from typing import Any
 
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.process import PATH
 from vmha.heartbeat.storage.progress import STALLS_S
@@ -21,6 +24,7 @@ from vmha.heartbeat.storage.progress import STALLS_S
 MOST_BYTES = 4 * 1024**2
 MOST_ZEROED = 1024**3
 CLOSES_S = 30.0
+POLL_MS = 200  # a signal waits at most so long
 # The listening socket is passed as by systemd. The server must not outlive us, for it
 # locks the image; $0 shows whether we have died before setpriv could arrange that.
 _TIED = ("/usr/bin/setpriv", "--pdeathsig", "KILL", "/bin/sh", "-c")
@@ -28,124 +32,118 @@ _SERVE = (
     '[ "$PPID" = "$0" ] && export LISTEN_FDS=1 LISTEN_PID=$$ && '
     'exec qemu-nbd "$@" 3<&0 </dev/null'
 )
-_READ, _WRITE, _DISCONNECT, _FLUSH, _ZERO, _STATUS = 0, 1, 2, 3, 6, 7
-_GO, _STRUCTURED, _SET_CONTEXT = 7, 8, 10
-_ACK, _INFO = 1, 3
-_DATA = 1
-_EXTENTS = 5
-_FAILED = 1 << 15
-_REQUEST, _SIMPLE = 0x25609513, 0x67446698
-_READS_ZERO = 2
-_ERRORS = {1: "it is read-only", 5: "input/output error", 28: "no space left"}
+_ERRORS = {
+    errno.EPERM: "it is read-only",
+    errno.EIO: "input/output error",
+    errno.ENOSPC: "no space left",
+}
+_LOST = (errno.ENOTCONN, errno.EPIPE, errno.ECONNRESET)
 
 
 class Disk:
     """One connection; every method raises Refused."""
 
     def __init__(self, server: socket.socket, export: str, name: str) -> None:
-        self._server = server
         self.name = name
-        server.settimeout(STALLS_S)
-        self._take(18)
-        self._put(struct.pack(">I", 1))  # fixed newstyle
-        named = _counted(export.encode())
-        self._option(_STRUCTURED, b"")
-        self._option(_SET_CONTEXT, named + b"\0\0\0\1" + _counted(b"base:allocation"))
-        self.size_bytes = self._option(_GO, named + b"\0\0")
+        self._libnbd = _library()
+        self._handle = handle = self._libnbd.NBD()
+        with self._refusing():
+            handle.set_export_name(export)
+            handle.add_meta_context(self._libnbd.CONTEXT_BASE_ALLOCATION)
+            # QEMU aligns the requests of a client that has not asked for its limits.
+            handle.set_request_block_size(False)
+            handle.aio_connect_socket(server.dup().detach())  # libnbd closes it
+            self._wait(lambda: not handle.aio_is_connecting())
+            self.size_bytes: int = handle.get_size()
 
     def read(self, at: int, length: int) -> bytes:
         """Return a range."""
         data = bytearray(length)
         for start, count in pieces(at, length, MOST_BYTES):
-            for chunk in self._ask(_READ, start, count):  # holes stay zero
-                first = int.from_bytes(chunk[:8], "big") - at
-                data[first : first + len(chunk) - 8] = memoryview(chunk)[8:]
+            part = memoryview(data)[start - at : start - at + count]
+            self._request(self._handle.aio_pread, part, start)
         return bytes(data)
 
     def write(self, at: int, data: bytes) -> None:
         """Write a range."""
         for start, count in pieces(0, len(data), MOST_BYTES):
-            self._ask(_WRITE, at + start, count, data[start : start + count])
+            part = memoryview(data)[start : start + count]
+            self._request(self._handle.aio_pwrite, part, at + start)
 
     def zero(self, at: int, length: int) -> None:
         """Zero a range, and free its room."""
         for start, count in pieces(at, length, MOST_ZEROED):
-            self._ask(_ZERO, start, count)
+            self._request(self._handle.aio_zero, count, start)
 
     def flush(self) -> None:
         """Return when the storage has all that was written."""
-        self._ask(_FLUSH, 0, 0)
+        self._request(self._handle.aio_flush)
 
     def is_hole(self, at: int, length: int) -> bool:
         """Return whether a range is known to be zero without reading it."""
         end = at + length
         while at < end:
-            chunks = self._ask(_STATUS, at, min(end - at, MOST_ZEROED))
-            for count, flags in struct.iter_unpack(">II", chunks[0][4:]):
-                if at < end and not flags & _READS_ZERO:
+            extents = self._extents(at, min(end - at, MOST_ZEROED))
+            if not extents:
+                return False
+            for count, flags in extents:
+                if at < end and not flags & self._libnbd.STATE_ZERO:
                     return False
                 at += count
         return True
 
     def leave(self) -> None:
         """Say that no request follows; QEMU logs an error otherwise."""
-        with suppress(OSError):
-            goodbye = struct.pack(">IHH20x", _REQUEST, 0, _DISCONNECT)
-            self._server.setblocking(False)
-            self._server.send(goodbye, socket.MSG_NOSIGNAL)
+        with suppress(self._libnbd.Error):
+            self._handle.aio_disconnect()
 
-    def _option(self, option: int, data: bytes) -> int:
-        """Negotiate; return the export's size if the server has named it."""
-        self._put(b"IHAVEOPT" + struct.pack(">I", option) + _counted(data))
-        kind = size_bytes = 0
-        while kind != _ACK:
-            kind, length = struct.unpack(">12xII", self._take(20))
-            reply = self._take(length)
-            if kind >> 31:
-                raise Refused(f"{self.name}: {reply.decode(errors='replace')}")
-            if kind == _INFO and reply[:2] == b"\0\0":
-                size_bytes = int.from_bytes(reply[2:10], "big")
-        return size_bytes
+    def _extents(self, at: int, length: int) -> list[tuple[int, int]]:
+        """Return lengths and flags from the start of a range; QEMU may tell a part."""
+        found: list[tuple[int, int]] = []
 
-    def _ask(
-        self, verb: int, at: int, count: int, data: bytes = b""
-    ) -> list[bytearray]:
-        self._put(struct.pack(">IHH8xQI", _REQUEST, 0, verb, at, count) + data)
-        chunks = []
-        is_done = False
-        error = 0
-        while not is_done:
-            magic, flags, kind = struct.unpack(">IHH8x", self._take(16))
-            if magic == _SIMPLE:
-                error = flags << 16 | kind
-                break
-            chunk = self._take(int.from_bytes(self._take(4), "big"))
-            is_done = bool(flags & 1)
-            if kind & _FAILED:
-                error = int.from_bytes(chunk[:4], "big")
-            elif kind in (_DATA, _EXTENTS):
-                chunks.append(chunk)
-        if error:
-            raise Refused(f"{self.name}: {_ERRORS.get(error, f'NBD error {error}')}")
-        return chunks
+        def note(_context: str, _at: int, numbers: list[int], _error: object) -> int:
+            found.extend(zip(numbers[::2], numbers[1::2]))
+            return 0
 
-    def _put(self, data: bytes) -> None:
+        self._request(self._handle.aio_block_status, length, at, note)
+        return found
+
+    def _request(self, begin: Callable[..., int], *arguments: object) -> None:
+        if self._handle.aio_is_dead():
+            raise Refused(f"QEMU has stopped serving {self.name}")
+        with self._refusing():
+            cookie = begin(*arguments)
+            self._wait(lambda: self._handle.aio_command_completed(cookie))
+
+    def _wait(self, is_done: Callable[[], bool]) -> None:
+        silence = Deadline(STALLS_S)
+        while not is_done():
+            if self._handle.poll(POLL_MS):
+                silence = Deadline(STALLS_S)
+            elif silence.expired():
+                raise Refused(f"{self.name} does not answer: timed out")
+
+    @contextmanager
+    def _refusing(self) -> Iterator[None]:
         try:
-            self._server.sendall(data, socket.MSG_NOSIGNAL)
-        except OSError as error:
-            raise Refused(f"{self.name} does not answer: {error}") from error
+            yield
+        except self._libnbd.Error as error:
+            if self._handle.aio_is_closed() or error.errnum in _LOST:
+                raise Refused(f"QEMU has stopped serving {self.name}") from error
+            reason = _ERRORS.get(error.errnum, error.string)
+            raise Refused(f"{self.name}: {reason}") from error
 
-    def _take(self, length: int) -> bytearray:
-        data = bytearray(length)
-        rest = memoryview(data)
-        try:
-            while rest:
-                if not (count := self._server.recv_into(rest)):
-                    raise Refused(f"QEMU has stopped serving {self.name}")
-                rest = rest[count:]
-        except OSError as error:
-            raise Refused(f"{self.name} does not answer: {error}") from error
-        return data
+
+def _library() -> Any:
+    """Return libnbd's module; a workstation that only plans does not need it."""
+    try:
+        import nbd
+    except ImportError as error:
+        raise Refused(
+            "replicas need libnbd: install the package python3-libnbd; a virtual "
+            "environment sees it only with --system-site-packages"
+        ) from error
+    return nbd
 
 
 def pieces(at: int, length: int, most: int) -> Iterator[tuple[int, int]]:
@@ -157,10 +155,6 @@ def pieces(at: int, length: int, most: int) -> Iterator[tuple[int, int]]:
         at += count
 
 
-def _counted(data: bytes) -> bytes:
-    return struct.pack(">I", len(data)) + data
-
-
 @contextmanager
 def connected(path: str, export: str) -> Iterator[Disk]:
     """Open an export at a socket; raises Refused."""
@@ -168,16 +162,20 @@ def connected(path: str, export: str) -> Iterator[Disk]:
         server.settimeout(STALLS_S)
         if server.connect_ex(path):
             raise Refused(f"QEMU does not serve {export} at {path}")
-        disk = Disk(server, export, export)
         try:
-            yield disk
+            disk = Disk(server, export, export)
+            try:
+                yield disk
+            finally:
+                disk.leave()
         finally:
-            disk.leave()
+            _hang_up(server)
 
 
 @contextmanager
 def opened(path: str, kind: str, is_written: bool = False) -> Iterator[Disk]:
     """Open an image; raises Refused, also if QEMU's locks forbid it."""
+    _library()  # without a client, qemu-nbd would not end by itself
     mode = "--discard=unmap" if is_written else "--read-only"
     words = [*_TIED, _SERVE, str(os.getpid()), mode, "--cache=writeback", "-f", kind]
     with socket.socket(socket.AF_UNIX) as server, TemporaryFile() as complaints:
@@ -202,7 +200,13 @@ def opened(path: str, kind: str, is_written: bool = False) -> Iterator[Disk]:
                 raise Refused(" ".join(said) or str(error)) from error
             yield disk
         finally:
-            server.close()
+            _hang_up(server)
             with suppress(subprocess.TimeoutExpired):
                 child.wait(CLOSES_S)
             child.kill()
+
+
+def _hang_up(server: socket.socket) -> None:
+    """End the connection now; libnbd keeps its descriptor while a Disk exists."""
+    with suppress(OSError):
+        server.shutdown(socket.SHUT_RDWR)

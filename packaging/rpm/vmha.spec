@@ -95,6 +95,7 @@ twice in a row. fence_vmha_guest is for clusters inside guests.
 Summary:        Highly available virtual machines - the command vmha
 Requires:       vmha-common = %{version}-%{release}
 Requires:       diffutils, pacemaker-cli, python3-jsonschema, python3-lxml, python3-pyyaml
+Requires:       python3-libnbd >= 1.14
 Recommends:     iproute, iputils, nftables, python3-jinja2, python3-rich, qemu-img
 Suggests:       corosync, pacemaker, pcs, restic, vmha-agents, vmha-fence
 Recommends:     xorriso

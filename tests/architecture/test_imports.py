@@ -23,6 +23,7 @@ ABOVE = {
 DOORS = {
     "jinja2": ("heartbeat/history/report/page.py",),
     "libvirt": ("agents/hypervisor/",),
+    "nbd": ("heartbeat/site/nbd.py",),
     "pyghmi": ("fence/ipmi/inside.py", "fence/ipmi/wire.py"),
     "lxml": ("agents/domainxml/", "heartbeat/"),
 }

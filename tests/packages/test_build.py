@@ -230,7 +230,7 @@ def test_executables_keep_their_first_line(
 
 def test_the_libraries_come_from_the_distribution(debs: dict[str, Path]) -> None:
     depends = {word for name in NAMES for word in _depends(debs[name])}
-    names = ("jsonschema", "libvirt", "lxml", "pyghmi", "yaml")
+    names = ("jsonschema", "libnbd", "libvirt", "lxml", "pyghmi", "yaml")
     assert {f"python3-{name}" for name in names} <= depends
     # No bound on a version: the same packages install on Debian 12 and 13.
     assert [d for d in depends if "(" in d and not d.startswith("vmha")] == []

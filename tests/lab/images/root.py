@@ -50,6 +50,7 @@ PACKAGES = [
     "qemu-utils",
     # what the suite's own packages depend on
     "python3",
+    "python3-libnbd",
     "python3-libvirt",
     "python3-lxml",
     "python3-pyghmi",

@@ -32,7 +32,7 @@ PACKAGES = (
     *("libvirt-daemon-driver-xen", "xen-system-amd64"),
     # what vmha's packages depend on
     *("python3-jsonschema", "python3-libvirt", "python3-lxml", "python3-pyghmi"),
-    *("python3-rich", "python3-yaml"),
+    *("python3-libnbd", "python3-rich", "python3-yaml"),
     # the recipes of docs/storage.md, and their servers
     *("dlm-controld", "drbd-utils", "gfs2-utils", "lvm2", "lvm2-lockd"),
     *("multipath-tools", "nfs-common", "nfs-kernel-server", "open-iscsi", "tgt"),

@@ -15,6 +15,7 @@ EVERYWHERE = (
     "git",
     "python3-jinja2",
     "python3-jsonschema",
+    "python3-libnbd",
     "python3-libvirt",
     "python3-lxml",
     "python3-pyghmi",
