@@ -23,10 +23,13 @@ class Pace:
         """Note how long after its first transmission a request was answered."""
         self._last_answer_s = after_s
 
-    def answered_again(self) -> None:
-        """Note a surplus answer: the last request was slow, and not lost."""
-        self._first_s = max(self._first_s, MARGIN * self._last_answer_s)
+    def answered_again(self) -> bool:
+        """Note a surplus answer; return whether the waits are longer from now on."""
+        if MARGIN * self._last_answer_s <= self._first_s:
+            return False
+        self._first_s = MARGIN * self._last_answer_s
+        return True
 
     def wait_s(self, growth: float) -> float:
         """Return the time until a repetition; ``growth`` is 1 for the first one."""
-        return min(self._first_s * growth, max(self._first_s, LAST_RESEND_S))
+        return min(self._first_s * growth, LAST_RESEND_S)

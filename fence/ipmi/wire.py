@@ -11,6 +11,7 @@ Methods that override pyghmi's also correct these defects:
 - A restarted login used the same session ID: a late reply looked like a wrong password.
 - There were too few retries, too far apart.
 - A request after an unanswered one had its sequence number, and could get its answer.
+- An embedded answer of a target whose checksum was 0 passed for a mere acknowledgement.
 
 Works with pyghmi 1.5.34, 1.5.70 and 1.6.19. Used by ``session`` only.
 """
@@ -52,6 +53,7 @@ SET_PRIVILEGE = 0x3B
 CLOSE_SESSION = 0x3C
 SEND_MESSAGE = 0x34
 IPMB = 0
+EMBEDDING_BYTES = 16  # an answer with the target's in it; each has 8 bytes or more
 
 LATER = (0xC0, 0xC3)  # IPMI 2.0, table 5-2: node busy, and command timed out
 CAPABILITIES_BYTES = 8  # IPMI 2.0, table 22-15
@@ -219,9 +221,6 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
             self._handle_ipmi_packet(bytearray(packet), qent=(None, None, None))
         except (IndexError, KeyError, TypeError, ValueError, struct.error):
             return
-        if self.logged and self.lastpayload:  # it was not the awaited answer
-            self._pace.answered_again()
-            self._schedule_resend()
 
     def _resend(self) -> None:
         """Repeat the last message.
@@ -303,6 +302,18 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         self._resends = 0
         self._schedule_resend()
         self.channel.send(bytes(self.netpacket))
+
+    def _parse_ipmi_payload(self, payload: bytearray) -> None:
+        """Take an answer; within a session it is authenticated by now."""
+        entry = (payload[1] >> 2, payload[4] >> 2, payload[5])
+        if entry not in self.request_entry:
+            if self.logged and self._pace.answered_again():
+                self._schedule_resend()
+        elif payload[5] == SEND_MESSAGE and len(payload) >= EMBEDDING_BYTES:
+            self.request_entry.remove(entry)
+            self._parse_payload(payload)
+        else:
+            super()._parse_ipmi_payload(payload)
 
     def _req_priv_level(self) -> None:
         """Note that the login is complete; ``take_privilege`` does the rest."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from lab.controllers.ipmi.plan import Plan
 from unit.fence.devices import Notes
 from unit.fence.virtual.room import PRIMARY, Room
 
@@ -36,12 +37,28 @@ def test_a_slow_bmc_gets_each_request_once_also_in_the_next_session() -> None:
     assert room.server.received - before == 6  # login 4, privilege, status
 
 
-def test_losses_do_not_slow_down_the_repetitions() -> None:
+def asked_during_outage(room, session, outage_s, target=None):
+    """Return how long an answer takes if the network is away at first."""
+    link = room.links[PRIMARY]
+    link.cut()
+    room.world.after(outage_s, lambda: setattr(link, "is_cut", False))
+    began_s = room.world.now
+    session.command(CHASSIS, GET_STATUS, (), room.world.deadline(3), False, target)
+    return room.world.now - began_s
+
+
+@pytest.mark.parametrize("target", [None, 0x30])
+def test_losses_do_not_slow_down_the_repetitions(target: int | None) -> None:
+    room = Room(Plan(bridge=0x30))
+    session = room.session()
+    taken_s = [asked_during_outage(room, session, 0.5, target) for _ in range(3)]
+    assert taken_s == pytest.approx([0.75] * 3, abs=0.01)
+
+
+def test_an_outage_that_looks_like_a_slow_bmc_does_not_end_the_repetitions() -> None:
     room = Room()
-    link, session = room.links[PRIMARY], room.session()
-    for _ in range(3):
-        link.cut()
-        room.world.after(0.5, lambda: setattr(link, "is_cut", False))
-        began_s = room.world.now
-        session.command(CHASSIS, GET_STATUS, (), room.world.deadline(3))
-        assert room.world.now - began_s == pytest.approx(0.75, abs=0.01)
+    session = room.session()
+    room.links[PRIMARY].echo_s = 0.0005
+    asked_during_outage(room, session, 1.5)
+    session.command(CHASSIS, GET_STATUS, (), room.world.deadline(3))
+    assert asked_during_outage(room, session, 0.1) <= 2.01

@@ -212,3 +212,15 @@ def test_a_target_that_falls_silent_is_named() -> None:
 
 def test_the_bmcs_own_address_is_no_target() -> None:
     assert Access("a", 623, b"", b"", target=0x20).target is None
+
+
+@pytest.mark.parametrize("target", [0x72, 0x82])
+@pytest.mark.parametrize("skipped", [0, 1])
+def test_an_embedded_answer_counts_whatever_its_checksum(target, skipped) -> None:
+    """It depends on the sequence number, of which each request takes two."""
+    room = Room(Plan(bridge=target, embeds_bridged=True))
+    session = room.session()
+    session._wire.seqlun += skipped
+    for _ in range(32):
+        code, _ = session.command(0, 1, (), room.world.deadline(3), False, target)
+        assert code == 0
