@@ -20,7 +20,7 @@ from vmha.heartbeat.apply.outside_group import before_definition
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.cluster import disks, shutdown
-from vmha.heartbeat.cluster.live import Moved
+from vmha.heartbeat.cluster.live import Migrating, Moved
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.doctor.assessment import assess, read_source
@@ -291,7 +291,7 @@ class Create(Operation[CreatePlan, Created]):
                         )
             change.look_again(context, plan)
             registration.offer()
-            with suppress(Moved, cluster_file.Overtaken):
+            with suppress(Moved, Migrating, cluster_file.Overtaken):
                 change.execute(context, plan)
                 return
         raise Refused("the cluster changes all the time: try again later")

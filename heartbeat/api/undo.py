@@ -156,7 +156,7 @@ class Undo(ConfigurationChange):
                 f"{', '.join(lost)} would be empty: only {current.node} has the former "
                 "secret, so run vmha undo there"
             )
-            proposal = proposal._replace(reasons=(reason,))
+            proposal = proposal._replace(reasons=(*proposal.reasons, reason))
         if isinstance(self.former, Revision):
             lines = text_changes(current.text, self.former.text)
             proposal = proposal._replace(file_changes=lines)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration
+from vmha.agents.cib import Configuration, membership
 from vmha.heartbeat.apply import (
     defaults,
     existing,
@@ -42,9 +42,21 @@ if TYPE_CHECKING:
 
     Progress = Callable[[str], None]
 
+PRESENCE = ("in_ccm", "crmd", "join", "expected", "node_fenced")
+
 
 def _silent(_: str) -> None:
     """Show nobody how far the work is."""
+
+
+def _presence(cib: etree._Element) -> tuple[object, set[str]]:
+    """Return all that the status says of which hosts are in the cluster."""
+    configuration = Configuration(cib)
+    states = {
+        name: [state.get(word) for word in PRESENCE]
+        for name, state in membership.states(configuration).items()
+    }
+    return states, membership.connected(configuration)
 
 
 class Proposal(NamedTuple):
@@ -74,8 +86,13 @@ class Proposal(NamedTuple):
         return version(self.before)
 
     def is_same(self, other: Proposal) -> bool:
-        """Return whether both are for one configuration, and show the same."""
+        """Return whether both are for one configuration, and show the same.
+
+        No host may have come or gone: one that has left is not probed for a new guest.
+        """
         if self.version.rpartition(".")[0] != other.version.rpartition(".")[0]:
+            return False
+        if _presence(self.before) != _presence(other.before):
             return False
         return {**self.as_json(), "version": ""} == {**other.as_json(), "version": ""}
 

@@ -281,7 +281,7 @@ def test_a_change_during_the_edit_is_kept(site, monkeypatch, theirs, code):
     assert "cpu: 3" in site.stored("n1")
 
 
-def test_no_password_reaches_another_node_and_undo_keeps_it(site):
+def test_no_password_reaches_another_node_and_undo_keeps_it(site, monkeypatch):
     def with_password(cib):
         for name in ("db", "web"):
             (pairs,) = cib.xpath(f"//primitive[@id='{name}']/meta_attributes")
@@ -293,7 +293,14 @@ def test_no_password_reaches_another_node_and_undo_keeps_it(site):
     site.sed("s/cpu: 2/cpu: 3/;s/large/password: hunter2/")
     site.vmha("remove web --yes")
     site.own = "n2"
-    assert "only n1 has" in site.vmha("undo --yes", 1)
+    with monkeypatch.context() as meanwhile:
+        meanwhile.setattr(
+            "vmha.heartbeat.api.undo.outside_group.verified",
+            lambda _, proposal: proposal._replace(reasons=("db may run on r1",)),
+        )
+        said = site.vmha("undo --yes", 1)
+    assert "only n1 has" in said
+    assert "db may run on r1" in said, "one objection must not hide another"
     for site.own in ("n1", "n2"):
         site.vmha("undo --yes")
     assert (site.cib.read_text().count("hunter2"), site.text) == (2, FILE)

@@ -11,7 +11,9 @@ from lab.operations.create import DISK, Site, domain, drive
 from lxml import etree
 
 from vmha.agents.protocol.errors import Unreachable
+from vmha.heartbeat.cluster.live import Migrating
 from vmha.heartbeat.cluster.locks import locked
+from vmha.heartbeat.cluster.transition import Migration
 from vmha.heartbeat.domain import guest_details
 from vmha.heartbeat.guests.create.media import Image
 
@@ -199,6 +201,17 @@ def test_a_disk_that_was_used_after_a_kill_is_never_taken_back(site):
     site.kill_after(2)
     shell(site, "qemu-io -c 'write 0 512' storage/db-disk0.qcow2")
     assert "exists already" in refusal(site, *site.words())
+
+
+def test_a_migration_that_begins_at_the_last_moment_is_waited_for(site, monkeypatch):
+    def migrating(*_):
+        monkeypatch.setattr(site, "change", change)
+        raise Migrating([Migration("web", "n1", "n2")])
+
+    change = site.change
+    monkeypatch.setattr(site, "change", migrating)
+    answer(site, *site.words())
+    assert (site.files(), site.guests()) == (MADE, ["db"])
 
 
 def test_the_files_stay_if_only_pacemakers_answer_is_lost(site, monkeypatch):
