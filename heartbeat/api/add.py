@@ -31,7 +31,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
-from vmha.heartbeat.render.model import ClusterFile, Guest
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry
 from vmha.heartbeat.setup.names import present_as, resource_name
 from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.storage.interface import Storage
@@ -77,7 +77,7 @@ def add(
     return runner.run(operation, context, consent)
 
 
-def _report_locks(guest: Guest, context: Context, deadline: Deadline) -> None:
+def _report_locks(guest: GuestEntry, context: Context, deadline: Deadline) -> None:
     """Say how long a failover of the guest would wait for its storage."""
     xml = read_text(str(guest.config), deadline)
     for share in disks.of_definition(xml, SYSTEM, disks.mounts(), deadline):
@@ -90,7 +90,7 @@ def _guest(
     file: ClusterFile,
     context: Context,
     deadline: Deadline,
-) -> tuple[Guest, Storage]:
+) -> tuple[GuestEntry, Storage]:
     """Return a definition's guest for the cluster file, and its storage."""
     path = os.path.abspath(wanted.config)
     text = read_text(path, deadline)
@@ -101,7 +101,7 @@ def _guest(
     except sizes.NoSize as error:
         raise CannotDo(str(error), "FILE.xml") from error
     cib = Configuration(context.cluster.read(deadline))
-    guest = Guest(
+    guest = GuestEntry(
         name,
         size.cpu,
         size.memory_mib,

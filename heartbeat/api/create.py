@@ -42,7 +42,7 @@ from vmha.heartbeat.operation.refusal import Refusal, of_cluster
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 from vmha.heartbeat.storage import images, kinds
 
 __all__ = ["Limits", "Options", "create"]
@@ -58,7 +58,7 @@ class Design(NamedTuple):
     machine: Machine
     platform: Platform
     place: Place
-    guest: Guest
+    guest: GuestEntry
     nodes: list[str]
     absent: list[str]
     group: list[str] | None = None  # those of the nodes that may run it
@@ -226,11 +226,11 @@ class Create(Operation[CreatePlan, Created]):
             group,
         )
 
-    def _guest(self, view: ClusterView, machine: Machine, place: Place) -> Guest:
+    def _guest(self, view: ClusterView, machine: Machine, place: Place) -> GuestEntry:
         paths = [place.files.definition]
         if machine.has_tpm:
             paths.append(f"{TPM_FOLDER}/")
-        guest = Guest(
+        guest = GuestEntry(
             machine.name,
             machine.cpu,
             machine.memory_mib,

@@ -21,7 +21,7 @@ from vmha.heartbeat.cluster import conventions
 from vmha.heartbeat.render import recovery, rendering
 from vmha.heartbeat.render.configuration import Configuration, Primitive
 from vmha.heartbeat.render.marks import is_own
-from vmha.heartbeat.render.model import ClusterFile, Guest
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry
 from vmha.heartbeat.render.recovery import CRASHES, THRESHOLD, TRANSPORT
 
 _PENDING, _NOT_RUNNING = "-1", "7"  # an op-status, and an rc-code
@@ -62,7 +62,7 @@ def fitted(
     return replace(wanted, resources=tuple(resources)), waiting
 
 
-def _routed(guest: Primitive, entry: Guest, name: str | None) -> Primitive:
+def _routed(guest: Primitive, entry: GuestEntry, name: str | None) -> Primitive:
     """Replace the default transport by another one, or by none."""
     if not recovery.route(entry.options):
         return guest
@@ -72,7 +72,7 @@ def _routed(guest: Primitive, entry: Guest, name: str | None) -> Primitive:
     return replace(guest, parameters=parameters)
 
 
-def _with_own_values(cib: Cib, guest: Primitive, entry: Guest) -> Primitive:
+def _with_own_values(cib: Cib, guest: Primitive, entry: GuestEntry) -> Primitive:
     """Let an existing guest keep its transport, and what others have set."""
     element = cib.primitives[guest.id]
     present = cib.meta(guest.id)
@@ -103,7 +103,7 @@ def _is_inherited(cib: Cib, name: str) -> bool:
     return THRESHOLD not in own and THRESHOLD in cib.meta(name)
 
 
-def _without_lacking(cib: Cib, guest: Primitive, entry: Guest) -> Primitive:
+def _without_lacking(cib: Cib, guest: Primitive, entry: GuestEntry) -> Primitive:
     """Leave out the defaults that an existing guest does not have yet."""
     element = cib.primitives[guest.id]
     present = {pair.get("name") for pair in element.iter("nvpair")}
@@ -121,13 +121,13 @@ def _without_lacking(cib: Cib, guest: Primitive, entry: Guest) -> Primitive:
     )
 
 
-def _keeps_policy(cib: Cib, entry: Guest) -> bool:
+def _keeps_policy(cib: Cib, entry: GuestEntry) -> bool:
     """Return whether policy and agent stay; a change of them takes effect in full."""
     is_same_agent = ":".join(cib.agent(entry.name)) == rendering.AGENT
     return is_same_agent and recovery.policy(cib.meta(entry.name)) == entry.recovery
 
 
-def _defaults(guest: Primitive, entry: Guest) -> set[str]:
+def _defaults(guest: Primitive, entry: GuestEntry) -> set[str]:
     names = recovery.parameters(entry.recovery, guest.parameters.get("hypervisor"))
     return names.keys() - entry.options.keys()
 

@@ -21,7 +21,7 @@ from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.shares import unescaped
 from vmha.heartbeat.render import health, recovery, rendering
 from vmha.heartbeat.render.configuration import Configuration
-from vmha.heartbeat.render.model import ClusterFile, Guest
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry
 
 MOUNTS = "/proc/self/mounts"
 READS_S = 15.0
@@ -65,7 +65,7 @@ def rendered(cib: Cib, file: ClusterFile, completes: bool) -> Configuration:
 
 
 def needed(
-    cib: Cib, guests: Iterable[Guest], completes: bool = False
+    cib: Cib, guests: Iterable[GuestEntry], completes: bool = False
 ) -> dict[str, str]:
     """Return the mount points to watch for guests, each with its clone or ""."""
     mounts = _mounts(cib)
@@ -86,7 +86,7 @@ def needed(
     return {path: mounts[path].clone for path in sorted(used)}
 
 
-def _written(cib: Cib, guest: Guest, deadline: Deadline) -> list[str]:
+def _written(cib: Cib, guest: GuestEntry, deadline: Deadline) -> list[str]:
     """Return the files that show where a guest writes, as far as that is known."""
     if not guest.config or deadline.expired():
         return []

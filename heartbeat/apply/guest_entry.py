@@ -28,16 +28,18 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.revisions import Amendment, named, naming
 from vmha.heartbeat.render import backup, recovery
 from vmha.heartbeat.render.marks import PREFIX, is_own
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 
 AMENDS_S = 120.0
-Edit = Callable[[Draft, Guest, Configuration], tuple[str, Amendment]]
+Edit = Callable[[Draft, GuestEntry, Configuration], tuple[str, Amendment]]
 
 
 def update(context: Context, guest: str, **sizes: int) -> None:
     """Set ``cpu`` and ``memory_mib``; by default to what Pacemaker counts now."""
 
-    def edit(draft: Draft, entry: Guest, cib: Configuration) -> tuple[str, Amendment]:
+    def edit(
+        draft: Draft, entry: GuestEntry, cib: Configuration
+    ) -> tuple[str, Amendment]:
         cpu, needed_mib = size(cib, guest)
         memory_mib = needed_mib - draft.file.policy.guest_overhead_mib
         wanted = sizes or {"cpu": cpu, "memory_mib": memory_mib}
@@ -50,7 +52,9 @@ def update(context: Context, guest: str, **sizes: int) -> None:
 def copy(context: Context, original: str, name: str) -> None:
     """Add the entry of a guest whose resource was made after that of ``original``."""
 
-    def edit(draft: Draft, entry: Guest, cib: Configuration) -> tuple[str, Amendment]:
+    def edit(
+        draft: Draft, entry: GuestEntry, cib: Configuration
+    ) -> tuple[str, Amendment]:
         parameters = cib.parameters(name) or {}
         (cpu, memory_mib) = size(cib, name)
         if memory_mib == draft.file.needed_mib(entry):

@@ -29,7 +29,7 @@ from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.revisions import named
-from vmha.heartbeat.render.model import Guest, GuestClass
+from vmha.heartbeat.render.model import GuestClass, GuestEntry
 from vmha.heartbeat.text.times import moment
 
 
@@ -41,7 +41,7 @@ def has_file(context: Context, path: str | None) -> bool:
 
 
 def adding(
-    context: Context, limits: Limits, path: str | None, guest: Guest
+    context: Context, limits: Limits, path: str | None, guest: GuestEntry
 ) -> ConfigurationChange:
     """Return the change, for the file as it is now."""
     mirrors = (guest.mirror,) if guest.mirror else ()
@@ -98,7 +98,7 @@ class SingleChange(ConfigurationChange):
             raise
 
 
-def with_guest(draft: Draft, guest: Guest) -> Draft:
+def with_guest(draft: Draft, guest: GuestEntry) -> Draft:
     """Return the file with a new guest, with the priority and recovery of its class."""
     classes = draft.file.classes
     if guest.guest_class not in (None, *classes):

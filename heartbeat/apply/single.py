@@ -22,13 +22,13 @@ from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import guest_nodes, health, mirror, recovery, rendering
 from vmha.heartbeat.render.configuration import Colocation, HostsOnly, InGroup, Order
 from vmha.heartbeat.render.marks import MARK, PREFIX
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 from vmha.heartbeat.render.scores import INFINITY
 
 ROUTE = ("migration_user", "migration_network_suffix")
 
 
-def routed(cib: Configuration, guest: Guest) -> Guest:
+def routed(cib: Configuration, guest: GuestEntry) -> GuestEntry:
     """Return the guest with the way of migrating on which all others agree."""
     others = [cib.parameters(name) or {} for name in cib.of_agents(AGENTS)]
     values = {key: {given.get(key, "") for given in others} for key in ROUTE}
@@ -41,7 +41,7 @@ def routed(cib: Configuration, guest: Guest) -> Guest:
 
 def added(
     live: etree._Element,
-    guest: Guest,
+    guest: GuestEntry,
     meta: Mapping[str, str] | None = None,
     delay_s: int = 0,
 ) -> etree._Element:
@@ -75,7 +75,7 @@ def added(
     return after
 
 
-def _guard(after: etree._Element, cib: Configuration, guest: Guest) -> None:
+def _guard(after: etree._Element, cib: Configuration, guest: GuestEntry) -> None:
     """Add a StorageGuard for each shared file system of the guest that has none."""
     clones = guards.needed(cib, [guest])
     watched = {os.path.normpath(place) for place in health.guarded(cib)}

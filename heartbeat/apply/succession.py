@@ -18,7 +18,7 @@ from vmha.heartbeat.records.revisions import (
     Superseded,
     checksum_of,
 )
-from vmha.heartbeat.render.model import Avoid, ClusterFile, Guest, Pin
+from vmha.heartbeat.render.model import Avoid, ClusterFile, GuestEntry, Pin
 
 CLONE, RESIZE, REMOVE_FROM_COPY = "clone", "resize", "remove --file"
 PRESENT = "present"
@@ -123,7 +123,7 @@ def with_sizes(text: str, guest: str, sizes: Mapping[str, int]) -> str:
     return text
 
 
-def with_guest(text: str, guest: Guest, file: ClusterFile, like: str) -> str:
+def with_guest(text: str, guest: GuestEntry, file: ClusterFile, like: str) -> str:
     """Return the text with a guest that may run where ``like`` may; raises Unfit."""
     classes = document.parse(text)[0].section("classes")
     if guest.guest_class not in classes:

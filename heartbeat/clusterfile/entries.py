@@ -18,8 +18,8 @@ from vmha.heartbeat.render.model import (
     Alerts,
     Backup,
     Device,
-    Guest,
     GuestClass,
+    GuestEntry,
     Limits,
     Node,
     Policy,
@@ -96,7 +96,7 @@ def _backup(entry: Section) -> Backup | None:
     return Backup(**given, **{f"keep_{name}": count for name, count in kept.items()})
 
 
-def guests(root: Section) -> tuple[tuple[Guest, ...], list[Problem]]:
+def guests(root: Section) -> tuple[tuple[GuestEntry, ...], list[Problem]]:
     """Return the guests, sorted by name, and those whose size is not to be had."""
     known_classes = classes(root)
     sizes, problems = _sizes(root)
@@ -148,11 +148,11 @@ def _no_size(name: str, guest: Section, error: NoSize) -> Problem:
 
 def _guest(
     name: str, guest: Section, size: Size, known: Mapping[str, GuestClass]
-) -> Guest:
+) -> GuestEntry:
     start = guest.section("start")
     guest_class = guest.get("class")
     of_class = known[guest_class] if guest_class is not None else GuestClass(0)
-    return Guest(
+    return GuestEntry(
         name,
         size.cpu,
         size.memory_mib,

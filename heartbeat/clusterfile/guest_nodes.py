@@ -10,7 +10,7 @@ from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.render.guest_nodes import default
 from vmha.heartbeat.render.marks import PREFIX
-from vmha.heartbeat.render.model import ClusterFile, Guest, GuestNode
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry, GuestNode
 
 KEY = "cluster_node"
 
@@ -22,7 +22,7 @@ def read(name: str, guest: Section) -> GuestNode | None:
     return replace(default(name), **guest.section(KEY))
 
 
-def written(guest: Guest) -> dict[str, str | int] | bool | None:
+def written(guest: GuestEntry) -> dict[str, str | int] | bool | None:
     """Return the value of the key, None for a guest without it."""
     if guest.cluster_node is None:
         return None
@@ -50,7 +50,7 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
                 yield root.problem(("guests", guest.name, KEY), why)
 
 
-def _unfit(guest: Guest) -> str:
+def _unfit(guest: GuestEntry) -> str:
     if not guest.ha:
         return "Pacemaker does not connect to a guest with ha: false; remove either key"
     if guest.guest_cluster:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.render.model import Avoid, ClusterFile, Guest, Pin, Together
+from vmha.heartbeat.render.model import Avoid, ClusterFile, GuestEntry, Pin, Together
 
 
 def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
@@ -28,7 +28,9 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
             yield root.problem(("guests", name, "prefer"), text)
 
 
-def _against_rules(file: ClusterFile, guest: Guest, grouped: dict[str, Guest]) -> str:
+def _against_rules(
+    file: ClusterFile, guest: GuestEntry, grouped: dict[str, GuestEntry]
+) -> str:
     left = set(file.hosts_of(guest))
     for rule in file.rules:
         if not rule.hard or guest.name not in rule.guests:

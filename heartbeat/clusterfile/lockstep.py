@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from vmha.agents.lockstep.parameters import default_port
 from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.errors import Problem
-from vmha.heartbeat.render.model import Avoid, ClusterFile, Guest, Pin
+from vmha.heartbeat.render.model import Avoid, ClusterFile, GuestEntry, Pin
 from vmha.heartbeat.render.recovery import AUTO
 
 
@@ -29,7 +29,7 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
             yield root.problem(path, sentence)
 
 
-def _of_guest(guest: Guest, file: ClusterFile) -> Iterator[str]:
+def _of_guest(guest: GuestEntry, file: ClusterFile) -> Iterator[str]:
     if not guest.config:
         yield "lockstep needs config, the path of the guest's XML"
     of_class = file.classes.get(guest.guest_class or "")
@@ -51,7 +51,7 @@ def _of_guest(guest: Guest, file: ClusterFile) -> Iterator[str]:
             yield f"lockstep rules out {what}; remove one of them"
 
 
-def _of_cluster(guest: Guest, file: ClusterFile) -> Iterator[str]:
+def _of_cluster(guest: GuestEntry, file: ClusterFile) -> Iterator[str]:
     if file.members != file.nodes or any(other.cluster_node for other in file.guests):
         yield "lockstep needs a cluster without remote hosts and guest nodes"
     if any(other.name == f"{guest.name}-clone" for other in file.guests):

@@ -12,7 +12,7 @@ from vmha.heartbeat.clusterfile.document import Path, Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.exclusions import written_options
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.render.model import ClusterFile, Guest, OtherSite, Replication
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry, OtherSite, Replication
 
 SECTION, KEY = "sites", "replica"
 _CONTROLLER = ("agent", "ip", "username", "password_file")
@@ -101,7 +101,7 @@ def _of_replicas(root: Section, file: ClusterFile) -> Iterator[tuple[Path, str]]
             yield where, f"{why}: give this guest replica: false"
 
 
-def _unfit(guest: Guest) -> str:
+def _unfit(guest: GuestEntry) -> str:
     uri = guest.hypervisor or guest.options.get("hypervisor") or "qemu"
     if not uri.startswith("qemu"):
         return "only guests of QEMU and KVM can be replicated"

@@ -17,8 +17,8 @@ from vmha.heartbeat.render.model import (
     Backup,
     ClusterFile,
     Device,
-    Guest,
     GuestClass,
+    GuestEntry,
     Limits,
     Node,
     Policy,
@@ -78,7 +78,7 @@ def guest_lines(file: ClusterFile, names: Iterable[str]) -> dict[str, str]:
     return {name: guest_entry(guests[name], file.classes) for name in names}
 
 
-def guest_entry(guest: Guest, classes: Mapping[str, GuestClass]) -> str:
+def guest_entry(guest: GuestEntry, classes: Mapping[str, GuestClass]) -> str:
     """Return a guest's entry on one line."""
     return flow.text({guest.name: _guest(guest, classes)})[1:-1]
 
@@ -185,7 +185,7 @@ def _device(device: Device) -> Fields:
     return found
 
 
-def _guest(guest: Guest, classes: Mapping[str, GuestClass]) -> Fields:
+def _guest(guest: GuestEntry, classes: Mapping[str, GuestClass]) -> Fields:
     known = GuestClass(0)
     if guest.guest_class is not None:
         known = classes[guest.guest_class]

@@ -10,6 +10,8 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.heartbeat.domain.definition import Definition
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -20,7 +22,7 @@ RECORDING = "qcow2"
 """The format whose images can record which of their parts change (bitmaps)."""
 
 
-class Disk(NamedTuple):
+class SourceDisk(NamedTuple):
     """A disk that is copied: its name in the guest, its image and the image's format.
 
     ``source`` is "" for an image without a path on the node; ``pool`` is then that
@@ -39,32 +41,28 @@ class Disk(NamedTuple):
         return self.kind == RECORDING and not self.is_old
 
 
-def chosen(definition: Document) -> tuple[list[Disk], list[str]]:
+def chosen(definition: Document) -> tuple[list[SourceDisk], list[str]]:
     """Return the disks to copy, and what is left out, each with the reason."""
     found = []
     left_out = []
-    for element in definition.parts("devices/disk"):
-        is_medium = element.attribute("device") in ("cdrom", "floppy")
-        if is_medium or element.has("readonly") or not element.has("source"):
+    for disk in Definition.of(definition).disks:
+        if disk.is_medium or disk.is_read_only or not disk.has_source:
             continue
-        (target,) = element.attributes("target", "dev")
-        if element.attribute("device") == "lun":
-            left_out.append(f"{target} (SCSI passthrough)")
-            continue
-        if element.has("shareable") or element.has("transient"):
-            why = "shared" if element.has("shareable") else "transient"
-            left_out.append(f"{target} ({why})")
-            continue
-        paths = element.attributes("source", "file")
-        paths += element.attributes("source", "dev")
-        kinds = element.attributes("driver", "type")
-        disk = Disk(target, paths[0] if paths else "", (kinds or ["raw"])[0])
-        found.append(disk._replace(pool="".join(element.attributes("source", "pool"))))
+        if disk.device == "lun":
+            left_out.append(f"{disk.target} (SCSI passthrough)")
+        elif disk.is_shareable:
+            left_out.append(f"{disk.target} (shared)")
+        elif disk.has("transient"):
+            left_out.append(f"{disk.target} (transient)")
+        else:
+            path = disk.source("file") or disk.source("dev")
+            kind = disk.driver("type") or "raw"
+            found.append(SourceDisk(disk.target, path, kind, pool=disk.source("pool")))
     return found, left_out
 
 
 def backup_xml(
-    disks: Iterable[Disk], socket: str, scratch: str, parent: str, bitmap: str
+    disks: Iterable[SourceDisk], socket: str, scratch: str, parent: str, bitmap: str
 ) -> str:
     """Return the job that shows the disks over NBD at a socket.
 
@@ -87,7 +85,7 @@ def backup_xml(
     return etree.tostring(root, encoding="unicode")
 
 
-def checkpoint_xml(disks: Iterable[Disk], name: str) -> str:
+def checkpoint_xml(disks: Iterable[SourceDisk], name: str) -> str:
     """Return the checkpoint from which changes are recorded, "" if no disk can."""
     root = etree.Element("domaincheckpoint")
     etree.SubElement(root, "name").text = name

@@ -15,7 +15,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
@@ -96,7 +96,7 @@ CONTAINERS = "lxc:///system"  # they never move live
 
 
 def ask_nodes(
-    context: Context, names: list[str], guest: Guest, deadline: Deadline
+    context: Context, names: list[str], guest: GuestEntry, deadline: Deadline
 ) -> list[str]:
     """Return why the guest could not run on a node; warn if it cannot move live."""
     context.progress("asking every node whether it could run the guest")

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from vmha.agents.domainxml.document import Document
-    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.disks import SourceDisk
 
 OWNER = "vmha"
 FORMAT = Format("snapshot")
@@ -99,7 +99,7 @@ def standstill_s(size_bytes: int) -> float:
 
 
 def obstacles(
-    definition: Document, disks: Iterable[Disk], parameters: Mapping[str, str]
+    definition: Document, disks: Iterable[SourceDisk], parameters: Mapping[str, str]
 ) -> list[str]:
     """Return why a guest cannot have snapshots, a clause for each reason.
 

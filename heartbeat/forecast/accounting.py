@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from vmha.agents.cib import Configuration
-    from vmha.heartbeat.forecast.guests import Guest
+    from vmha.heartbeat.forecast.guests import ScheduledGuest
     from vmha.heartbeat.forecast.scheduler import Decision
 
-    Homes = Mapping[Guest, tuple[str, ...]]
+    Homes = Mapping[ScheduledGuest, tuple[str, ...]]
 
 
 def complete(outcome: Outcome, homes: Homes, decision: Decision) -> Outcome:

@@ -21,7 +21,12 @@ from vmha.agents.cib.stopped import forgotten_hosts
 from vmha.heartbeat.cluster import answers, lockstep
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.forecast import accounting, changes, fencing, notes, reasons
-from vmha.heartbeat.forecast.guests import CPU, Guest, meant_to_run, memory_name
+from vmha.heartbeat.forecast.guests import (
+    CPU,
+    ScheduledGuest,
+    meant_to_run,
+    memory_name,
+)
 from vmha.heartbeat.forecast.notes import Note
 from vmha.heartbeat.forecast.obstacles import DEFAULT, ClusterPlacement, Rules
 from vmha.heartbeat.forecast.outcome import (
@@ -131,7 +136,7 @@ class Forecast:
         return then, accounting.complete(outcome, self._homes, then.now)
 
     @cached_property
-    def _homes(self) -> dict[Guest, tuple[str, ...]]:
+    def _homes(self) -> dict[ScheduledGuest, tuple[str, ...]]:
         """The nodes on which each guest runs before a failure."""
         return {g: self.now.before.get(name, ()) for name, g in self.guests.items()}
 

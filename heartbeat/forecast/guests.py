@@ -19,7 +19,7 @@ CPU = "cpu"
 MEMORY = ("hv_memory", "host_memory", "memory")
 
 
-class Guest(NamedTuple):
+class ScheduledGuest(NamedTuple):
     """A guest that is meant to run; ``is_managed``: it is also restarted."""
 
     name: str
@@ -29,7 +29,7 @@ class Guest(NamedTuple):
     is_managed: bool
 
 
-def meant_to_run(cib: Configuration) -> dict[str, Guest]:
+def meant_to_run(cib: Configuration) -> dict[str, ScheduledGuest]:
     """Return the guests by name, without disabled ones and those of another site."""
     found = {}
     for name in sorted(cib.of_agents(AGENTS)):
@@ -40,7 +40,9 @@ def meant_to_run(cib: Configuration) -> dict[str, Guest]:
             continue
         cpu, memory_mib = size(cib, name)
         is_managed = not is_false(meta.get("is-managed"))
-        found[name] = Guest(name, cpu, memory_mib, priority_of(cib, name), is_managed)
+        found[name] = ScheduledGuest(
+            name, cpu, memory_mib, priority_of(cib, name), is_managed
+        )
     return found
 
 

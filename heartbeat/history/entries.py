@@ -25,7 +25,7 @@ CLOCKS_S = 0.5
 NEAR = 50  # so many of the last entries of a guest are compared with a new one
 
 
-class Line(NamedTuple):
+class LedgerLine(NamedTuple):
     """One line: when it was written, by which node, and its content.
 
     ``incident`` happened; ``guests`` are all there were from then on; in ``watched``
@@ -47,7 +47,7 @@ class Line(NamedTuple):
     held: tuple[str, ...] | None = None
 
 
-FORMAT = Record("ledger", Line)
+FORMAT = Record("ledger", LedgerLine)
 
 
 class Book(NamedTuple):
@@ -88,13 +88,13 @@ class Book(NamedTuple):
         return next((i for i in reversed(self.incidents) if i.kind == kind), None)
 
 
-def written(line: Line) -> str:
+def written(line: LedgerLine) -> str:
     """Return a line as text."""
     content = {n: v for n, v in FORMAT.as_json(line).items() if v is not None}
     return json.dumps(content, separators=(",", ":"))
 
 
-def read(lines: Iterable[Line]) -> Book:
+def read(lines: Iterable[LedgerLine]) -> Book:
     """Put the lines of all nodes together."""
     ordered = sorted(lines, key=lambda line: line.written_s)
     incidents = _Incidents()
@@ -118,7 +118,7 @@ def read(lines: Iterable[Line]) -> Book:
     )
 
 
-def away(lines: Iterable[Line]) -> dict[str, dict[str, tuple[Span, ...]]]:
+def away(lines: Iterable[LedgerLine]) -> dict[str, dict[str, tuple[Span, ...]]]:
     """Return for each other site when it owned which guest."""
     lists = [(one.written_s, one.away or {}) for one in lines if one.guests is not None]
     lists.sort(key=lambda pair: pair[0])
@@ -133,7 +133,7 @@ def away(lines: Iterable[Line]) -> dict[str, dict[str, tuple[Span, ...]]]:
     return found
 
 
-def _gaps(lines: Iterable[Line]) -> tuple[Gap, ...]:
+def _gaps(lines: Iterable[LedgerLine]) -> tuple[Gap, ...]:
     """Return each gap as its node has last written it."""
     last = {}
     for line in lines:
@@ -143,13 +143,13 @@ def _gaps(lines: Iterable[Line]) -> tuple[Gap, ...]:
     return tuple(last.values())
 
 
-def deleted_s(lines: Iterable[Line]) -> float:
+def deleted_s(lines: Iterable[LedgerLine]) -> float:
     """Return up to when lines were deleted."""
     times = (line.deleted_s for line in lines if line.deleted_s is not None)
     return max(times, default=-math.inf)
 
 
-def remains(old: Sequence[Line], book: Book) -> list[Line]:
+def remains(old: Sequence[LedgerLine], book: Book) -> list[LedgerLine]:
     """Return what takes the place of one node's oldest lines, which are in order.
 
     It says up to when lines are missing, and keeps what still describes the present:
@@ -172,7 +172,7 @@ def remains(old: Sequence[Line], book: Book) -> list[Line]:
     guests = [line for line in old if line.guests is not None][-1:]
     guests += [line for line in old if line.served is not None][-1:]
     last_s, node = old[-1].written_s, old[-1].by
-    return [*incidents, *guests, Line(last_s, node, deleted_s=last_s)]
+    return [*incidents, *guests, LedgerLine(last_s, node, deleted_s=last_s)]
 
 
 def _existing(

@@ -18,7 +18,7 @@ from vmha.agents.protocol import durable
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.agents.protocol.formats import BadRecord, Damaged, Newer
 from vmha.heartbeat.history import entries, silences
-from vmha.heartbeat.history.entries import Book, Line
+from vmha.heartbeat.history.entries import Book, LedgerLine
 from vmha.heartbeat.history.probes import Probes
 from vmha.heartbeat.history.spans import Span
 from vmha.heartbeat.records.event import AGENT, ALIVE, AWAY, RETURNED, Event
@@ -29,7 +29,7 @@ SUFFIX = ".lines"
 LOOKED, COPIED = "looked.json", "copied"
 NOTES = Record("notes of the ledger", dict[str, object])
 PROBED = "probed.json"
-PROBES = Record("last probes", Line)
+PROBES = Record("last probes", LedgerLine)
 NEWER = "newer"
 """The file for lines of a newer vmha, until this node is upgraded and reads them."""
 MOST_BYTES = 4 * 1024 * 1024  # are kept of a file that has reached twice as many
@@ -58,7 +58,7 @@ class Ledger:
         began_s, last_s = notes.get("began_s"), notes.get("last_s")
         if isinstance(began_s, float) and isinstance(last_s, float):
             span = began_s, last_s + GAP_S  # the next look is due by then
-            lines.append(Line(last_s, str(notes.get("own")), watched=span))
+            lines.append(LedgerLine(last_s, str(notes.get("own")), watched=span))
         last = self.last_probes()
         if last and last.probes:
             if abs(now_s - last.written_s) <= GAP_S:
@@ -86,7 +86,7 @@ class Ledger:
                         signs += _of_absence(guest, site, span)
         return signs
 
-    def _parsed(self) -> tuple[list[Line], tuple[BadRecord, ...], bool]:
+    def _parsed(self) -> tuple[list[LedgerLine], tuple[BadRecord, ...], bool]:
         """Return the lines, what cannot be read, and whether every file was read."""
         lines = []
         unreadable = {}
@@ -106,7 +106,7 @@ class Ledger:
                     unreadable[str(error)] = error
         return lines, tuple(unreadable.values()), is_whole
 
-    def write(self, lines: Iterable[Line]) -> None:
+    def write(self, lines: Iterable[LedgerLine]) -> None:
         """Append lines; raises OSError."""
         self._add((entries.written(line) for line in lines), are_new=True)
 
@@ -204,11 +204,11 @@ class Ledger:
         path = os.path.join(self._folder, LOOKED)
         write_atomically(path, NOTES.text(notes), 0o644)
 
-    def last_probes(self) -> Line | None:
+    def last_probes(self) -> LedgerLine | None:
         """Return this node's last look at the services."""
         return PROBES.cached(os.path.join(self._folder, PROBED))
 
-    def note_probes(self, line: Line | None) -> None:
+    def note_probes(self, line: LedgerLine | None) -> None:
         """Replace that note, or delete it; raises OSError."""
         path = os.path.join(self._folder, PROBED)
         if line is None:
@@ -247,7 +247,7 @@ def _going_on(probes: Probes) -> Probes:
     return Probes((probes.span[0], probes.span[1] + GAP_S), endless)
 
 
-def _line(text: str) -> Line | None:
+def _line(text: str) -> LedgerLine | None:
     """Return what a line says, None if it is newer or damaged."""
     try:
         return entries.FORMAT.read(text, "")

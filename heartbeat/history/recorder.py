@@ -19,7 +19,7 @@ from vmha.agents.protocol.process import Result
 from vmha.heartbeat.cluster import connections, ownership, remote, services
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.history import entries, probes, recent
-from vmha.heartbeat.history.entries import Book, Line
+from vmha.heartbeat.history.entries import Book, LedgerLine
 from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.history.ledger import GAP_S, Ledger
 from vmha.heartbeat.history.probes import Probes
@@ -145,7 +145,7 @@ def note_services(
         return
     before = last.probes if last and last.probes else Probes((now_s, now_s))
     after = probes.extended(before, observed, now_s)
-    line = Line(now_s, own, probes=after)
+    line = LedgerLine(now_s, own, probes=after)
     if probes.has_changed(before, after):
         ledger.write([line])
     ledger.note_probes(line)
@@ -158,7 +158,7 @@ def _watch(ledger: Ledger, seen: Observation, now_s: float) -> float:
     has_gap = abs(now_s - last_s) > GAP_S
     # A node may be back from a power cut before it counts as a gap.
     if has_gap or notes.get("digest", seen.digest) != seen.digest:
-        ledger.write([Line(now_s, seen.own, watched=(began_s, last_s))])
+        ledger.write([LedgerLine(now_s, seen.own, watched=(began_s, last_s))])
     began_s = now_s if has_gap else began_s
     changed_s = min(now_s, _number(notes, "changed_s", now_s))  # the clock was set back
     if notes.get("digest") != seen.digest:
@@ -202,19 +202,19 @@ def _write_down(
     new += entries.news(before, after, is_complete)
     # The last line counts, also against one from a clock that was ahead.
     written_s = max(now_s, known.reported_s + LATER_S)
-    ledger.write([Line(written_s, seen.own, incident=one) for one in new])
+    ledger.write([LedgerLine(written_s, seen.own, incident=one) for one in new])
 
 
-def _changed_lists(known: Book, seen: Observation, now_s: float) -> list[Line]:
+def _changed_lists(known: Book, seen: Observation, now_s: float) -> list[LedgerLine]:
     """Return the lines for the lists of guests that the ledger has otherwise."""
     lines = []
     own = tuple(guest for guest in seen.guests if guest not in seen.away)
     away = {g: site for site, spans in known.away.items() for g in _listed(spans)}
     if (own, seen.away, seen.held) != (current(known), away, _listed(known.held)):
-        line = Line(now_s, seen.own, guests=own)
+        line = LedgerLine(now_s, seen.own, guests=own)
         lines.append(line._replace(away=seen.away or None, held=seen.held or None))
     if seen.served != _listed(known.served):
-        lines.append(Line(now_s, seen.own, served=seen.served))
+        lines.append(LedgerLine(now_s, seen.own, served=seen.served))
     return lines
 
 
@@ -300,7 +300,7 @@ def _add_own_watch(ledger: Ledger, now_s: float) -> None:
     told_s, changed_s = (_number(notes, name, 0.0) for name in ("told_s", "changed_s"))
     if "own" in notes and (now_s - changed_s < SETTLES_S or now_s - told_s > DAY_S):
         span = _number(notes, "began_s", now_s), _number(notes, "last_s", now_s)
-        ledger.write([Line(now_s, str(notes["own"]), watched=span)])
+        ledger.write([LedgerLine(now_s, str(notes["own"]), watched=span)])
         if probed := ledger.last_probes():
             ledger.write([probed])
         ledger.remember({**notes, "told_s": now_s})

@@ -20,7 +20,7 @@ from vmha.heartbeat.render.model import (
     Avoid,
     ClusterFile,
     Device,
-    Guest,
+    GuestEntry,
     Node,
     Pin,
     Policy,
@@ -77,7 +77,7 @@ class _Work:
     def __init__(self, file: ClusterFile) -> None:
         self.notes: list[str] = []
         self._file = file
-        self._guests: dict[str, Guest | None] = {g.name: g for g in file.guests}
+        self._guests: dict[str, GuestEntry | None] = {g.name: g for g in file.guests}
         self._nodes: dict[str, Node | None] = {n.name: n for n in file.nodes}
         self._rules = dict(enumerate(file.rules))
         self._whole: dict[str, Any] = {}

@@ -32,7 +32,7 @@ from vmha.heartbeat.render.model import (
     HOST,
     RACK,
     Avoid,
-    Guest,
+    GuestEntry,
     Node,
     Pin,
     Rule,
@@ -52,7 +52,7 @@ class Live(NamedTuple):
     """What a file says of a cluster, and the constraints that are in no rule."""
 
     nodes: tuple[Node, ...]
-    guests: tuple[Guest, ...]
+    guests: tuple[GuestEntry, ...]
     rules: tuple[Rule, ...]
     unread: tuple[str, ...]
 
@@ -109,11 +109,11 @@ def _node(name: str, cib: Configuration) -> Node:
 
 def _guest(
     name: str, cib: Configuration, runs_on: str | None, prefer: tuple[str, ...]
-) -> Guest:
+) -> GuestEntry:
     meta = cib.meta(name)
     priority = priority_of(cib, name)
     is_managed = meta.get("is-managed", "true").lower() == "true"
-    guest = Guest(name, *size(cib, name), priority, is_managed, runs_on, prefer)
+    guest = GuestEntry(name, *size(cib, name), priority, is_managed, runs_on, prefer)
     if cib.is_lockstep(name):  # its utilization is that of a secondary
         return replace(guest, lockstep=True, memory_mib=guest.memory_mib // 2)
     return guest

@@ -33,7 +33,7 @@ from vmha.heartbeat.render import (
     tiebreak,
 )
 from vmha.heartbeat.render.marks import MARK, MARKED, check_format, is_marked
-from vmha.heartbeat.render.model import ClusterFile, Guest, Node, Policy
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry, Node, Policy
 from vmha.heartbeat.render.scores import (
     UNMANAGED_PRIORITY,
     is_former_scale,
@@ -209,13 +209,13 @@ def _node(
 
 
 def _guest(
-    guest: Guest,
+    guest: GuestEntry,
     asked: Configuration,
     is_former: bool,
     orders: rules.Orders,
     sizes: Sizes,
     left_out: list[str],
-) -> Guest:
+) -> GuestEntry:
     name = guest.name
     meta = asked.meta(guest.name)
     parameters = asked.parameters(name)
@@ -255,7 +255,7 @@ def _guest(
 
 
 def _priority(
-    guest: Guest, meta: Mapping[str, str], is_former: bool, left_out: list[str]
+    guest: GuestEntry, meta: Mapping[str, str], is_former: bool, left_out: list[str]
 ) -> int:
     """Return the priority as a file has it; what vmha added for itself is taken off."""
     is_marked = meta.get(MARK) == MARKED
@@ -291,7 +291,7 @@ def _parameters(
 
 
 def _size(
-    guest: Guest,
+    guest: GuestEntry,
     parameters: Mapping[str, str],
     sizes: Sizes,
     left_out: list[str],

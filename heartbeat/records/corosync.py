@@ -20,7 +20,7 @@ from vmha.heartbeat.records.event import (
     SILENT,
     Event,
 )
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 WANTED = re.compile(
     rb"Token has not|processor failed|new membership|link: \d+ is (?:up|down)|"
@@ -43,7 +43,7 @@ _LINK = re.compile(r"host: (\d+) link: (\d+) is (up|down)")
 
 
 def read(
-    lines: Iterable[Line], names: Mapping[str, str], own: str
+    lines: Iterable[LogLine], names: Mapping[str, str], own: str
 ) -> tuple[list[Event], dict[str, tuple[float, float]]]:
     """Return the events, and when each membership was formed, by its ring's ID.
 
@@ -58,7 +58,7 @@ def read(
     noticed_s = 0.0
 
     def add(
-        line: Line, kind: str, number: str, took_s: float = 0.0, text: str = ""
+        line: LogLine, kind: str, number: str, took_s: float = 0.0, text: str = ""
     ) -> None:
         name = names.get(number, f"node {number}")
         if name != own:
@@ -90,7 +90,7 @@ def read(
 
 
 def _with_silence(
-    events: list[Event], lines: list[Line], names: Mapping[str, str]
+    events: list[Event], lines: list[LogLine], names: Mapping[str, str]
 ) -> list[Event]:
     """Mark the losses of nodes that did not say that they leave.
 
@@ -119,7 +119,7 @@ def _with_silence(
     ]
 
 
-def _runs(lines: list[Line], own: str) -> list[Event]:
+def _runs(lines: list[LogLine], own: str) -> list[Event]:
     """Return when Corosync has started and ended on this node."""
     return [
         Event(one.at_s, HALTED if is_end else BOOTED, own, own, LOG, one.error_s)

@@ -34,7 +34,7 @@ _ISO = re.compile(rb"^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)([.,]\d+)?(\S*) (.*)"
 _ZONE = re.compile(r"([+-]\d\d):?(\d\d)")
 
 
-class Line(NamedTuple):
+class LogLine(NamedTuple):
     """One line without its time; ``at_s`` may be off by ``error_s``."""
 
     at_s: float
@@ -49,7 +49,7 @@ def of_files(
     deadline: Deadline,
     unread: dict[str, str] | None = None,
     steps: Steps = NO_STEPS,
-) -> list[Line]:
+) -> list[LogLine]:
     """Return the wanted lines of a log file and of its rotated predecessors, in order.
 
     A damaged or truncated file is read as far as possible. If the time is over, the
@@ -61,7 +61,7 @@ def of_files(
     known = [(os.stat(one).st_mtime, one) for one in paths if os.path.exists(one)]
     if not known:
         raise FileNotFoundError(path)
-    found: list[Line] = []
+    found: list[LogLine] = []
     for written_s, one in sorted(known, reverse=True):
         if written_s < steps.earliest_s(since_s):
             break
@@ -84,13 +84,13 @@ def _of_file(
     wanted: re.Pattern[bytes],
     deadline: Deadline,
     steps: Steps,
-) -> list[Line]:
+) -> list[LogLine]:
     """Return a file's lines; its last one tells the time zone in which it was written.
 
     That is another one than ours if the zone was changed and the daemon still runs.
     """
-    found: list[Line] = []
-    last: Line | None = None
+    found: list[LogLine] = []
+    last: LogLine | None = None
     try:
         with gzip.open(path) if path.endswith(".gz") else open(path, "rb") as file:
             if not path.endswith(".gz"):
@@ -113,7 +113,7 @@ def _of_file(
     return [line for line in steps.corrected(moved) if line.at_s >= since_s]
 
 
-def _shift_s(last: Line, written_s: float) -> float:
+def _shift_s(last: LogLine, written_s: float) -> float:
     """Return what to add if the last line is whole quarters of an hour off."""
     off_s = written_s - last.at_s
     quarters = round(off_s / ZONES_S)
@@ -140,7 +140,7 @@ def _skip(file: BinaryIO, since_s: float, written_s: float) -> None:
         file.readline()
 
 
-def parsed(raw: bytes, written_s: float) -> Line | None:
+def parsed(raw: bytes, written_s: float) -> LogLine | None:
     """Return a line with its time; None for one that begins without a time.
 
     ``written_s`` is when its file was last written: no line is younger, which gives the
@@ -161,7 +161,7 @@ def parsed(raw: bytes, written_s: float) -> Line | None:
     digits = (fraction or b"").decode().lstrip(".,")
     exact_s = moment_s + (float(f"0.{digits}") if digits else WHOLE_S)
     error_s = 0.5 * 10.0 ** -len(digits) if digits else WHOLE_S
-    return Line(exact_s, error_s, rest.decode("utf-8", "replace").rstrip("\r\n"))
+    return LogLine(exact_s, error_s, rest.decode("utf-8", "replace").rstrip("\r\n"))
 
 
 def _of_old(found: re.Match[bytes], written_s: float) -> float:
@@ -203,7 +203,7 @@ def of_journal(
     wanted: re.Pattern[bytes],
     deadline: Deadline,
     steps: Steps = NO_STEPS,
-) -> list[Line]:
+) -> list[LogLine]:
     """Return the wanted lines that the journal has of these programs.
 
     They look as in a log file: ``PROGRAM: MESSAGE``. Raises AgentError if there is no
@@ -219,7 +219,7 @@ def of_journal(
     return steps.corrected(list(_entries(result.stdout, wanted)))
 
 
-def _entries(text: str, wanted: re.Pattern[bytes]) -> Iterator[Line]:
+def _entries(text: str, wanted: re.Pattern[bytes]) -> Iterator[LogLine]:
     for raw in text.splitlines():
         if not wanted.search(raw.encode()):
             continue
@@ -231,4 +231,6 @@ def _entries(text: str, wanted: re.Pattern[bytes]) -> Iterator[Line]:
         except (AgentError, KeyError, TypeError, ValueError, AttributeError):
             continue  # an entry cut off, or bytes that are no text
         if isinstance(message, str):
-            yield Line(micros / 1e6, 0.001, f"{entry['SYSLOG_IDENTIFIER']}: {message}")
+            yield LogLine(
+                micros / 1e6, 0.001, f"{entry['SYSLOG_IDENTIFIER']}: {message}"
+            )

@@ -230,7 +230,7 @@ def _pacemaker(
     found: list[Event] = []
     problems = []
     wanted = pacemaker.WANTED
-    sources: tuple[Callable[[], list[lines.Line]], ...] = (
+    sources: tuple[Callable[[], list[lines.LogLine]], ...] = (
         lambda: lines.of_files(
             PACEMAKER_LOG, since_s, wanted, deadline, skipped, steps
         ),
@@ -250,7 +250,7 @@ def _pacemaker(
 
 def _corosync_lines(
     since_s: float, deadline: Deadline, skipped: dict[str, str], steps: Steps
-) -> list[lines.Line]:
+) -> list[lines.LogLine]:
     """Return the lines of the log file, without one those of the journal."""
     wanted: re.Pattern[bytes] = corosync.WANTED
     path = next((path for path in COROSYNC_LOGS if os.path.exists(path)), "")

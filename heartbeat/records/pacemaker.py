@@ -46,7 +46,7 @@ from vmha.heartbeat.records.event import (
     WITH_ITS_NODE,
     Event,
 )
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 WANTED = re.compile(
     rb"state is now (?:lost|member)|Requesting fencing|(?:will be fenced|is unclean):|"
@@ -131,7 +131,7 @@ class Reader:
         self._lifeless: set[tuple[str, str]] = set()
         self._begun: dict[tuple[str, str], float] = {}
 
-    def read(self, lines: Iterable[Line]) -> list[Event]:
+    def read(self, lines: Iterable[LogLine]) -> list[Event]:
         """Return the events in the lines."""
         found = []
         for line in lines:
@@ -140,7 +140,7 @@ class Reader:
             found += [event] if event else []
         return found
 
-    def _event(self, line: Line, program: str, text: str) -> Event | None:
+    def _event(self, line: LogLine, program: str, text: str) -> Event | None:
         if program == "controld":
             return self._of_controller(line, text)
         if program == "remoted" and text.startswith((_BOOTED, _HALTED)):
@@ -158,7 +158,7 @@ class Reader:
             return self._made(line, ENDED, action[1], action[2], WITH_ITS_NODE)
         return None
 
-    def _of_controller(self, line: Line, text: str) -> Event | None:
+    def _of_controller(self, line: LogLine, text: str) -> Event | None:
         if state := _STATE.search(text):
             if state[1] in (self._own, "(null)"):
                 return None
@@ -180,7 +180,7 @@ class Reader:
             return self._of_option(line, *change.groups())
         return None
 
-    def _of_option(self, line: Line, name: str, value: str = "off") -> Event | None:
+    def _of_option(self, line: LogLine, name: str, value: str = "off") -> Event | None:
         """Return who was taken out or in again, by the name of the changed option."""
         option = _TAKEN_OUT.fullmatch(name)
         if option is None:
@@ -191,7 +191,7 @@ class Reader:
         kind = STANDBY if option[2] == "standby" else MAINTENANCE
         return self._made(line, kind, node, node, state)
 
-    def _of_result(self, line: Line, result: re.Match[str]) -> Event | None:
+    def _of_result(self, line: LogLine, result: re.Match[str]) -> Event | None:
         """Return an operation's end; a failed monitor with its interval."""
         operation, resource, node, rest = result.groups()
         said, _, details = rest.partition(" | ")
@@ -227,7 +227,7 @@ class Reader:
         self._lifeless.remove(place)
         return monitor._replace(kind=EXECUTES, took_s=0.0, text="")
 
-    def _of_executor(self, line: Line, text: str) -> Event | None:
+    def _of_executor(self, line: LogLine, text: str) -> Event | None:
         if begun := _BEGUN.search(text):
             self._begun[begun[1], begun[2]] = line.at_s
             return None
@@ -239,7 +239,7 @@ class Reader:
         event = self._made(line, done[2], done[1], self._own, code)
         return event._replace(took_s=max(0.0, line.at_s - began_s))
 
-    def _of_fencer(self, line: Line, text: str) -> Event | None:
+    def _of_fencer(self, line: LogLine, text: str) -> Event | None:
         if asked := _BY_HAND.search(text):
             return self._made(line, FENCING, asked[2], self._own, BY_HAND, asked[1])
         self._reset.update(_RESET.findall(text))
@@ -255,7 +255,7 @@ class Reader:
 
     def _made(
         self,
-        line: Line,
+        line: LogLine,
         kind: str,
         subject: str,
         node: str,

@@ -138,7 +138,7 @@ class GuestNode:
 
 
 @dataclass(frozen=True)
-class Guest:
+class GuestEntry:
     """A guest: how the agent finds it, how it counts, where it would rather be.
 
     ``cpu`` and ``memory_mib`` are from the file or from the XML; with its overhead it
@@ -290,7 +290,7 @@ class ClusterFile:
     path: str
     name: str
     nodes: tuple[Node, ...]
-    guests: tuple[Guest, ...] = ()
+    guests: tuple[GuestEntry, ...] = ()
     classes: Mapping[str, GuestClass] = field(default_factory=dict)
     rules: tuple[Rule, ...] = ()
     policy: Policy = field(default_factory=Policy)
@@ -310,7 +310,7 @@ class ClusterFile:
         """The nodes that run Corosync: all but the remote hosts."""
         return tuple(node for node in self.nodes if not node.is_remote)
 
-    def needed_mib(self, guest: Guest) -> int:
+    def needed_mib(self, guest: GuestEntry) -> int:
         """Return a guest's memory with the overhead that the policy adds to each.
 
         In lockstep either half may be the secondary, which holds the memory twice.
@@ -318,7 +318,7 @@ class ClusterFile:
         copies = 2 if guest.lockstep else 1
         return copies * (guest.memory_mib + self.policy.guest_overhead_mib)
 
-    def hosts_of(self, guest: Guest) -> list[str]:
+    def hosts_of(self, guest: GuestEntry) -> list[str]:
         """Return the nodes of a guest's host group; all if it has none."""
         return [n.name for n in self.nodes if guest.host_group in (None, n.host_group)]
 

@@ -50,7 +50,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from vmha.heartbeat.render.model import ClusterFile, Guest, Node
+    from vmha.heartbeat.render.model import ClusterFile, GuestEntry, Node
     from vmha.heartbeat.render.placement import Placement
 
 AGENT = "ocf:vmha:VirtualMachine"
@@ -127,7 +127,7 @@ def configuration(file: ClusterFile) -> Configuration:
     )
 
 
-def _settings(file: ClusterFile, guest: Guest) -> dict[str, str]:
+def _settings(file: ClusterFile, guest: GuestEntry) -> dict[str, str]:
     """Return the meta attributes for a guest's copies, recovery, node and cluster."""
     meta = backup.attributes(guest.backup) | guest_nodes.attributes(guest.cluster_node)
     meta |= replica.attributes(guest.replica)
@@ -193,7 +193,7 @@ def _properties(file: ClusterFile) -> dict[str, str]:
 
 
 def _guest(
-    guest: Guest,
+    guest: GuestEntry,
     placed: Placement,
     defaults: Mapping[str, str],
     operations: tuple[Operation, ...],
@@ -219,7 +219,7 @@ def _guest(
 
 
 def unmarked(
-    guest: Guest, needs: Mapping[str, str], is_watched: bool, delay_s: int = 0
+    guest: GuestEntry, needs: Mapping[str, str], is_watched: bool, delay_s: int = 0
 ) -> Primitive:
     """Return the resource of a guest that no file describes."""
     interval_s = _interval_s(guest) if is_watched else timeouts.MONITOR_INTERVAL_S
@@ -231,12 +231,12 @@ def unmarked(
     return recovery.with_defaults(plain)
 
 
-def _options(guest: Guest) -> dict[str, str]:
+def _options(guest: GuestEntry) -> dict[str, str]:
     mirrored = {mirror.PARAMETER: guest.mirror} if guest.mirror else {}
     return {**guest.options, **mirrored}
 
 
-def _interval_s(guest: Guest) -> int:
+def _interval_s(guest: GuestEntry) -> int:
     """Return the interval of a guest's monitor; it is long if the listener watches."""
     uri = guest.hypervisor or guest.options.get("hypervisor", SYSTEM)
     is_watched = uri == SYSTEM

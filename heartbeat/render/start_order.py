@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 
-from vmha.heartbeat.render.model import ClusterFile, Guest
+from vmha.heartbeat.render.model import ClusterFile, GuestEntry
 
 STEP_S = 3
 """The head start before the next position: a guest executes within a second or so."""
@@ -27,7 +27,7 @@ def delays_s(file: ClusterFile) -> dict[str, int]:
     return of_guests(file.guests)
 
 
-def of_guests(guests: Sequence[Guest]) -> dict[str, int]:
+def of_guests(guests: Sequence[GuestEntry]) -> dict[str, int]:
     """Return the same for guests without a file."""
     position = _positions(guests)
     return {
@@ -42,7 +42,7 @@ def attributes(file: ClusterFile) -> dict[str, dict[str, str]]:
     return {guest.name: meta_of(guest, names) for guest in file.guests}
 
 
-def meta_of(guest: Guest, names: Collection[str]) -> dict[str, str]:
+def meta_of(guest: GuestEntry, names: Collection[str]) -> dict[str, str]:
     """Return those of one guest; ``names`` are the guests that it may follow."""
     meta = {}
     if guest.start_order is not None:
@@ -54,7 +54,7 @@ def meta_of(guest: Guest, names: Collection[str]) -> dict[str, str]:
     return meta
 
 
-def _positions(guests: Sequence[Guest]) -> dict[str, int]:
+def _positions(guests: Sequence[GuestEntry]) -> dict[str, int]:
     """Return how many others come before each guest, one after the other.
 
     The reader refuses circles; the number of rounds is bounded all the same.

@@ -16,7 +16,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import BadOnThisNode
 from vmha.agents.protocol.files import Unreadable, read_text
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 
 DEFINITION_S = 10.0
 
@@ -34,7 +34,7 @@ def resource_name(name: str) -> str:
 
 
 def present_as(
-    domain: document.Document, guests: Iterable[Guest], deadline: Deadline
+    domain: document.Document, guests: Iterable[GuestEntry], deadline: Deadline
 ) -> str:
     """Return the guest with the same name or UUID in libvirt, "" for none.
 

@@ -41,7 +41,7 @@ def runs(at: int, data: bytes) -> Iterator[tuple[int, int, bytes]]:
 class Writer:
     """Writes a disk; every method raises Refused or OSError."""
 
-    def __init__(self, disk: nbd.Disk, descriptor: int, tick: Tick) -> None:
+    def __init__(self, disk: nbd.ServedDisk, descriptor: int, tick: Tick) -> None:
         self.disk = disk
         self._descriptor = descriptor
         self._tick = tick
@@ -149,7 +149,7 @@ def as_overlay(image: Image, tick: Tick) -> Image:
     return Image(image.target, below, kind, image.size_bytes)
 
 
-def _copy(source: nbd.Disk | None, writer: Writer, at: int, length: int) -> None:
+def _copy(source: nbd.ServedDisk | None, writer: Writer, at: int, length: int) -> None:
     if source is None:
         writer.put(at, length, b"")
         return

@@ -13,7 +13,7 @@ from vmha.agents.protocol.errors import Refused
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.site.nbd import Disk
+    from vmha.heartbeat.site.nbd import ServedDisk
 
 SUM_BYTES = 16
 READ_BYTES = 4 * 1024**2
@@ -22,7 +22,7 @@ Part = tuple[int, int]
 """A start and a length, in bytes."""
 
 
-def sums(disk: Disk, start: int, length: int, block: int) -> bytes:
+def sums(disk: ServedDisk, start: int, length: int, block: int) -> bytes:
     """Return the checksum of each block of a part; the last one may be shorter."""
     digests = []
     for at, count in pieces((start, length), max(1, READ_BYTES // block) * block):

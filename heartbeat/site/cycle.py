@@ -20,7 +20,7 @@ from vmha.heartbeat.records.replicas import Age
 from vmha.heartbeat.site.checksums import Part
 from vmha.heartbeat.site.connection import Cycle, SiteConnection, State
 from vmha.heartbeat.site.differences import COARSE, Differences
-from vmha.heartbeat.site.nbd import Disk
+from vmha.heartbeat.site.nbd import ServedDisk
 from vmha.heartbeat.storage.progress import Say
 from vmha.heartbeat.storage.work import Work
 
@@ -39,7 +39,7 @@ class Moment(NamedTuple):
 
     name: str
     age: Age
-    disks: Mapping[str, Disk]
+    disks: Mapping[str, ServedDisk]
     files: Mapping[str, bytes]
     recorded: Sequence[str]
     changes: Callable[[Work, str], Sequence[Part]]

@@ -13,7 +13,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.site import checksums
 from vmha.heartbeat.site.checksums import READ_BYTES, Part, pieces
 from vmha.heartbeat.site.connection import SiteConnection
-from vmha.heartbeat.site.nbd import Disk
+from vmha.heartbeat.site.nbd import ServedDisk
 
 FINE = 4096
 COARSE = 256 * 1024
@@ -27,7 +27,7 @@ class Differences:
     def __init__(
         self,
         target: str,
-        disk: Disk,
+        disk: ServedDisk,
         connection: SiteConnection,
         advance: Callable[[int], None],
     ) -> None:

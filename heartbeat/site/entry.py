@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from vmha.heartbeat.render import recovery, start_order
-from vmha.heartbeat.render.model import Guest, Replication
+from vmha.heartbeat.render.model import GuestEntry, Replication
 from vmha.heartbeat.text.record import Record
 
 # Other parameters name files, scripts and hosts of the sender's site.
@@ -39,10 +39,10 @@ class Entry(NamedTuple):
     recovery: str = ""
     answers: str = ""
 
-    def guest(self, name: str) -> Guest:
+    def guest(self, name: str) -> GuestEntry:
         """Return the guest, as yet without a definition."""
         options = {k: v for k, v in self.parameters.items() if _HARMLESS.fullmatch(k)}
-        return Guest(
+        return GuestEntry(
             name,
             max(0, self.cpu),
             max(0, self.memory_mib),
@@ -58,7 +58,7 @@ class Entry(NamedTuple):
 FORMAT = Record("entry of a replica", Entry)
 
 
-def delays_s(guests: Iterable[Guest]) -> dict[str, int]:
+def delays_s(guests: Iterable[GuestEntry]) -> dict[str, int]:
     """Return how long each guest's start is held back, in start order."""
     delays = start_order.of_guests(list(guests))
     return dict(sorted(delays.items(), key=lambda pair: pair[::-1]))

@@ -40,7 +40,7 @@ _ERRORS = {
 _LOST = (errno.ENOTCONN, errno.EPIPE, errno.ECONNRESET)
 
 
-class Disk:
+class ServedDisk:
     """One connection; every method raises Refused."""
 
     def __init__(self, server: socket.socket, export: str, name: str) -> None:
@@ -156,14 +156,14 @@ def pieces(at: int, length: int, most: int) -> Iterator[tuple[int, int]]:
 
 
 @contextmanager
-def connected(path: str, export: str) -> Iterator[Disk]:
+def connected(path: str, export: str) -> Iterator[ServedDisk]:
     """Open an export at a socket; raises Refused."""
     with socket.socket(socket.AF_UNIX) as server:
         server.settimeout(STALLS_S)
         if server.connect_ex(path):
             raise Refused(f"QEMU does not serve {export} at {path}")
         try:
-            disk = Disk(server, export, export)
+            disk = ServedDisk(server, export, export)
             try:
                 yield disk
             finally:
@@ -173,7 +173,7 @@ def connected(path: str, export: str) -> Iterator[Disk]:
 
 
 @contextmanager
-def opened(path: str, kind: str, is_written: bool = False) -> Iterator[Disk]:
+def opened(path: str, kind: str, is_written: bool = False) -> Iterator[ServedDisk]:
     """Open an image; raises Refused, also if QEMU's locks forbid it."""
     _library()  # without a client, qemu-nbd would not end by itself
     mode = "--discard=unmap" if is_written else "--read-only"
@@ -193,7 +193,7 @@ def opened(path: str, kind: str, is_written: bool = False) -> Iterator[Disk]:
             )
         try:
             try:
-                disk = Disk(server, "", path)
+                disk = ServedDisk(server, "", path)
             except Refused as error:
                 complaints.seek(0)
                 said = complaints.read().decode(errors="replace").split()
@@ -207,6 +207,6 @@ def opened(path: str, kind: str, is_written: bool = False) -> Iterator[Disk]:
 
 
 def _hang_up(server: socket.socket) -> None:
-    """End the connection now; libnbd keeps its descriptor while a Disk exists."""
+    """End the connection now; libnbd keeps its descriptor while a disk exists."""
     with suppress(OSError):
         server.shutdown(socket.SHUT_RDWR)

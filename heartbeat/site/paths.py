@@ -19,7 +19,7 @@ from vmha.heartbeat.site import blocks
 from vmha.heartbeat.storage import kinds
 
 
-def against(definition: Document, disk: disks.Disk) -> str:
+def against(definition: Document, disk: disks.SourceDisk) -> str:
     """Say why a disk's path does not show what the guest sees; else "".
 
     Raises AgentError if its backing chain cannot be read.
@@ -41,7 +41,9 @@ def against(definition: Document, disk: disks.Disk) -> str:
     return ""
 
 
-def writable(definition: Document, among: Collection[str] = ()) -> list[disks.Disk]:
+def writable(
+    definition: Document, among: Collection[str] = ()
+) -> list[disks.SourceDisk]:
     """Return the disks that can take the other site's changes; raises AgentError.
 
     The others, and volumes, stay as they are: the guest comes back on new images. With
@@ -55,7 +57,7 @@ def writable(definition: Document, among: Collection[str] = ()) -> list[disks.Di
     ]
 
 
-def _follows_headers(disk: disks.Disk, links: list[etree._Element]) -> bool:
+def _follows_headers(disk: disks.SourceDisk, links: list[etree._Element]) -> bool:
     """An empty <backingStore/> ends a chain; without one, libvirt reads on."""
     words = ["info", "-U", "--backing-chain", "--output=json", "-f", disk.kind]
     below = json.loads(blocks.qemu_img([*words, disk.source], lambda: None))[1:]

@@ -75,7 +75,7 @@ class StoppedGuest(NamedTuple):
                 raise
         check(is_last=True)
 
-    def _disks(self) -> list[disks.Disk]:
+    def _disks(self) -> list[disks.SourceDisk]:
         chosen, left_out = disks.chosen(self.definition)
         require_whole(left_out)
         if not chosen:

@@ -142,7 +142,7 @@ class RunningGuest:
                 if wanted.tag in image.tags:
                     self._snapshots.delete(wanted.tag, image.node)
 
-    def _disks(self) -> list[disks.Disk]:
+    def _disks(self) -> list[disks.SourceDisk]:
         running = document.parse(self._backups.running_definition(), self.guest)
         return disks.chosen(resolved(running, self._record.uri))[0]
 

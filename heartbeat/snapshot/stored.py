@@ -20,7 +20,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.domain.snapshot import Snapshot
 
 HELD = ".vmha-reverting"
@@ -29,7 +29,7 @@ ANSWERS_S = 10.0
 LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it is slow
 
 
-def snapshots(disks: Iterable[Disk]) -> list[Snapshot]:
+def snapshots(disks: Iterable[SourceDisk]) -> list[Snapshot]:
     """Return the snapshots in a guest's disks, the newest first; raises Refused."""
     found = {}
     for disk in disks:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.operation.refusal import Refusal
-    from vmha.heartbeat.render.model import Guest
+    from vmha.heartbeat.render.model import GuestEntry
     from vmha.heartbeat.storage.staging import Staging
 
 
@@ -40,7 +40,7 @@ class FolderStorage(Storage):
         """Return none: the definition has all paths."""
         return {}
 
-    def entered(self, guest: Guest) -> Guest:
+    def entered(self, guest: GuestEntry) -> GuestEntry:
         """Return the guest as it is; its key ``after`` names the file systems."""
         return guest
 
@@ -48,7 +48,7 @@ class FolderStorage(Storage):
         """Return the CIB as it is: no node reports on files."""
         return cib
 
-    def objections(self, guest: Guest, deadline: Deadline) -> list[Refusal]:
+    def objections(self, guest: GuestEntry, deadline: Deadline) -> list[Refusal]:
         """Return none; each node is asked for the guest's files anyway."""
         return []
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operation.refusal import Refusal
-    from vmha.heartbeat.render.model import Guest
+    from vmha.heartbeat.render.model import GuestEntry
     from vmha.heartbeat.storage.staging import Staging
 
 
@@ -72,7 +72,7 @@ class Storage(ABC):
         """Return the parameters by which a resource names it."""
 
     @abstractmethod
-    def entered(self, guest: Guest) -> Guest:
+    def entered(self, guest: GuestEntry) -> GuestEntry:
         """Return a guest of the cluster file that is on it."""
 
     @abstractmethod
@@ -80,7 +80,7 @@ class Storage(ABC):
         """Return the CIB for a forecast, as it will be once a new one can be used."""
 
     @abstractmethod
-    def objections(self, guest: Guest, deadline: Deadline) -> list[Refusal]:
+    def objections(self, guest: GuestEntry, deadline: Deadline) -> list[Refusal]:
         """Return why it would not protect a guest that is to be added."""
 
     @abstractmethod

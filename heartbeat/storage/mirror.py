@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from vmha.agents.cib import Configuration
     from vmha.heartbeat.operation.context import Context
-    from vmha.heartbeat.render.model import Guest
+    from vmha.heartbeat.render.model import GuestEntry
     from vmha.heartbeat.storage.staging import Staging
 
 DEVICES = "/dev/drbd"
@@ -111,7 +111,7 @@ class MirrorStorage(VolumeStorage):
         """Return those of its rule and its order."""
         return rules.ids(guest)
 
-    def entered(self, guest: Guest) -> Guest:
+    def entered(self, guest: GuestEntry) -> GuestEntry:
         """Give the guest the key ``mirror``."""
         return replace(guest, mirror=self.name)
 
@@ -119,7 +119,7 @@ class MirrorStorage(VolumeStorage):
         """Let both nodes report it as in sync."""
         return in_sync(cib, [self.name])
 
-    def objections(self, guest: Guest, deadline: Deadline) -> list[Refusal]:
+    def objections(self, guest: GuestEntry, deadline: Deadline) -> list[Refusal]:
         """Object to a guest that also writes to another disk."""
         if not guest.config:
             return []

@@ -78,6 +78,19 @@ def test_a_module_is_named_for_what_is_in_it() -> None:
     assert [path for path, names in parts.items() if names & NO_NAMES] == []
 
 
+def test_a_word_of_the_model_names_one_class() -> None:
+    words = {"Guest", "Definition", "Disk", "Interface", "Storage", "Volume"}
+    found = [
+        (node.name, module.path.split("/")[1])
+        for module in INSTALLED
+        if module.path.startswith("heartbeat/")
+        for node in module.tree.body
+        if isinstance(node, ast.ClassDef) and node.name in words
+    ]
+    assert sorted(name for name, _ in found) == sorted(words)
+    assert {folder for _, folder in found} == {"domain", "storage"}
+
+
 def test_a_module_says_what_it_is_for() -> None:
     modules = [module for module in INSTALLED if module.path.endswith(".py")]
     assert [m.path for m in modules if not ast.get_docstring(m.tree)] == []

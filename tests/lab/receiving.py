@@ -30,7 +30,7 @@ def counted(effect):
 left = {count}
 if not os.path.exists({dead!r}):
     for owner, names in (
-        (os, "fsync rename unlink"), (nbd.Disk, "write zero flush"),
+        (os, "fsync rename unlink"), (nbd.ServedDisk, "write zero flush"),
         (wire.Channel, "send")
     ):
         for name in names.split():

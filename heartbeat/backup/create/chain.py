@@ -16,7 +16,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.records.copies import Copy
 
 LONGEST = 30
@@ -37,7 +37,7 @@ class Base(NamedTuple):
     reason: str = ""
 
 
-def base(copies: Sequence[Copy], disks: Collection[Disk], now_s: float) -> Base:
+def base(copies: Sequence[Copy], disks: Collection[SourceDisk], now_s: float) -> Base:
     """Return on what the next copy builds; ``copies`` has the newest first."""
     if not copies:
         return Base(None, "the first copy")

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from vmha.agents.hypervisor.backups import Backups
-    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.domain.freeze import Safeguard
 
 Report = Callable[[str], None]
@@ -96,7 +96,7 @@ class Copier:
         for problem in keep_only(self._backups, self._job.recording, kept, last):
             self._say(f"{self._guest}: an old bitmap may be left: {problem}")
 
-    def _origins_of(self, chosen: list[Disk]) -> dict[str, Origin]:
+    def _origins_of(self, chosen: list[SourceDisk]) -> dict[str, Origin]:
         """Return what a restore needs to know of the images if they are lost."""
         found = {}
 
@@ -147,7 +147,7 @@ class Copier:
         files = {DEFINITION: job.definition.encode(), **checkpoint}
         return self._record(place, at_s, copied, files | self._state.contents, base)
 
-    def _copy_disk(self, disk: Disk, place: Path, parent: str) -> CopiedDisk:
+    def _copy_disk(self, disk: SourceDisk, place: Path, parent: str) -> CopiedDisk:
         file = _file(disk)
         shown = Export(self._job.socket, disk.target)
         if parent and disk.records_changes:
@@ -195,5 +195,5 @@ class Copier:
         return copy
 
 
-def _file(disk: Disk) -> str:
+def _file(disk: SourceDisk) -> str:
     return f"{disk.target}.{images.COPIED}"

@@ -37,7 +37,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.domainxml.document import Document
     from vmha.heartbeat.backup.store import Store
-    from vmha.heartbeat.domain.disks import Disk
+    from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.domain.hosts import Hosts
     from vmha.heartbeat.records.copies import Copy
     from vmha.heartbeat.storage.interface import Volume, VolumeStorage
@@ -193,7 +193,7 @@ class Planner:
 
     def _pairs(
         self, then: Document, now: Document
-    ) -> Iterator[tuple[CopiedDisk, Disk]]:
+    ) -> Iterator[tuple[CopiedDisk, SourceDisk]]:
         """Yield each disk of the copy with the guest's own; raises Refused.
 
         A disk may have another path or format by now only if there is nothing to lose.
@@ -216,12 +216,12 @@ class Planner:
                 f"domain.xml, or {BESIDE}"
             )
 
-    def _has_moved(self, was: tuple[str, str], disk: Disk) -> bool:
+    def _has_moved(self, was: tuple[str, str], disk: SourceDisk) -> bool:
         if own_volume(self._volumes, disk.source):  # new ones may have other paths
             return False
         return was != (disk.source, disk.kind) and os.path.exists(disk.source)
 
-    def _disk(self, copied: CopiedDisk, disk: Disk, now: Document) -> Source:
+    def _disk(self, copied: CopiedDisk, disk: SourceDisk, now: Document) -> Source:
         defined = Definition.of(now).disk(disk.target)
         # A backing store would show through where the guest had zeros.
         if defined and (defined.is_encrypted or defined.has("backingStore/source")):
@@ -266,7 +266,7 @@ class Planner:
         with open(device, "rb") as file:
             return file.seek(0, os.SEEK_END)
 
-    def _image(self, copied: CopiedDisk, disk: Disk) -> Source:
+    def _image(self, copied: CopiedDisk, disk: SourceDisk) -> Source:
         path = os.path.realpath(disk.source)  # a link may be this node's alone
         part = Part(Kind.IMAGE, path, f"{path}.{images.NEW}", f"{path}.{FORMER}")
         origin = self._copy.origins.get(copied.file)

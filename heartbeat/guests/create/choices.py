@@ -16,7 +16,7 @@ from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.inventory import KnownDefinition
-from vmha.heartbeat.guests.create.machine import Card, Disk, Machine, mac
+from vmha.heartbeat.guests.create.machine import Card, Machine, NewDisk, mac
 from vmha.heartbeat.guests.create.source import Offer
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.sizes import size
@@ -68,12 +68,12 @@ def adjusted(offer: Offer, options: Options) -> Machine:
     )
 
 
-def _disks(offer: Offer, sizes: Sequence[int]) -> tuple[Disk, ...]:
+def _disks(offer: Offer, sizes: Sequence[int]) -> tuple[NewDisk, ...]:
     disks = list(offer.machine.disks)
     for number, size_bytes in enumerate(sizes):
         if number == len(disks):
             bus = "sata" if disks[0].bus == "ide" else disks[0].bus
-            disks.append(Disk(size_bytes, bus, boots=offer.is_blank))
+            disks.append(NewDisk(size_bytes, bus, boots=offer.is_blank))
         if size_bytes < disks[number].size_bytes and not offer.is_blank:
             least = size(disks[number].size_bytes, exact=True)
             text = (

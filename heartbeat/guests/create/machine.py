@@ -14,7 +14,7 @@ BIOS, UEFI, SECURE_BOOT = "bios", "uefi", "secure-boot"
 Q35, PC = "q35", "pc"
 
 
-class Disk(NamedTuple):
+class NewDisk(NamedTuple):
     """A qcow2 image. ``bus`` is virtio, scsi, sata, or ide (only with the chipset pc).
 
     The guest tries the disks that it ``boots`` from in their order, then its ISO.
@@ -42,7 +42,7 @@ class Machine(NamedTuple):
     uuid: str
     cpu: int
     memory_mib: int
-    disks: tuple[Disk, ...]
+    disks: tuple[NewDisk, ...]
     cards: tuple[Card, ...]
     chipset: str = Q35
     firmware: str = BIOS

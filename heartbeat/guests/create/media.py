@@ -13,9 +13,9 @@ from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.guests.create.machine import (
     SECURE_BOOT,
     Card,
-    Disk,
     Files,
     Machine,
+    NewDisk,
     mac,
 )
 from vmha.heartbeat.guests.create.source import Offer
@@ -44,8 +44,8 @@ def usual(name: str, is_windows: bool) -> Machine:
     """
     own = str(uuid.uuid4())
     if not is_windows:
-        return Machine(name, own, 2, 2048, (Disk(20 * GIB),), (Card(mac(own, 0)),))
-    disks = (Disk(64 * GIB, "sata"),)
+        return Machine(name, own, 2, 2048, (NewDisk(20 * GIB),), (Card(mac(own, 0)),))
+    disks = (NewDisk(64 * GIB, "sata"),)
     cards = (Card(mac(own, 0), "e1000e"),)
     return Machine(name, own, 2, 4096, disks, cards)._replace(
         firmware=SECURE_BOOT, has_tpm=True, is_windows=True, clock="localtime"

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from uuid import uuid4
 
 from vmha.agents.domainxml.identity import canonical_uuid
-from vmha.heartbeat.guests.create.machine import Card, Disk, Machine, mac
+from vmha.heartbeat.guests.create.machine import Card, Machine, NewDisk, mac
 from vmha.heartbeat.guests.foreign.images import Image
 from vmha.heartbeat.guests.foreign.package import Package
 
@@ -65,7 +65,7 @@ class ForeignGuest:
                 raise BadValue(f"has two disks in {volume.path}: name each with --map")
             self.parts += volume.parts
         self.volumes.append(volume)
-        disk = Disk(volume.size_bytes, bus, serial, boots)
+        disk = NewDisk(volume.size_bytes, bus, serial, boots)
         self.machine = self.machine._replace(disks=(*self.machine.disks, disk))
 
     def add_card(self, card: Card) -> None:

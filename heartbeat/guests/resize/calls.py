@@ -12,7 +12,12 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.guests.resize import volumes
 from vmha.heartbeat.guests.resize.cards import Card, Networks
-from vmha.heartbeat.guests.resize.change import Definition, Disk, Presence, Running
+from vmha.heartbeat.guests.resize.change import (
+    DefinedHardware,
+    Presence,
+    Running,
+    RunningDisk,
+)
 from vmha.heartbeat.guests.resize.definition import Hardware
 from vmha.heartbeat.guests.resize.edits import edit
 from vmha.heartbeat.operation.context import Context
@@ -21,7 +26,7 @@ from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.guests.resize.node import Guest
+    from vmha.heartbeat.guests.resize.node import LocalGuest
 
 LOOK, NETWORKS = "look", "networks"
 DEFINE, RUN, GROW = "define", "run", "grow"
@@ -56,7 +61,7 @@ class Request(NamedTuple):
 class Reply(NamedTuple):
     """A node's answer: the parts of ``Presence`` or ``Networks``, or why it failed."""
 
-    definition: Definition | None = None
+    definition: DefinedHardware | None = None
     running: Running | None = None
     links: tuple[str, ...] = ()
     macs: tuple[str, ...] = ()
@@ -64,7 +69,7 @@ class Reply(NamedTuple):
     silent: str | None = None
 
 
-_ROWS = (Hardware, Card, Disk)
+_ROWS = (Hardware, Card, RunningDisk)
 REQUEST = Record(
     "hardware request", Request, 2, key="form", rows=_ROWS, remedy=SAME_VERSION
 )
@@ -151,7 +156,7 @@ def _answered(context: Context, request: Request, _: Deadline) -> Reply:
             networks = local.networks(request.others, request.uri, deadline)
             return Reply(links=networks.links, macs=networks.macs)
         with local.alone(request.operation, request.undoes, deadline):
-            guest = local.Guest(request.source, request.uri, deadline)
+            guest = local.LocalGuest(request.source, request.uri, deadline)
             with guest.undisturbed():
                 _carry_out(request, guest)
     except Unreachable as silence:
@@ -178,7 +183,7 @@ def served(context: Context, text: str) -> dict[str, Any]:
     return {key: reply[key] for key in _KEYS.get(step, ())}
 
 
-def _carry_out(request: Request, guest: Guest) -> None:
+def _carry_out(request: Request, guest: LocalGuest) -> None:
     before, after = request.before, request.after
     if isinstance(before, Hardware) and isinstance(after, Hardware):
         change = guest.define if request.step == DEFINE else guest.live().change

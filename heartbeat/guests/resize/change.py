@@ -44,7 +44,7 @@ class HardwareRequest(NamedTuple):
     iso: str | None = None
     is_later: bool = False
 
-    def absolute(self, has: Mapping[str, Disk]) -> HardwareRequest:
+    def absolute(self, has: Mapping[str, RunningDisk]) -> HardwareRequest:
         """Return it with the whole size of each disk."""
         whole = {
             n: has[n].size_bytes + self.disks[n] for n in self.relative if n in has
@@ -65,7 +65,7 @@ class HardwareRequest(NamedTuple):
         return has
 
 
-class Disk(NamedTuple):
+class RunningDisk(NamedTuple):
     """A disk of the running guest.
 
     ``device_bytes`` is the size of the block device that holds its raw data, 0 for any
@@ -87,13 +87,13 @@ class Running(NamedTuple):
     hardware: Hardware
     least_cpu: int
     has_balloon: bool
-    disks: Mapping[str, Disk]
+    disks: Mapping[str, RunningDisk]
     free_kib: int
     spare_kib: int = -1
     slots: tuple[str, ...] = ()
 
 
-class Definition(NamedTuple):
+class DefinedHardware(NamedTuple):
     """A guest's definition on a node; ``devices`` are the sizes of its block devices.
 
     They are in bytes, by the name of the disk. ``slots`` are those that it names.
@@ -107,7 +107,7 @@ class Definition(NamedTuple):
 class Presence(NamedTuple):
     """What a node has of a guest: None for what is not there."""
 
-    definition: Definition | None
+    definition: DefinedHardware | None
     running: Running | None
 
 
@@ -268,7 +268,7 @@ def _of_module(guest: str, more_kib: int, has: Hardware) -> Refusal | None:
 
 
 def of_disk(
-    guest: str, name: str, wanted_bytes: int, disks: Mapping[str, Disk]
+    guest: str, name: str, wanted_bytes: int, disks: Mapping[str, RunningDisk]
 ) -> Iterator[Refusal]:
     """Yield why a disk cannot get a size."""
     disk = disks.get(name)
@@ -290,7 +290,7 @@ def differences(
     guest: str,
     asked: HardwareRequest,
     running: Hardware,
-    nodes: Mapping[str, Definition],
+    nodes: Mapping[str, DefinedHardware],
 ) -> Iterator[Refusal]:
     """Yield why the nodes' definitions cannot all become the same and as it runs.
 
@@ -337,8 +337,8 @@ def differences(
 def small_devices(
     guest: str,
     asked: HardwareRequest,
-    now: Mapping[str, Disk],
-    nodes: Mapping[str, Definition],
+    now: Mapping[str, RunningDisk],
+    nodes: Mapping[str, DefinedHardware],
 ) -> Iterator[Refusal]:
     """Yield the nodes on which a disk's block device is too small.
 

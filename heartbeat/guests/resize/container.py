@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from vmha.heartbeat.guests.resize.change import (
-    Definition,
+    DefinedHardware,
     HardwareRequest,
     Running,
     running_after,
@@ -18,7 +18,10 @@ from vmha.heartbeat.text.sizes import of_mib
 
 
 def obstacles(
-    guest: str, asked: HardwareRequest, now: Running, nodes: Mapping[str, Definition]
+    guest: str,
+    asked: HardwareRequest,
+    now: Running,
+    nodes: Mapping[str, DefinedHardware],
 ) -> Iterator[Refusal]:
     """Yield what speaks against the change."""
     has = now.hardware

@@ -12,7 +12,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import checkpoints
 from vmha.heartbeat.domain.definition import MEDIA, Definition
 from vmha.heartbeat.guests.resize import cards, definition, limits, slots
-from vmha.heartbeat.guests.resize.change import Disk, Running
+from vmha.heartbeat.guests.resize.change import Running, RunningDisk
 from vmha.heartbeat.guests.resize.definition import KIB, Hardware, module
 from vmha.heartbeat.text.sizes import of_mib
 
@@ -93,14 +93,16 @@ class Live:
             slots.free(root),
         )
 
-    def _disk(self, name: str, element: etree._Element) -> Disk:
+    def _disk(self, name: str, element: etree._Element) -> RunningDisk:
         size_bytes, device_bytes = resizing.disk_sizes(*self._guest, name)
         driver = element.find("driver")
         is_raw = driver is not None and driver.get("type") == "raw"
         is_medium = element.get("device") in MEDIA
         is_kept = any(element.find(n) is not None for n in ("readonly", "shareable"))
         is_device = is_raw and element.get("type") == "block"
-        return Disk(size_bytes, device_bytes if is_device else 0, is_medium or is_kept)
+        return RunningDisk(
+            size_bytes, device_bytes if is_device else 0, is_medium or is_kept
+        )
 
     def change(self, before: Hardware, after: Hardware) -> None:
         """Change it, and wait until it has taken the change; raises Refused."""

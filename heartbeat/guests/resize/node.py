@@ -21,7 +21,7 @@ from vmha.heartbeat.cluster import precedence
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.guests.resize import cards, slots
 from vmha.heartbeat.guests.resize.cards import BRIDGE, NETWORK, Networks
-from vmha.heartbeat.guests.resize.change import Definition, Presence
+from vmha.heartbeat.guests.resize.change import DefinedHardware, Presence
 from vmha.heartbeat.guests.resize.definition import (
     Hardware,
     changed,
@@ -57,7 +57,7 @@ def alone(operation: str, undoes: bool, deadline: Deadline) -> Iterator[None]:
         yield
 
 
-class Guest:
+class LocalGuest:
     """A guest as this node has it.
 
     ``source`` is the value of the parameter ``config`` or ``domain``.
@@ -148,7 +148,7 @@ class Guest:
             for source in (str(found.get("dev")) for found in one.iterfind("source"))
             if one.get("type") == "block"
         }
-        definition = Definition(
+        definition = DefinedHardware(
             hardware(root, self._source), devices, slots.taken(root)
         )
         live = self.running()
@@ -164,7 +164,7 @@ class Guest:
 def look(source: str, uri: str, deadline: Deadline) -> Presence:
     """Return what this node has of a guest; raises AgentError if that is unknown."""
     try:
-        return Guest(source, uri, deadline).look()
+        return LocalGuest(source, uri, deadline).look()
     except NotInstalled as error:
         cause = error.__cause__
         if isinstance(cause, files.Unreadable) and cause.reason != os.strerror(

@@ -31,7 +31,11 @@ from vmha.heartbeat.guests.resize import (
 )
 from vmha.heartbeat.guests.resize.calls import Nodes
 from vmha.heartbeat.guests.resize.cards import Card, Networks, NewCard
-from vmha.heartbeat.guests.resize.change import Definition, HardwareRequest, Running
+from vmha.heartbeat.guests.resize.change import (
+    DefinedHardware,
+    HardwareRequest,
+    Running,
+)
 from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.guests.resize.edits import size
 from vmha.heartbeat.guests.resize.edits.edit import LOOK, Edit, EditRequest
@@ -88,7 +92,7 @@ class Subject(NamedTuple):
     guest: str
     where: Place
     running: Running | None
-    definitions: Mapping[str, Definition]
+    definitions: Mapping[str, DefinedHardware]
     room: volumes.Room | None = None
 
     @property
@@ -299,7 +303,7 @@ def _networks(
 
 
 def _free_slots(
-    running: Running, definitions: Mapping[str, Definition]
+    running: Running, definitions: Mapping[str, DefinedHardware]
 ) -> tuple[str, ...]:
     """Return the slots that are free now, and after a start on any node."""
     named = {slot for defined in definitions.values() for slot in defined.slots}
@@ -326,7 +330,7 @@ def planned(
     asked: HardwareRequest,
     where: Place,
     running: Running,
-    definitions: Mapping[str, Definition],
+    definitions: Mapping[str, DefinedHardware],
 ) -> Change:
     """Return the change, without what Pacemaker counts. Pure but for its name."""
     after = change.running_after(asked, running.hardware)
@@ -359,7 +363,7 @@ def _reasons(
     asked: HardwareRequest,
     node: str,
     running: Running,
-    definitions: Mapping[str, Definition],
+    definitions: Mapping[str, DefinedHardware],
 ) -> Iterator[Refusal]:
     after = change.running_after(asked, running.hardware)
     reasons = container.obstacles if after.is_container else _against_machine
@@ -375,7 +379,7 @@ def _against_machine(
     guest: str,
     asked: HardwareRequest,
     running: Running,
-    definitions: Mapping[str, Definition],
+    definitions: Mapping[str, DefinedHardware],
 ) -> Iterator[Refusal]:
     after = change.running_after(asked, running.hardware)
     refusals = list(change.obstacles(guest, asked, running))

@@ -26,7 +26,7 @@ class Pair(NamedTuple):
     memory: float
 
 
-class Guest(NamedTuple):
+class GuestLoad(NamedTuple):
     """A running guest, with what it needs, and the most that it needed for a while."""
 
     node: str
@@ -60,7 +60,7 @@ class Load(NamedTuple):
     """All hosts and guests, by their names, measured for ``measured_s`` seconds."""
 
     hosts: Mapping[str, Host]
-    guests: Mapping[str, Guest]
+    guests: Mapping[str, GuestLoad]
     measured_s: float = 0.0
 
     def moved(self, name: str, target: str) -> Load:
@@ -103,7 +103,7 @@ def of(rounds: Sequence[Round], memory_mib: Mapping[str, int]) -> Load:
     ``memory_mib`` is how much each guest was given; without it counts what it has.
     """
     hosts: dict[str, Host] = {}
-    guests: dict[str, Guest] = {}
+    guests: dict[str, GuestLoad] = {}
     for node, last in rounds[-1].items():
         readings = [one[node] for one in rounds]
         pairs = list(zip(readings, readings[1:]))
@@ -111,7 +111,7 @@ def of(rounds: Sequence[Round], memory_mib: Mapping[str, int]) -> Load:
         for name, counted in last.guests.items():
             needed = [_needed(old, new, name) for old, new in pairs]
             size = float(memory_mib.get(name, 0) or counted.resident_mib)
-            guests[name] = Guest(
+            guests[name] = GuestLoad(
                 node, Pair(median(needed), size), Pair(max(needed), size)
             )
     ends = [one[min(one)].up_s for one in (rounds[0], rounds[-1])]

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from lab.commands import Result
     from lab.embedded.node import Node
 
-    from vmha.heartbeat.render.model import Guest
+    from vmha.heartbeat.render.model import GuestEntry
 
 FILE = "/etc/vmha.yaml"
 OWN = "//cluster_property_set[@id='vmha-cluster-file']"
@@ -394,6 +394,6 @@ def imported(lab: Lab) -> str:
     return lab.cluster.speaker().path(FILE).read_text("utf-8")
 
 
-def elsewhere(guest: Guest) -> Guest:
+def elsewhere(guest: GuestEntry) -> GuestEntry:
     """Return the guest as it is wherever it runs: another agent is another start."""
     return dataclasses.replace(guest, runs_on=None)

@@ -8,7 +8,7 @@ import pytest
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.create import chain
-from vmha.heartbeat.domain.disks import Disk
+from vmha.heartbeat.domain.disks import SourceDisk
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Watch
@@ -79,7 +79,7 @@ def test_a_copy_that_was_never_compared_is_never_verified_nor_built_on(tmp_path)
     killed = stored(tmp_path, 1000, is_old=True, disks=(DISK,), verified_s=0.0)
     again = verification.verified(killed, tmp_path)
     assert (again.is_verified, again.disks) == (False, (DISK,))
-    disks = [Disk(DISK.target, DISK.source, DISK.kind)]
+    disks = [SourceDisk(DISK.target, DISK.source, DISK.kind)]
     assert chain.base([again], disks, 2000).copy is None
 
 

@@ -17,7 +17,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.command import main, offline, table
 from vmha.heartbeat.command.streams import Streams
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.history.ledger import Ledger
 
 EVERY = {
@@ -141,7 +141,9 @@ def test_what_only_reads_answers_from_the_records_of_this_node(
     words, applied, tmp_path, monkeypatch
 ):
     monkeypatch.setattr(Ledger.__init__, "__defaults__", (str(tmp_path),))
-    Ledger().write([Line(0, "n1", guests=("web1",), watched=(0, time.time() + 600))])
+    Ledger().write(
+        [LedgerLine(0, "n1", guests=("web1",), watched=(0, time.time() + 600))]
+    )
     code, said = run(words, CIB_file=str(applied.cib))
     assert code == 0, said
     assert ("drill" if "--list" in words else "web1") in said

@@ -30,7 +30,7 @@ from vmha.heartbeat.forecast.dependents import dependents
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.scheduler import decide
 from vmha.heartbeat.render import guest_nodes
-from vmha.heartbeat.render.model import Guest, GuestNode
+from vmha.heartbeat.render.model import GuestEntry, GuestNode
 from vmha.heartbeat.snapshot.running import RunningGuest
 
 
@@ -101,7 +101,7 @@ def test_import_keeps_the_nodes(cib, tmp_path):
 def test_a_clone_or_a_new_guest_is_no_node_and_stays_off_the_nodes(cib):
     for after in (
         resource.added(cib, "web1", resource.NewResource("new", {}, 1, 128)),
-        single.added(cib, Guest("new", 1, 128, config="/new.xml")),
+        single.added(cib, GuestEntry("new", 1, 128, config="/new.xml")),
     ):
         assert [*guest_nodes.by_guest(Configuration(after))] == ["web1", "web2"]
         assert decide(after, deadline()).scores["new"]["web1-node"] == "-INFINITY"

@@ -12,7 +12,7 @@ from lab.images import foreign
 from lab.images.foreign import OVF, PROXMOX, VMX, item
 from lxml import etree
 
-from vmha.heartbeat.guests.create.machine import Card, Disk, Files, Machine
+from vmha.heartbeat.guests.create.machine import Card, Files, Machine, NewDisk
 from vmha.heartbeat.guests.foreign.conversion import fitted
 from vmha.heartbeat.guests.foreign.source import Foreign, read
 from vmha.heartbeat.operation.context import Context
@@ -193,7 +193,7 @@ scsi1: local:100/gone.raw
         512,
     )
     assert (machine.genid[:8], machine.description) == ("7a550d6a", "Mail ä")
-    assert machine.disks == (Disk(MIB, "scsi", "drive-scsi0"),)
+    assert machine.disks == (NewDisk(MIB, "scsi", "drive-scsi0"),)
     tagged = Card("bc:24:11:00:00:02", "e1000", "vmbr0v20", False)
     assert machine.cards == (Card(foreign.PROXMOX_MAC), tagged)
     plan = str(Foreign(Context({}), str(path), {"sata1": "none"}).offer("a").remarks)
@@ -256,7 +256,7 @@ def test_a_converted_guest_gets_the_devices_that_it_has_drivers_for(chosen, expe
         <disk model='{model}'><target bus='{bus}'/></disk>
         <interface><model type='{model}'/></interface></devices></domain>"""
     before = Machine(
-        "a", AS_WRITTEN, 1, 512, (Disk(MIB, "sata"),), (Card("", "e1000e"),)
+        "a", AS_WRITTEN, 1, 512, (NewDisk(MIB, "sata"),), (Card("", "e1000e"),)
     )
 
     after = fitted(before, etree.fromstring(result))

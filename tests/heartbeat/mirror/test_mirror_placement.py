@@ -13,7 +13,7 @@ from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.forecast import changes, state
 from vmha.heartbeat.forecast.scheduler import decide
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 
 PAIRS = "status/node_state[@uname='{}']/transient_attributes/instance_attributes"
 
@@ -74,7 +74,9 @@ def test_a_guest_that_does_not_move_blocks_no_standby(meta, tmp_path):
 
 
 def test_a_guest_without_a_file_takes_its_constraints_along():
-    cib = single.added(running(), Guest("own", 1, 64, config="/own.xml", mirror="own"))
+    cib = single.added(
+        running(), GuestEntry("own", 1, 64, config="/own.xml", mirror="own")
+    )
     assert etree.tostring(single.removed(cib, "own")) == etree.tostring(running())
 
 
@@ -111,7 +113,9 @@ def test_import_keeps_the_mirror_and_makes_no_rule_of_stale_data(tmp_path):
 
 
 def test_apply_and_undo_never_let_a_guest_onto_stale_data(tmp_path):
-    cib = single.added(running(), Guest("own", 1, 64, config="/own.xml", mirror="own"))
+    cib = single.added(
+        running(), GuestEntry("own", 1, 64, config="/own.xml", mirror="own")
+    )
     vmha = command(tmp_path, publish(cib, "n2", "vmha-data-db1", "stale"))
     vmha.edit("mirror: db1", "mirror: db1, prefer: [n2]")
     for words in (["apply", str(vmha.file)], ["undo"]):
@@ -149,4 +153,6 @@ def test_a_mirror_has_a_name_one_guest_and_two_nodes(old, new, path):
 
 def test_a_new_guest_does_not_get_the_mirror_that_another_one_names():
     with pytest.raises(Refused, match="web has the mirror www"):
-        single.added(running(), Guest("www", 1, 64, config="/www.xml", mirror="www"))
+        single.added(
+            running(), GuestEntry("www", 1, 64, config="/www.xml", mirror="www")
+        )

@@ -15,7 +15,7 @@ from lab.commands import run
 from lab.images.initramfs import unpack
 
 from vmha.heartbeat.nodes.balance.decision import decide
-from vmha.heartbeat.nodes.balance.load import Guest, Host, Load, Pair
+from vmha.heartbeat.nodes.balance.load import GuestLoad, Host, Load, Pair
 
 PACKAGES = ("ganeti-testsuite", "ganeti-htools-3.0", "libpcre3")
 CASES = "usr/share/ganeti/testsuite/test/data/htools"
@@ -38,7 +38,7 @@ def read(case: Path, busy: float) -> Load:
     for name, memory_mib, _, cpus, state, _, node, *_ in instances:
         if state == "running" and node in hosts:
             needs = Pair(busy * int(cpus), float(memory_mib))
-            guests[name] = Guest(node, needs, needs)
+            guests[name] = GuestLoad(node, needs, needs)
             hosts[node] = hosts[node].plus(needs)
     return Load(hosts, guests)
 

@@ -21,7 +21,7 @@ from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.forecast import state
 from vmha.heartbeat.forecast.scheduler import decide
 from vmha.heartbeat.importing.cluster import of_document
-from vmha.heartbeat.render.model import Guest
+from vmha.heartbeat.render.model import GuestEntry
 
 TEXT = """
 cluster: {name: groups}
@@ -124,7 +124,9 @@ def test_a_new_guest_gets_the_emptiest_group_and_a_clone_that_of_its_original():
     assert chosen(Configuration(running(FREE)), None) is None
     with pytest.raises(Refused):
         chosen(cib, "c")
-    more = single.added(cib.root, Guest("new", 1, 128, config="/n", host_group="b"))
+    more = single.added(
+        cib.root, GuestEntry("new", 1, 128, config="/n", host_group="b")
+    )
     more = resource.added(more, "web", resource.NewResource("twin", {}, 1, 128))
     decision = decide(more, deadline())
     assert (decision.where("new"), decision.where("twin")) in {
@@ -139,7 +141,7 @@ def excerpt(cib, folder):
 
 
 def test_an_excerpt_has_what_a_start_needs_and_no_other_guest(tmp_path):
-    cib = single.added(running(), Guest("sharer", 1, 128, config="/./web.xml"))
+    cib = single.added(running(), GuestEntry("sharer", 1, 128, config="/./web.xml"))
     former = cib.find("status/node_state[@uname='r3']/lrm/lrm_resources")
     etree.SubElement(former, "lrm_resource", id="web")
     part, whole = excerpt(cib, tmp_path), Configuration(cib)

@@ -235,7 +235,7 @@ def test_without_room_the_last_replica_survives(south, kib, fault):
 
 
 def test_a_write_that_the_storage_loses_is_never_committed(south):
-    south.faulty("nbd.Disk.write = lambda *_: None")
+    south.faulty("nbd.ServedDisk.write = lambda *_: None")
     with pytest.raises(Refused, match="does not read back"):
         south.send("old", OLD)
     assert store.load(south.place) is None

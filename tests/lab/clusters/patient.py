@@ -18,7 +18,7 @@ from vmha.heartbeat.doctor.examination import Report, examine
 from vmha.heartbeat.forecast.outcome import Plan
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render.model import ClusterFile, Device, Guest, Node, Spread
+from vmha.heartbeat.render.model import ClusterFile, Device, GuestEntry, Node, Spread
 from vmha.heartbeat.render.rendering import configuration
 
 NODES = ("n1", "n2", "n3")
@@ -285,7 +285,7 @@ def _file(nodes: tuple[str, ...]) -> ClusterFile:
         for number, name in enumerate(nodes, 1)
     ]
     guests = [
-        Guest(name, 2, 4096, config=f"/srv/guests/{name}.xml") for name in RUNS_ON
+        GuestEntry(name, 2, 4096, config=f"/srv/guests/{name}.xml") for name in RUNS_ON
     ]
     spread = Spread(("web1", "web2"))
     is_two = len(nodes) == 2

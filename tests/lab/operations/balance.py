@@ -4,7 +4,7 @@ from lab.clusters.town import Town
 from lab.operations import Case
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.nodes.balance import load, rounds, trial
-from vmha.heartbeat.nodes.balance.load import Guest, Host, Load, Pair
+from vmha.heartbeat.nodes.balance.load import GuestLoad, Host, Load, Pair
 
 HOST = Pair(10.0, 100_000.0)
 
@@ -16,7 +16,7 @@ def measured(town, monkeypatch, cpus):
         guests, hosts = {}, {}
         for name, node in town.places.items():
             needs = Pair(cpus[name], 1000.0)
-            guests[name] = Guest(node, needs, needs)
+            guests[name] = GuestLoad(node, needs, needs)
         for node in ("n1", "n2", "n3"):
             here = [guest.needs.cpu for guest in guests.values() if guest.node == node]
             waits = Pair(0.3 if sum(here) > 9 else 0.0, 0.0)

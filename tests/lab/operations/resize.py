@@ -11,7 +11,7 @@ from lxml import etree
 from lab.operations import Case
 from lab.operations.guests import NODES, Cluster
 from vmha.heartbeat.guests.resize import calls
-from vmha.heartbeat.guests.resize.change import Definition, Disk, Running
+from vmha.heartbeat.guests.resize.change import DefinedHardware, Running, RunningDisk
 from vmha.heartbeat.guests.resize.definition import Hardware
 
 FILE = """\
@@ -29,7 +29,7 @@ guests:
 """
 MIB = 1024**2
 NOW = Hardware(1, 4, MIB, MIB, limits={"cpu": {}, "disk vda": {}})
-DISKS = {"vda": Disk(64 * MIB), "vdb": Disk(512 * MIB)}
+DISKS = {"vda": RunningDisk(64 * MIB), "vdb": RunningDisk(512 * MIB)}
 
 
 class Hosts(Cluster):
@@ -52,7 +52,10 @@ class Hosts(Cluster):
         has = self.guests[guest]
         if request.step == calls.LOOK:
             running = Running(has[calls.RUN], 1, True, DISKS, -1)._asdict()
-            return {"definition": Definition(has[node])._asdict(), "running": running}
+            return {
+                "definition": DefinedHardware(has[node])._asdict(),
+                "running": running,
+            }
         if guest not in self.replies:
             self.context.effect((node, request.step))
             place = calls.RUN if request.step == calls.RUN else node

@@ -16,7 +16,7 @@ from lab.stock import USER
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.clone import new_guest
-from vmha.heartbeat.domain.disks import Disk
+from vmha.heartbeat.domain.disks import SourceDisk
 from vmha.heartbeat.records import copies
 from vmha.heartbeat.snapshot import stored
 from vmha.heartbeat.snapshot.reverting import Reverting
@@ -208,7 +208,7 @@ def test_it_has_snapshots_and_is_reverted(alpha, started, kind):
     write(alpha, guest, 2, "1M")
     vmha(alpha, "snapshot", "expire")
     assert " one " in vmha(alpha, "snapshot", "list").stdout
-    (one,) = stored.snapshots([Disk("vda", path, "qcow2")])
+    (one,) = stored.snapshots([SourceDisk("vda", path, "qcow2")])
     Reverting([path], stopped, print).revert(one)
     assert content(path) == ({0, 1} if "chain" in kind else {1})
 
@@ -247,6 +247,6 @@ def test_the_guest_is_not_stopped_for_an_encrypted_snapshot_of_an_earlier_versio
 ):
     _, guest, path = started("luks_in_qcow2")
     snapshot_by_hand(alpha, guest, "vmha:old:9000000000")
-    (old,) = stored.snapshots([Disk("vda", path, "qcow2")])
+    (old,) = stored.snapshots([SourceDisk("vda", path, "qcow2")])
     with pytest.raises(Refused, match=r"nothing was changed.*encrypted"):
         Reverting([path], pytest.fail, print).revert(old)

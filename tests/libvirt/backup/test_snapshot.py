@@ -24,7 +24,7 @@ from lab.images import guest as tiny
 from lab.images.guest import Guest
 from lab.waiting import until
 
-from vmha.heartbeat.domain.disks import Disk
+from vmha.heartbeat.domain.disks import SourceDisk
 from vmha.heartbeat.snapshot import stored
 from vmha.heartbeat.snapshot.reverting import Reverting
 
@@ -168,7 +168,7 @@ def test_no_node_can_start_a_guest_whose_revert_was_killed_until_it_is_repeated(
 
     vmha(alpha, "snapshot", "create", guest.name, "update")
     until(60, lambda: last_count(guest) > 20, "the guest does not write")
-    (update,) = stored.snapshots([Disk("vda", guest.disk, "qcow2")])
+    (update,) = stored.snapshots([SourceDisk("vda", guest.disk, "qcow2")])
     reverting = Reverting([guest.disk], stopped, print)
     with monkeypatch.context() as patch:
         patch.setattr(stored, "apply", killed)

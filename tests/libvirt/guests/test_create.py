@@ -10,14 +10,14 @@ from vmha.agents.protocol.process import run
 from vmha.heartbeat.doctor.node.guests import passing_errors
 from vmha.heartbeat.guests.create import hosts, media
 from vmha.heartbeat.guests.create.definition import definition
-from vmha.heartbeat.guests.create.machine import Disk, Files
+from vmha.heartbeat.guests.create.machine import Files, NewDisk
 from vmha.heartbeat.guests.resize import slots
 from vmha.heartbeat.storage import images
 
 OLD = {
     "chipset": "pc",
     "firmware": "uefi",
-    "disks": tuple(Disk(1 << 20, bus, "s1") for bus in ("ide", "scsi", "sata")),
+    "disks": tuple(NewDisk(1 << 20, bus, "s1") for bus in ("ide", "scsi", "sata")),
     "genid": "5d7e6d0a-9c7b-4b7c-8f6e-3c1f6a1f0001",
     "system": {"serial": "42"},
 }

@@ -18,7 +18,7 @@ from lxml import etree
 
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.guests.create.definition import Platform, definition
-from vmha.heartbeat.guests.create.machine import Disk, Files, Machine
+from vmha.heartbeat.guests.create.machine import Files, Machine, NewDisk
 from vmha.heartbeat.guests.resize import journal
 
 MIB = 1024**2
@@ -229,7 +229,7 @@ def test_the_next_backup_is_full_and_has_the_new_disk(protected, alpha, agent):
 def test_a_guest_of_vmha_create_takes_all_changes_and_starts_without_its_iso(two):
     files, iso = Files(str(two.folder), "a"), two.iso("second.iso")
     two.define(files.disk(0))
-    machine = Machine(two.guest.name, two.guest.uuid, 1, 128, (Disk(MIB),), ())
+    machine = Machine(two.guest.name, two.guest.uuid, 1, 128, (NewDisk(MIB),), ())
     platform = Platform("qemu", "q35", "<cpu/>", 2, 256)
     xml = definition(machine._replace(iso=two.iso("first.iso")), platform, files)
     for host in two.hosts.values():

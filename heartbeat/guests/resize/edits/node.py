@@ -19,7 +19,7 @@ from vmha.heartbeat.guests.resize import definition, layout
 from vmha.heartbeat.guests.resize.edits import drives, size
 from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Edit, EditReply, EditRequest
-from vmha.heartbeat.guests.resize.node import FILE_S, Guest, alone
+from vmha.heartbeat.guests.resize.node import FILE_S, LocalGuest, alone
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.iso import SIGNATURE_AT, SIGNATURES, obstacle
 
@@ -49,7 +49,7 @@ class Editor:
         self._request = request
         self._source = request.source
         self._deadline = deadline
-        self._guest = Guest(request.source, request.uri, deadline)
+        self._guest = LocalGuest(request.source, request.uri, deadline)
 
     def _drives(self) -> dict[str, kinds.Drive]:
         return drives.read(definition.parse(self._guest.text(), self._source))

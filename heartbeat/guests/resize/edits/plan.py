@@ -15,10 +15,10 @@ from vmha.agents.cib import Configuration, is_true
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.guests.resize import cards, change, limits, volumes
 from vmha.heartbeat.guests.resize.change import (
-    Definition,
-    Disk,
+    DefinedHardware,
     HardwareRequest,
     Running,
+    RunningDisk,
 )
 from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.guests.resize.edits import drives, size
@@ -185,7 +185,7 @@ class Planner:
         on_volumes = self._on_volumes()
         known = {**own.sizes, **on_volumes}
         disks = {
-            name: Disk(known.get(name, 0), is_fixed=not drive.is_written)
+            name: RunningDisk(known.get(name, 0), is_fixed=not drive.is_written)
             for name, drive in own.defined.items()
         }
         for name, wanted in asked.absolute(disks).disks.items():
@@ -205,7 +205,7 @@ def against_later(
     guest: str,
     asked: HardwareRequest,
     running: Running | None,
-    definitions: Mapping[str, Definition],
+    definitions: Mapping[str, DefinedHardware],
     cib: Configuration,
 ) -> Iterator[Refusal]:
     """Yield what speaks against any change for the next start."""

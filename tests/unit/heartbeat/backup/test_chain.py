@@ -7,11 +7,11 @@ from unit.heartbeat.backup.copies import DAY_S, DISK, HOUR_S, at, copy
 
 from vmha.agents.domainxml import document
 from vmha.heartbeat.backup.create.chain import LONGEST, base
-from vmha.heartbeat.domain.disks import Disk, chosen
+from vmha.heartbeat.domain.disks import SourceDisk, chosen
 from vmha.heartbeat.records.copies import Copy
 
 NOW = at("2026-12-16 12:00")
-OWN = Disk(DISK.target, DISK.source, DISK.kind)
+OWN = SourceDisk(DISK.target, DISK.source, DISK.kind)
 
 
 def chain(length: int, apart_s: float = HOUR_S) -> list[Copy]:
@@ -23,7 +23,7 @@ def chain(length: int, apart_s: float = HOUR_S) -> list[Copy]:
 
 
 TWO = chain(2)
-RAW = Disk("vda", "/dev/vg/db1", "raw")
+RAW = SourceDisk("vda", "/dev/vg/db1", "raw")
 OF_RAW = DISK._replace(source=RAW.source, kind=RAW.kind)
 
 
@@ -43,7 +43,7 @@ OF_RAW = DISK._replace(source=RAW.source, kind=RAW.kind)
     ],
 )
 def test_changes_are_copied_if_nothing_stands_against_it(
-    copies: list[Copy], disks: list[Disk], reason: str
+    copies: list[Copy], disks: list[SourceDisk], reason: str
 ) -> None:
     found = base(copies, disks, NOW)
     assert found.copy == (None if reason else copies[0])

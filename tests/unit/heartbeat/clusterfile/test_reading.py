@@ -17,8 +17,8 @@ from vmha.heartbeat.render.model import (
     RACK,
     Avoid,
     Device,
-    Guest,
     GuestClass,
+    GuestEntry,
     Node,
     Pin,
     Policy,
@@ -105,9 +105,11 @@ def test_every_key_of_nodes_is_read() -> None:
 def test_every_key_of_guests_is_read() -> None:
     file = reading.parse(WHOLE, "vmha.yaml")
     assert file.guests == (
-        Guest("app1", 1, 1, guest_class="gold", priority=9),
-        Guest("db1", 4, 9, domain="database", hypervisor="qemu:///system", ha=False),
-        Guest(
+        GuestEntry("app1", 1, 1, guest_class="gold", priority=9),
+        GuestEntry(
+            "db1", 4, 9, domain="database", hypervisor="qemu:///system", ha=False
+        ),
+        GuestEntry(
             "web1",
             2,
             4096,
@@ -143,7 +145,7 @@ def test_every_other_key_is_read() -> None:
 
 def test_what_is_left_out_has_its_default() -> None:
     file = reading.parse(BASE, "vmha.yaml")
-    assert file.guests[0] == Guest("a", 1, 512)
+    assert file.guests[0] == GuestEntry("a", 1, 512)
     assert file.nodes[0] == Node("n1", (), 8, 8192)
     assert (file.policy, file.qdevice, file.rules) == (Policy(), None, ())
 

@@ -18,8 +18,8 @@ from vmha.heartbeat.render.model import (
     Backup,
     ClusterFile,
     Device,
-    Guest,
     GuestClass,
+    GuestEntry,
     Limits,
     Node,
     Pin,
@@ -117,11 +117,11 @@ def nodes(draw: st.DrawFn, name: str, number: int) -> Node:
 @st.composite
 def guests(
     draw: st.DrawFn, name: str, classes: dict[str, GuestClass], known: list[str]
-) -> Guest:
+) -> GuestEntry:
     guest_class = draw(st.none() | st.sampled_from(sorted(classes)))
     of_class = GuestClass(0) if guest_class is None else classes[guest_class]
     is_by_config = draw(st.booleans())
-    return Guest(
+    return GuestEntry(
         name,
         draw(sizes),
         draw(sizes.filter(bool)),

@@ -12,7 +12,7 @@ from unit.heartbeat.history.examples import MONTH, NOW_S
 from vmha.heartbeat.command.main import run
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.history import ledger
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.history.ledger import Ledger
 
 
@@ -25,9 +25,9 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def fill() -> None:
-    lines = [Line(NOW_S, "n1", incident=one) for one in MONTH.incidents]
-    lines.append(Line(MONTH.watched[0][0], "n1", guests=tuple(MONTH.guests)))
-    Ledger().write([*lines, Line(NOW_S, "n1", watched=MONTH.watched[0])])
+    lines = [LedgerLine(NOW_S, "n1", incident=one) for one in MONTH.incidents]
+    lines.append(LedgerLine(MONTH.watched[0][0], "n1", guests=tuple(MONTH.guests)))
+    Ledger().write([*lines, LedgerLine(NOW_S, "n1", watched=MONTH.watched[0])])
     Ledger().copied(NOW_S)
 
 
@@ -88,7 +88,7 @@ def test_an_old_copy_is_called_old(folder: Path) -> None:
 def test_time_whose_lines_were_deleted_is_unknown() -> None:
     fill()
     deleted_s = NOW_S - 20 * 86400
-    Ledger().write([Line(deleted_s, "n2", deleted_s=deleted_s)])
+    Ledger().write([LedgerLine(deleted_s, "n2", deleted_s=deleted_s)])
     code, text, _ = answered("sla db1")
     assert (code, "may have missed" in text, "deleted" in text) == (1, True, True)
     assert "goes back only" not in text

@@ -11,7 +11,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.doctor import facts, margin
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.records import outlook, warnings
 
@@ -59,7 +59,9 @@ def test_report_and_metrics_count_deleted_time_as_unknown(
     now_s = context.now_s()
     since_s = now_s - 86400
     watched = (now_s - 40 * 86400, now_s)
-    Ledger().write([Line(since_s, "n1", None, ("db1",), watched, deleted_s=since_s)])
+    Ledger().write(
+        [LedgerLine(since_s, "n1", None, ("db1",), watched, deleted_s=since_s)]
+    )
     unknown = f'vmha_guest_unknown_seconds{{guest="db1"}} {29 * 86400}\n'
     assert unknown in context.vmha("metrics")[1]
     context.vmha("report", "-o", str(tmp_path / "report.html"))

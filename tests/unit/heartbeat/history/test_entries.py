@@ -11,7 +11,7 @@ from unit.heartbeat.history.examples import MONTH, failover
 
 from vmha.agents.protocol.formats import Damaged
 from vmha.heartbeat.history import entries
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.history.incident import (
     CRASH,
     FAILOVER,
@@ -24,8 +24,8 @@ from vmha.heartbeat.history.ledger import MOST_BYTES, Ledger
 from vmha.heartbeat.history.proofs import proven
 
 
-def line(written_s: float, incident: Incident, by: str = "n1") -> Line:
-    return Line(written_s, by, incident)
+def line(written_s: float, incident: Incident, by: str = "n1") -> LedgerLine:
+    return LedgerLine(written_s, by, incident)
 
 
 def down(began_s: float, ended_s: float | None, kind: str = GUEST) -> Incident:
@@ -39,9 +39,9 @@ def down(began_s: float, ended_s: float | None, kind: str = GUEST) -> Incident:
 def test_a_line_is_read_as_it_was_written() -> None:
     lines = [
         *(line(1.5, incident) for incident in MONTH.incidents),
-        Line(2.0, "n1", guests=("a", "<b>")),
-        Line(2.0, "n1", guests=()),
-        Line(3.0, "n2", watched=(1.0, 2.0)),
+        LedgerLine(2.0, "n1", guests=("a", "<b>")),
+        LedgerLine(2.0, "n1", guests=()),
+        LedgerLine(3.0, "n2", watched=(1.0, 2.0)),
     ]
     assert [entries.FORMAT.read(entries.written(one), "") for one in lines] == lines
 
@@ -103,7 +103,10 @@ def test_what_only_the_clocks_have_changed_is_not_written_again() -> None:
 
 
 def test_guests_exist_until_a_line_no_longer_has_them() -> None:
-    lines = [Line(10, "n1", guests=("a", "b")), Line(20, "n2", guests=("b",))]
+    lines = [
+        LedgerLine(10, "n1", guests=("a", "b")),
+        LedgerLine(20, "n2", guests=("b",)),
+    ]
     found = entries.read(lines).guests
     assert found == {"a": ((10, 20),), "b": ((10, math.inf),)}
 
@@ -132,11 +135,12 @@ def test_a_torn_line_takes_no_other_with_it(tmp_path: Path) -> None:
     assert len(ledger.read().incidents) == 2
 
 
-def filled(folder: Path, size_bytes: int, *first: Line) -> Ledger:
+def filled(folder: Path, size_bytes: int, *first: LedgerLine) -> Ledger:
     """Return a ledger with these lines, and then lists of guests from second 10000."""
     guests = ("db1", "x" * 100_000)
     lists = (
-        Line(10_000 + n, "n1", guests=guests) for n in range(size_bytes // 100_100)
+        LedgerLine(10_000 + n, "n1", guests=guests)
+        for n in range(size_bytes // 100_100)
     )
     folder.mkdir(exist_ok=True)
     texts = map(entries.written, (*first, *lists))
@@ -145,7 +149,7 @@ def filled(folder: Path, size_bytes: int, *first: Line) -> Ledger:
 
 
 def overflow(ledger: Ledger) -> None:
-    ledger.write([Line(20_000, "n1", guests=("db1", "y" * 200_000))])
+    ledger.write([LedgerLine(20_000, "n1", guests=("db1", "y" * 200_000))])
 
 
 def test_a_long_ledger_is_read_and_passed_on_whole(tmp_path: Path) -> None:

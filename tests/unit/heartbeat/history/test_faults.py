@@ -15,7 +15,7 @@ from vmha.heartbeat.history.alerts import cluster
 from vmha.heartbeat.history.report.page import page
 from vmha.heartbeat.records import alerts, pacemaker
 from vmha.heartbeat.records.event import merged
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 DATA = ROOT / "tests/data/retries"
 MINUTE_S = 1798457580  # 11:33
@@ -39,7 +39,7 @@ def logged():
 
 
 def read(pairs):
-    lines = [Line(at_s=at_s, error_s=0.001, text=text) for at_s, text in pairs]
+    lines = [LogLine(at_s=at_s, error_s=0.001, text=text) for at_s, text in pairs]
     return pacemaker.Reader({}, "node1").read(lines)
 
 
@@ -53,7 +53,7 @@ def monitors(*results):
 def outages(*events):
     """Return the outages as the ledger has them."""
     incidents = found(*merged(events), guests="db1 web1")
-    book = entries.read(entries.Line(1.0, "n", one) for one in incidents)
+    book = entries.read(entries.LedgerLine(1.0, "n", one) for one in incidents)
     return [
         (one.cause, round(one.began_s), one.ended_s and round(one.ended_s))
         for own in book.outages.values()

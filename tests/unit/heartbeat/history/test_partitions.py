@@ -4,7 +4,7 @@ import pytest
 from unit.heartbeat.history.test_incidents import event, found
 
 from vmha.heartbeat.history import entries
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.records import event as kinds
 
 
@@ -58,10 +58,11 @@ def test_nodes_that_fail_in_turn_are_no_partition():
 def test_the_ledger_takes_back_what_each_side_wrote_meanwhile():
     sides = [*found(*view("node1", "node2")), *found(*view("node2", "node1"))]
     other = found(*view("node1", "node2", 300.0))
-    lines = [Line(400.0, "node1", one) for one in [*sides, *other]]
+    lines = [LedgerLine(400.0, "node1", one) for one in [*sides, *other]]
     whole = found(*parted())
     lines += [
-        Line(460.0, "node1", one) for one in entries.news([*sides, *other], whole, True)
+        LedgerLine(460.0, "node1", one)
+        for one in entries.news([*sides, *other], whole, True)
     ]
     book = entries.read(lines)
     assert [(one.at_s, one.subject) for one in book.incidents] == [

@@ -15,7 +15,7 @@ from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.process import Result
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.history import recorder, sla
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.history.recent import Recent
@@ -214,7 +214,7 @@ def test_an_outage_that_a_clock_ahead_has_left_open_is_ended(cluster):
     over = failover(NOW_S)
     outages = tuple(one._replace(ended_s=None) for one in over.outages)
     going_on = over._replace(is_over=False, outages=outages)
-    cluster.ledgers["n1"].write([Line(NOW_S + 3600, "n2", incident=going_on)])
+    cluster.ledgers["n1"].write([LedgerLine(NOW_S + 3600, "n2", incident=going_on)])
     cluster.incidents = [over]
     cluster.minute()
     assert cluster.ledgers["n1"].read().incidents == (over,)

@@ -10,7 +10,7 @@ from vmha.heartbeat.history.alerts.news import Report
 from vmha.heartbeat.history.finding import incidents
 from vmha.heartbeat.records import alerts, pacemaker
 from vmha.heartbeat.records.event import Event
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 CALM = cluster.State(dc="n1", has_quorum=True, guests=frozenset({"db"}))
 
@@ -26,7 +26,7 @@ def message(events, state=CALM):
 
 def logged(words):
     text = f"pacemaker-controld: Result of monitor operation for db on n1: {words}"
-    return pacemaker.Reader({}, "n1").read([Line(100.0, 0.0, text)])
+    return pacemaker.Reader({}, "n1").read([LogLine(100.0, 0.0, text)])
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ import pytest
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.cluster.services import ANSWERS, SILENT, UNKNOWN, Run, Service
 from vmha.heartbeat.history import recorder, sla
-from vmha.heartbeat.history.entries import Line
+from vmha.heartbeat.history.entries import LedgerLine
 from vmha.heartbeat.history.incident import GUEST, Incident, Outage
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.history.recent import Recent
@@ -38,7 +38,7 @@ class Member:
     def restarts(self, cause):
         outage = Outage("db1", self.now_s + 1, self.now_s + 5, cause)
         incident = Incident(outage.began_s, GUEST, "db1", "down", outages=(outage,))
-        self.ledger.write([Line(self.now_s, "n1", incident)])
+        self.ledger.write([LedgerLine(self.now_s, "n1", incident)])
 
     def account(self):
         (account,) = sla.accounts(self.ledger.read(self.now_s), self.now_s)

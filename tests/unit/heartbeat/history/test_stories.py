@@ -12,7 +12,7 @@ from vmha.heartbeat.history import entries, sla
 from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.records import corosync, gathering, pacemaker
 from vmha.heartbeat.records.event import merged
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 STARTS = "[MAIN  ] Corosync Cluster Engine 3.1.7 starting up"
 ENDS = "[MAIN  ] Corosync Cluster Engine exiting normally"
@@ -27,7 +27,9 @@ RUNS = (event(100.0, "start", "db1", "node1"), event(100.0, "start", "web2", "no
 
 def ring(node, *lines):
     """Return the events of a node's Corosync log."""
-    wanted = [Line(s, 0.0, t) for s, t in lines if corosync.WANTED.search(t.encode())]
+    wanted = [
+        LogLine(s, 0.0, t) for s, t in lines if corosync.WANTED.search(t.encode())
+    ]
     return corosync.read(wanted, NAMES, node)[0]
 
 
@@ -37,8 +39,8 @@ def failovers(*events):
 
 def booked(*events):
     """Return the seconds of db1 by cause, after the way through the ledger."""
-    lines = [entries.Line(1.0, "n", guests=("db1",))]
-    lines += [entries.Line(2.0, "n", incident=one) for one in found(*events)]
+    lines = [entries.LedgerLine(1.0, "n", guests=("db1",))]
+    lines += [entries.LedgerLine(2.0, "n", incident=one) for one in found(*events)]
     whole = entries.read(
         entries.FORMAT.read(entries.written(line), "") for line in lines
     )
@@ -77,7 +79,7 @@ def test_a_power_cut_is_one_incident_with_every_guest(back):
 
 def test_a_power_cut_that_nobody_saw_begins_with_the_ledgers_last_look(tmp_path):
     ledger = Ledger(str(tmp_path))
-    ledger.write([entries.Line(700.0, "node1", watched=(50.0, 480.0))])
+    ledger.write([entries.LedgerLine(700.0, "node1", watched=(50.0, 480.0))])
     (one,) = found(*ledger.signs(0.0), *ALL_BACK, *AGAIN)
     assert down(one) == [("db1", 480.0, 140.0, "host"), ("web2", 480.0, 141.0, "host")]
 
@@ -178,7 +180,7 @@ def test_a_stop_for_lack_of_quorum_is_not_planned():
     text = (
         "pacemaker-controld  [54] (quorum_notification_cb) \twarning: Quorum lost | a"
     )
-    lost = pacemaker.Reader(NAMES, "node1").read([Line(199.0, 0.0, text)])
+    lost = pacemaker.Reader(NAMES, "node1").read([LogLine(199.0, 0.0, text)])
     assert booked(RUNS[0], *lost, *RESTART).unplanned_s == 10.0
 
 

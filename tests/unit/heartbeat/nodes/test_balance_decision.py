@@ -6,7 +6,7 @@ import pytest
 
 from vmha.heartbeat.nodes.balance import decision
 from vmha.heartbeat.nodes.balance.decision import Past, decide
-from vmha.heartbeat.nodes.balance.load import Guest, Host, Load, Pair
+from vmha.heartbeat.nodes.balance.load import GuestLoad, Host, Load, Pair
 
 NOW_S = 1e9
 HOUR_S = 3600.0
@@ -32,7 +32,7 @@ def loaded(
         found[node] = Host(Pair(CPUS, MEMORY), needs, Pair(waited, 0.0))
         for name, cpu in own.items():
             most = Pair(cpu * peak, memory)
-            guests[name] = Guest(node, Pair(cpu, memory), most)
+            guests[name] = GuestLoad(node, Pair(cpu, memory), most)
     return Load(found, guests)
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from vmha.heartbeat.cluster.sleepers import ASLEEP, AWAKE, FAILED, NEVER, WAKING, Rest
 from vmha.heartbeat.corosync.quorum import Quorum
-from vmha.heartbeat.nodes.balance.load import Guest, Load, Pair
+from vmha.heartbeat.nodes.balance.load import GuestLoad, Load, Pair
 from vmha.heartbeat.nodes.balance.load import Host as Loaded
 from vmha.heartbeat.nodes.power import decision
 from vmha.heartbeat.nodes.power.decision import (
@@ -32,7 +32,7 @@ def load(share: float, *names: str) -> Load:
     has = Pair(10.0, 1000.0)
     needs = Pair(10.0 * share, 1000.0 * share)
     guests = {
-        f"{name}-{number}": Guest(name, Pair(0.1, 10.0), Pair(0.1, 10.0))
+        f"{name}-{number}": GuestLoad(name, Pair(0.1, 10.0), Pair(0.1, 10.0))
         for at, name in enumerate(names)
         for number in range(9 - at)
     }

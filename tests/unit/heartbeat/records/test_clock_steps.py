@@ -16,7 +16,7 @@ from vmha.heartbeat.records import alerts, clock_steps, gathering, lines, node
 from vmha.heartbeat.records.clock_steps import Period, Steps, extended
 from vmha.heartbeat.records.clocks import Comparison
 from vmha.heartbeat.records.event import Event
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 BOOTED_S, HOUR_S = 1_790_000_000.0, 3600.0
 CIB = (
@@ -39,7 +39,7 @@ def excursion(wrong_s):
 
 
 def corrected(periods, *shown_s):
-    written = [Line(BOOTED_S + at_s, 0.0, "") for at_s in shown_s]
+    written = [LogLine(BOOTED_S + at_s, 0.0, "") for at_s in shown_s]
     return [line.at_s - BOOTED_S for line in Steps(periods).corrected(written)]
 
 

@@ -15,7 +15,7 @@ from unit.heartbeat.records.logs import COROSYNC, PACEMAKER, POWER_LOST_S
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.records import corosync, pacemaker
 from vmha.heartbeat.records.event import Event
-from vmha.heartbeat.records.lines import Line, of_files, parsed
+from vmha.heartbeat.records.lines import LogLine, of_files, parsed
 
 NAMES = {"1": "node1", "2": "node2", "3": "node3"}
 ENDS_S = POWER_LOST_S + 10
@@ -30,7 +30,7 @@ def in_utc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     time.tzset()
 
 
-def lines(text: str) -> list[Line]:
+def lines(text: str) -> list[LogLine]:
     found = [parsed(line.encode(), ENDS_S) for line in text.splitlines()]
     return [line for line in found if line]
 
@@ -169,7 +169,7 @@ def test_a_line_of_december_that_is_read_in_january_is_of_last_year() -> None:
     assert found.at_s == POWER_LOST_S
 
 
-def in_files(path: Path, since_s: float = POWER_LOST_S - 3600) -> list[Line]:
+def in_files(path: Path, since_s: float = POWER_LOST_S - 3600) -> list[LogLine]:
     return of_files(str(path), since_s, pacemaker.WANTED, Deadline(20.0))
 
 

@@ -1,7 +1,7 @@
 """A wait for the watchdog is not a node that was seen off."""
 
 from vmha.heartbeat.records import event, pacemaker
-from vmha.heartbeat.records.lines import Line
+from vmha.heartbeat.records.lines import LogLine
 
 # Of Pacemaker 2.1.5.
 HEAD = "node2 pacemaker-fenced    [1663] (finalize_op) \tnotice: "
@@ -14,7 +14,7 @@ DONE = (
 
 def test_only_the_fencing_after_the_wait_is_that_of_the_watchdog():
     texts = [t for t in (WAITED, DONE, DONE) if pacemaker.WANTED.search(t.encode())]
-    lines = [Line(100.0 * n, 0.5, HEAD + text) for n, text in enumerate(texts)]
+    lines = [LogLine(100.0 * n, 0.5, HEAD + text) for n, text in enumerate(texts)]
     events = pacemaker.Reader({}, "node2").read(lines)
     alert = events[0]._replace(source=event.ALERT, error_s=0.0, text="Operation reboot")
     assert [e.text for e in event.merged([alert, *events])] == [event.WATCHDOG, ""]

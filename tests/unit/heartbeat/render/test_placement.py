@@ -7,7 +7,7 @@ from vmha.heartbeat.render.model import (
     NONE,
     Avoid,
     ClusterFile,
-    Guest,
+    GuestEntry,
     Node,
     Pin,
     Policy,
@@ -20,8 +20,10 @@ from vmha.heartbeat.render.placement import Placement, placement
 NEVER = -scores.INFINITY
 
 
-def placed(*rules: Rule, **changes: Guest) -> Placement:
-    guests = {name: Guest(name, 1, 1024, runs_on="n1") for name in ("app", "db", "web")}
+def placed(*rules: Rule, **changes: GuestEntry) -> Placement:
+    guests = {
+        name: GuestEntry(name, 1, 1024, runs_on="n1") for name in ("app", "db", "web")
+    }
     guests.update(changes)
     nodes = tuple(Node(name, cpu=8, memory_mib=8192) for name in ("n1", "n2", "n3"))
     ordered = tuple(guests[name] for name in sorted(guests))
@@ -37,10 +39,10 @@ def pairs(found: Placement) -> list[tuple[str, str, int]]:
 
 
 def test_guests_come_before_all_other_resources_and_by_their_class() -> None:
-    found = placed(db=Guest("db", 1, 1024, 3))
+    found = placed(db=GuestEntry("db", 1, 1024, 3))
     assert meta(found, "app") == {"priority": "4"}
     assert meta(found, "db") == {"priority": "304"}
-    guests = (Guest("a", 1, 1, 1), Guest("b", 1, 1, 2))
+    guests = (GuestEntry("a", 1, 1, 1), GuestEntry("b", 1, 1, 2))
     policy = Policy(preemption=NONE)
     equal = placement(ClusterFile("", "", (), guests, policy=policy))
     assert meta(equal, "a")["priority"] == meta(equal, "b")["priority"] == "4"
@@ -48,22 +50,22 @@ def test_guests_come_before_all_other_resources_and_by_their_class() -> None:
 
 def test_priorities_below_zero_or_beyond_scores_keep_their_order() -> None:
     found = placed(
-        app=Guest("app", 1, 1024, -999_999),
-        db=Guest("db", 1, 1024, 999_999),
-        web=Guest("web", 1, 1024, ha=False),
+        app=GuestEntry("app", 1, 1024, -999_999),
+        db=GuestEntry("db", 1, 1024, 999_999),
+        web=GuestEntry("web", 1, 1024, ha=False),
     )
     given = [int(meta(found, name)["priority"]) for name in ("app", "db", "web")]
     assert 0 < given[0] < given[1] < given[2] < scores.INFINITY
 
 
 def test_a_guest_with_ha_off_is_not_managed_and_counted_first() -> None:
-    found = placed(db=Guest("db", 1, 1024, ha=False))
+    found = placed(db=GuestEntry("db", 1, 1024, ha=False))
     assert meta(found, "db")["is-managed"] == "false"
     assert int(meta(found, "db")["priority"]) > 100_000
 
 
 def test_the_guest_that_is_placed_later_keeps_away_from_the_earlier() -> None:
-    found = placed(Spread(("app", "db")), db=Guest("db", 1, 1024, 3))
+    found = placed(Spread(("app", "db")), db=GuestEntry("db", 1, 1024, 3))
     assert pairs(found) == [("app", "db", NEVER)]
     by_name = placed(Spread(("db", "app")))
     assert pairs(by_name) == [("db", "app", NEVER)]
@@ -82,7 +84,7 @@ def test_no_score_of_a_guest_that_soft_rules_name_is_ever_negative() -> None:
     found = placed(
         Spread(("web", *many), hard=False),
         Avoid(("web",), ("n1", "n2"), hard=False),
-        **{name: Guest(name, 1, 1) for name in many},
+        **{name: GuestEntry(name, 1, 1) for name in many},
     )
     lowest = min(one.score for one in found.locations if one.resource == "web")
     taken = sum(-score for *ends, score in pairs(found) if "web" in ends)
@@ -94,7 +96,7 @@ def test_the_leader_needs_what_all_need_that_must_be_with_it() -> None:
     found = placed(
         Together(("web", "app", "db")),
         Avoid(("db",), ("n2",)),
-        db=Guest("db", 2, 4096),
+        db=GuestEntry("db", 2, 4096),
     )
     needs = {name: tuple(one.values()) for name, one in found.utilization.items()}
     assert needs == {"app": ("0", "0"), "db": ("0", "0"), "web": ("4", "6144")}
@@ -109,7 +111,7 @@ def test_rules_that_share_a_guest_bind_all_of_theirs_to_one_leader() -> None:
 
 
 def test_others_follow_a_guest_that_nothing_moves_with_their_own_size() -> None:
-    found = placed(Together(("web", "app")), web=Guest("web", 1, 1024, ha=False))
+    found = placed(Together(("web", "app")), web=GuestEntry("web", 1, 1024, ha=False))
     needs = {name: one["hv_memory"] for name, one in found.utilization.items()}
     assert needs == {"app": "1024", "db": "1024", "web": "1024"}
     assert pairs(found) == [("app", "web", scores.INFINITY)]
@@ -118,7 +120,7 @@ def test_others_follow_a_guest_that_nothing_moves_with_their_own_size() -> None:
 def test_what_a_guest_likes_is_not_forbidden_to_those_it_keeps_away_from() -> None:
     plain = placed(Spread(("app", "db")))
     assert "critical" not in meta(plain, "db")
-    fond = placed(Spread(("app", "db")), db=Guest("db", 1, 1024, prefer=("n2",)))
+    fond = placed(Spread(("app", "db")), db=GuestEntry("db", 1, 1024, prefer=("n2",)))
     assert meta(fond, "db")["critical"] == "false"
 
 
@@ -141,10 +143,10 @@ def test_soft_rules_of_a_colocation_group_never_form_a_circle() -> None:
     found = placed(
         Together(("web", "db", "app")),
         Spread(("app", "old", "web"), hard=False),
-        app=Guest("app", 1, 1024, 9, runs_on="n1"),
-        db=Guest("db", 1, 1024, ha=False, runs_on="n1"),
-        old=Guest("old", 1, 1024, 5, runs_on="n2"),
-        web=Guest("web", 1, 1024, 1, runs_on="n1"),
+        app=GuestEntry("app", 1, 1024, 9, runs_on="n1"),
+        db=GuestEntry("db", 1, 1024, ha=False, runs_on="n1"),
+        old=GuestEntry("old", 1, 1024, 5, runs_on="n2"),
+        web=GuestEntry("web", 1, 1024, 1, runs_on="n1"),
     )
     ends = {(one, other) for one, other, _ in pairs(found)}
     assert ends == {("app", "web"), ("db", "web"), ("web", "old")}

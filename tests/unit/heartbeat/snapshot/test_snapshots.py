@@ -93,7 +93,7 @@ def test_nothing_expires_on_a_node_whose_clock_is_ahead(tmp_path, monkeypatch, a
 
 def test_a_volume_that_this_node_does_not_find_is_not_said_to_have_no_snapshots():
     with pytest.raises(Refused, match="pool nas"):
-        stored.snapshots([disks.Disk("vda", "", "qcow2", pool="nas")])
+        stored.snapshots([disks.SourceDisk("vda", "", "qcow2", pool="nas")])
 
 
 class Killed(BaseException):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from vmha.heartbeat.guests.resize.change import (
-    Definition,
-    Disk,
+    DefinedHardware,
     HardwareRequest,
     Running,
+    RunningDisk,
     defined_after,
     differences,
     obstacles,
@@ -23,9 +23,9 @@ BYTES = 1024**3
 SIZE = Hardware(2, 4, 2 * GIB, 2 * GIB)
 ROOMY = SIZE._replace(slots=2, largest_kib=8 * GIB)
 DISKS = {
-    "vda": Disk(10 * BYTES),
-    "vdb": Disk(10 * BYTES, device_bytes=10 * BYTES),
-    "sda": Disk(BYTES, is_fixed=True),
+    "vda": RunningDisk(10 * BYTES),
+    "vdb": RunningDisk(10 * BYTES, device_bytes=10 * BYTES),
+    "sda": RunningDisk(BYTES, is_fixed=True),
 }
 GUEST = Running(SIZE, 2, True, DISKS, 64 * GIB)
 
@@ -158,7 +158,7 @@ def test_a_definition_keeps_what_was_not_asked_for() -> None:
 def test_the_definitions_are_the_same_on_all_nodes_afterwards_or_nothing_is_done(
     asked: HardwareRequest, on_n2: Hardware, expected: list[str]
 ) -> None:
-    nodes = {"n1": Definition(SIZE), "n2": Definition(on_n2)}
+    nodes = {"n1": DefinedHardware(SIZE), "n2": DefinedHardware(on_n2)}
     found = differences("web1", asked, running_after(asked, SIZE), nodes)
     assert [one.code for one in found] == expected
 
@@ -176,8 +176,8 @@ def test_a_block_device_is_grown_on_every_node_before_the_guest(
     disk: str, on_n2: int, expected: list[str]
 ) -> None:
     nodes = {
-        "n1": Definition(SIZE, {disk: 20 * BYTES}),
-        "n2": Definition(SIZE, {disk: on_n2}),
+        "n1": DefinedHardware(SIZE, {disk: 20 * BYTES}),
+        "n2": DefinedHardware(SIZE, {disk: on_n2}),
     }
     found = small_devices(
         "web1", HardwareRequest(disks={disk: 20 * BYTES}), DISKS, nodes

@@ -8,7 +8,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.heartbeat.guests.resize import calls, execute, journal
 from vmha.heartbeat.guests.resize.calls import Declined, Nodes, Request
-from vmha.heartbeat.guests.resize.change import Disk, Presence, Running
+from vmha.heartbeat.guests.resize.change import Presence, Running, RunningDisk
 from vmha.heartbeat.guests.resize.definition import Hardware
 from vmha.heartbeat.guests.resize.execute import Pacemaker, Transaction, undo
 from vmha.heartbeat.guests.resize.journal import Change, Resized
@@ -71,7 +71,7 @@ class World(Nodes, Pacemaker):
         self.sizes[key] = request.after
 
     def look(self, node: str, request: Request, deadline: Deadline) -> Presence:
-        disks = {"vda": Disk(self.bytes)}
+        disks = {"vda": RunningDisk(self.bytes)}
         return Presence(None, Running(SMALL, 2, True, disks, 0))
 
     def kept(self) -> Change | None:

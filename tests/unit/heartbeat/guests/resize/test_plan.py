@@ -14,11 +14,11 @@ from vmha.heartbeat.guests.resize import calls, journal, node, plan, slots
 from vmha.heartbeat.guests.resize.calls import Nodes, Request
 from vmha.heartbeat.guests.resize.cards import Card, Networks, NewCard
 from vmha.heartbeat.guests.resize.change import (
-    Definition,
-    Disk,
+    DefinedHardware,
     HardwareRequest,
     Presence,
     Running,
+    RunningDisk,
 )
 from vmha.heartbeat.guests.resize.definition import Hardware
 from vmha.heartbeat.operation.refusal import Refusal
@@ -39,7 +39,9 @@ class Cluster(Hosts):
             self.files = request.others
             return Networks(() if node == "n3" else LINKS, (MAC, USED))._asdict()
         named = ("0:5",) if node == "n1" else ()  # it was changed after the start
-        definition = Definition(HAS, slots=named)._asdict() if node != "n3" else None
+        definition = (
+            DefinedHardware(HAS, slots=named)._asdict() if node != "n3" else None
+        )
         running = RUNNING._asdict() if node == "n2" else None
         return {"definition": definition, "running": running}
 
@@ -76,9 +78,9 @@ def test_what_a_node_has_arrives_as_it_was_sent(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limited = HAS._replace(limits={"cpu": {"shares": 100}}, modules=(7,))
-    disks = {"vda": Disk(10, 5, is_fixed=True)}
+    disks = {"vda": RunningDisk(10, 5, is_fixed=True)}
     running = RUNNING._replace(hardware=limited, disks=disks)
-    seen = Presence(Definition(limited, {"vda": 5}, ("0:5",)), running)
+    seen = Presence(DefinedHardware(limited, {"vda": 5}, ("0:5",)), running)
     monkeypatch.setattr(node, "look", lambda *_: seen)
     networks = Networks(LINKS, (MAC,))
     monkeypatch.setattr(node, "networks", lambda *_: networks)
