@@ -153,6 +153,7 @@ class Overview(NamedTuple):
     deleted: tuple[str, ...] = ()  # guests of the cluster's file that the CIB lacks
     services: tuple[Service, ...] = ()
     unfinished: tuple[OpenWork, ...] = ()
+    starting: tuple[GuestRow, ...] = ()  # they may wait for storage, and do not run yet
 
     @property
     def silent(self) -> list[Service]:
@@ -176,6 +177,7 @@ class Overview(NamedTuple):
             and all(node.is_as_wanted for node in self.nodes)
             and not any(node.is_sick for node in self.nodes)
             and not any(guest.state in (DOWN, PAUSED) for guest in self.guests)
+            and not self.starting
             and all(device.is_well for device in self.devices)
             and not self.unfenced
             and not self.frozen
@@ -290,7 +292,13 @@ def of(
             (why, g.id) for g in cib.guests if (why := why_restarted(g.id, now))
         ),
         banned=_banned(cib, observed),
+        starting=tuple(guest for guest in guests if _is_starting(guest, observed)),
     )
+
+
+def _is_starting(guest: GuestRow, observed: Observed) -> bool:
+    state = observed.resources.get(guest.name)
+    return guest.state == MOVING and state is not None and state.pending == "Starting"
 
 
 def _with_unconnected(observed: Observed) -> Observed:

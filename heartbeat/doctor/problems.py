@@ -40,6 +40,7 @@ REMEDIES = {
     "vote-missing": "vmha check tests the witness from every node.",
     "node-not-online": "vmha history {} shows what has happened to it.",
     "node-unhealthy": "To repair it while its guests run on: vmha maintain {}",
+    "guest-starting": "If that lasts, vmha explain {} shows the details.",
     "guest-paused": "vmha explain {} shows the details.",
     "service-silent": "To look into the guest: vmha console {}",
     "fence-device-fails": "vmha check asks the device from every node, and says why.",
@@ -198,6 +199,9 @@ def _of_guests(overview: Overview) -> Iterator[Problem]:
     down = [(g.why, g.name) for g in overview.guests if g.state == DOWN]
     for group in _grouped("guest-down", down, "Guest {} is down", "Guests {} are down"):
         yield group._replace(text=f"{group.text} Details: vmha explain GUEST.")
+    starts = [(f"starting on {guest.node}", guest.name) for guest in overview.starting]
+    forms = "Guest {} does not run yet", "Guests {} do not run yet"
+    yield from _grouped("guest-starting", starts, *forms)
     why = "vmha apply adds it again, vmha edit takes it out of the file"
     gone = " in the cluster file, but no longer in the cluster"
     forms = "Guest {} is" + gone, "Guests {} are" + gone

@@ -12,6 +12,8 @@ from lxml import etree
 from vmha.agents.pacemaker import Cluster
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.corosync.quorum import Quorum
+from vmha.heartbeat.doctor import overview, problems
+from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.forecast.failures import Forecast
 
 RECORDED = Path(__file__).resolve().parents[2] / "data/doctor/recovered.xml"
@@ -81,6 +83,18 @@ def test_the_operation_is_seen_in_what_crm_mon_says(
     seen = observed.look(deadline(), {"CIB_file": str(file)})
     assert seen.resources["web2"].pending == WORDS[operation]
     assert seen.resources["web1"].pending == ""
+
+
+@pytest.mark.parametrize("operation", WORDS)
+def test_status_is_no_all_clear_until_a_start_has_ended(tmp_path, operation):
+    file = tmp_path / "cib.xml"
+    file.write_bytes(etree.tostring(during(operation, has_monitors=False)))
+    seen = observed.look(deadline(), {"CIB_file": str(file)})
+    cib = Cib(etree.parse(str(file)).getroot())
+    status = overview.of(cib, seen, None, {})
+    said = [one.text for one in problems.of(status) if one.code == "guest-starting"]
+    text = "Guest web2 does not run yet: starting on node2."
+    assert said == ([text] if operation == "start" else [])
 
 
 def moves_guests(cib, folder):

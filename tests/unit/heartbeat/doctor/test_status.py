@@ -200,6 +200,7 @@ MANY = [f"g{number}" for number in range(40)]
             "guest-paused",
             ["app"],
         ),
+        ({"starting": WELL.guests[:1]}, "guest-starting", ["app"]),
         ({"banned": [("why", "app")]}, "guest-held", ["app"]),
         ({"restarted": [("why", "app")]}, "guest-restarted", ["app"]),
         ({"mounts": [("why", "nfs")]}, "mount-failed", ["nfs"]),
