@@ -12,12 +12,9 @@ from vmha.agents.domainxml.identity import declared_name
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.files import read_text
-from vmha.heartbeat.apply import host_groups, single
+from vmha.heartbeat.apply import host_groups, register, single
 from vmha.heartbeat.apply.change import ChangeOutcome, ChangePlan, Limits
 from vmha.heartbeat.apply.cluster_file import editable
-from vmha.heartbeat.apply.comparison import Scope
-from vmha.heartbeat.apply.file_change import Apply
-from vmha.heartbeat.apply.register import with_guest
 from vmha.heartbeat.cluster import disks
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
@@ -60,7 +57,7 @@ def add(
     file = draft.file
     deadline = context.deadline(limits.timeout_s)
     guest, own_storage = _guest(wanted, file, context, deadline)
-    changed = with_guest(draft, guest)
+    change = register.of_existing(limits, draft, guest)
     nodes = file.hosts_of(guest)
     problems = [] if context.is_saved else ask_nodes(context, nodes, guest, deadline)
     refusals = [Refusal("cannot-run", problem, "--force") for problem in problems]
@@ -73,8 +70,7 @@ def add(
     size = f"processors: {guest.cpu}, memory: {of_mib(guest.memory_mib)}"
     more = "" if file.guests else ", and the agents that watch guests and nodes"
     context.stage(f"This adds {guest.name} ({size}){more}:")
-    operation = Apply(limits, changed, Scope())
-    return runner.run(operation, context, consent)
+    return runner.run(change, context, consent)
 
 
 def _report_locks(guest: GuestEntry, context: Context, deadline: Deadline) -> None:

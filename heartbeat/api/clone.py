@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.apply import guest_entry
+from vmha.heartbeat.apply import guest_entry, register
 from vmha.heartbeat.backup import selection
-from vmha.heartbeat.backup.clone import new_guest, register, resource
+from vmha.heartbeat.backup.clone import new_guest, newcomer
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions
-from vmha.heartbeat.backup.clone.register import Newcomer
+from vmha.heartbeat.backup.clone.newcomer import Newcomer
 from vmha.heartbeat.backup.create.dispatch import back_up
 from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.selection import BackupChoice
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.clusterfile import schema
 from vmha.heartbeat.domain.guest import Guest, Kind
-from vmha.heartbeat.forecast.newcomer import objections
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
@@ -30,7 +30,6 @@ from vmha.heartbeat.render import guest_nodes, recovery
 from vmha.heartbeat.storage.seed import MAKES_ISO, Network
 
 __all__ = ["BackupChoice", "CloneOptions", "Network", "clone", "restore_as"]
-FORECAST_S = 600.0
 ASKING = "asking Pacemaker's scheduler"
 
 
@@ -63,7 +62,9 @@ def clone(
             "--foreign needs --at: a fresh backup is the guest's own", "--at"
         )
     is_fresh = not (wanted.at or consent.is_dry_run)
-    return runner.run(Clone(guest, wanted, options, is_fresh), context, consent)
+    return runner.run(
+        Clone(guest, wanted, options, consent, is_fresh), context, consent
+    )
 
 
 def restore_as(
@@ -75,7 +76,7 @@ def restore_as(
 ) -> Outcome[Newcomer, CloneResult]:
     """Make a guest whose disks equal a backup, and which is not backed up itself."""
     operation = Clone(
-        guest, wanted, options, is_clone=False, name="backup restore --as"
+        guest, wanted, options, consent, is_clone=False, name="backup restore --as"
     )
     return runner.run(operation, context, consent)
 
@@ -87,6 +88,7 @@ class Clone(Operation[Newcomer, CloneResult]):
     guest: str
     wanted: BackupChoice
     options: CloneOptions
+    consent: Consent
     is_fresh: bool = False
     is_clone: bool = True
     name: str = "clone"
@@ -102,23 +104,22 @@ class Clone(Operation[Newcomer, CloneResult]):
             copy = _fresh_backup(context, store)
         else:
             copy = selection.named_backup(store, *self.wanted)
-        view = context.view(FORECAST_S)
-        new = register.planned(
+        view = context.view()
+        new = newcomer.planned(
             context, view.cib, store, copy, self.options, self.is_clone
         )
-        progress = context.forecast_progress
         context.progress(ASKING)
-        after = resource.added(view.document, copy.guest, new.wanted)
-        then = view.forecast.of(new.storage.when_ready(after))
-        against = objections(view.forecast, then, name, progress=progress)
-        refusals = [Refusal("forecast", text, "--force") for text in against]
+        change = newcomer.change(new).plan(context)
+        new = new._replace(proposal=change.details)
+        refusals = [*register.refusals(view, name), *map(_coded, change.refusals)]
         if copy.guest in guest_nodes.by_guest(view.cib):
             context.notice(
                 f"warning: {name} is no guest node, but gets the cluster's key with "
                 f"the disks of {copy.guest}: delete {guest_nodes.KEY} in it"
             )
         answers = view.cib.meta(copy.guest).get(recovery.ANSWERS)
-        if answers and recovery.ANSWERS not in then.cib.meta(name):
+        then = Configuration(change.details.after) if change.details else view.cib
+        if answers and recovery.ANSWERS not in then.meta(name):
             context.notice(
                 f"note: {name} does not get the key answers of {copy.guest}: set its "
                 "own with vmha edit"
@@ -134,24 +135,29 @@ class Clone(Operation[Newcomer, CloneResult]):
         return Plan(new, f"Make {name}?", None, refusals, facts)
 
     def look_again(self, context: Context, plan: Plan[Newcomer]) -> Sequence[Refusal]:
-        """Check the name; the paths are checked again before they are written."""
+        """Check name and cluster; the paths are checked before they are written."""
         self._require_unused_name(context)
-        return ()
+        return list(register.refusals(context.view(), self.options.name))
 
     def execute(self, context: Context, plan: Plan[Newcomer]) -> CloneResult:
         """Make the guest, and wait until it runs."""
         new = plan.details
         name = self.options.name
         with held(new.guest.place.parent, new.copy.name):
-            same = register.join(context, new)
+            same = newcomer.join(context, self.consent, new)
         context.progress(f"{name}: waiting for its start")
-        node = register.started(context, name)
+        node = newcomer.started(context, name)
         guest_entry.copy(context, new.copy.guest, name)
         return CloneResult(node, same)
 
     def _require_unused_name(self, context: Context) -> None:
         if self.options.name in selection.configuration(context).primitives:
             raise CannotDo(f"there is already a guest {self.options.name}", "NEW")
+
+
+def _coded(refusal: Refusal) -> Refusal:
+    """Give an objection of the forecast the code that this command has for it."""
+    return replace(refusal, code="forecast") if refusal.override else refusal
 
 
 def _fresh_backup(context: Context, store: Store) -> Copy:

@@ -7,20 +7,19 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.apply import cluster_file, host_groups, register, single
-from vmha.heartbeat.apply.change import Limits
+from vmha.heartbeat.apply import host_groups, register, single
+from vmha.heartbeat.apply.change import ConfigurationChange, Limits
 from vmha.heartbeat.apply.outside_group import before_definition
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.apply.registration import Registration
-from vmha.heartbeat.cluster import disks, shutdown
-from vmha.heartbeat.cluster.live import Migrating, Moved
+from vmha.heartbeat.cluster import disks
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.doctor.assessment import assess, read_source
@@ -38,7 +37,7 @@ from vmha.heartbeat.guests.foreign import owners
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
-from vmha.heartbeat.operation.refusal import Refusal, of_cluster
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
@@ -47,8 +46,6 @@ from vmha.heartbeat.storage import images, kinds
 
 __all__ = ["Limits", "Options", "create"]
 FORCE = "--force"
-TRIES = 10  # each change of the status outdates a forecast
-IDLE_S = 1800.0
 LONGEST_NAME = 63  # of a host name
 
 
@@ -134,8 +131,7 @@ class Create(Operation[CreatePlan, Created]):
         design = self._designed(context, view, machine, offer, None)
         of_place = design.place.plan(machine, design.platform, offer.needed_bytes)
         remarks = (*offer.remarks, *_remarks(context, design, of_place))
-        adding = register.adding(context, self.limits, self.options.file, design.guest)
-        change = before_definition(adding.plan(context), name)
+        change = before_definition(self._change(context, design).plan(context), name)
         refusals = [*_refusals(view, name), *change.refusals]
         facts = {**change.facts, **described(design), "origin": offer.origin}
         facts.update(remarks=list(remarks), definition=design.xml)
@@ -155,11 +151,13 @@ class Create(Operation[CreatePlan, Created]):
         name = self.options.name
         with staging.alone(context, design.nodes, design.machine):
             _require_free_name(context.view(), name)
-            registration = Registration(context, name, place.allocation)
+            registration = Registration(context, self.consent, name, place.allocation)
             with registration.attempt(place.paths(design.machine)):
-                design = self._write(context, plan.details, place.prepare(design.nodes))
-                risk = self._ask_nodes(context, design)
-                self._register(context, registration, design, plan.details.proposal)
+                staged = place.prepare(design.nodes)
+                design = self._write(context, registration, plan.details, staged)
+                risk = self._ask_nodes(context, registration, design)
+                change = partial(self._change, context, design)
+                registration.register(change, plan.details.proposal)
         context.stage(f"{name} is in the cluster.")
         seen = arrival.started(context, name)
         if seen.node and self.limits.wait_s and design.machine.cards:
@@ -242,7 +240,13 @@ class Create(Operation[CreatePlan, Created]):
         )
         return single.routed(view.cib, place.storage.entered(guest))
 
-    def _write(self, context: Context, plan: CreatePlan, staged: Files) -> Design:
+    def _write(
+        self,
+        context: Context,
+        registration: Registration,
+        plan: CreatePlan,
+        staged: Files,
+    ) -> Design:
         """Make all files. Hours may pass, and the source may change the machine."""
         machine = self.source.fill(plan.design.machine, staged, context.progress)
         filled = 0 if plan.offer.is_blank else len(plan.offer.machine.disks)
@@ -250,57 +254,28 @@ class Create(Operation[CreatePlan, Created]):
             make = images.grow if number < filled else images.create
             make(staged.disk(number), disk.size_bytes)
         view = context.view()
-        self._stop_for(context, list(_refusals(view, machine.name)))
+        registration.stop_for(_refusals(view, machine.name))
         design = self._designed(context, view, machine, plan.offer, plan.design.place)
         design.place.publish(staged, design.machine, design.platform)
         return design
 
-    def _ask_nodes(self, context: Context, design: Design) -> str:
+    def _ask_nodes(
+        self, context: Context, registration: Registration, design: Design
+    ) -> str:
         """Make the check of ``vmha add``; return an objection that was overridden."""
         deadline = context.deadline(self.limits.timeout_s)
         problems = prerequisites.ask_nodes(
             context, design.group or design.nodes, design.guest, deadline
         )
-        self._stop_for(context, [Refusal("cannot-run", p, FORCE) for p in problems])
+        registration.stop_for(Refusal("cannot-run", p, FORCE) for p in problems)
         return next(iter(problems), "")
 
-    def _register(
-        self,
-        context: Context,
-        registration: Registration,
-        design: Design,
-        agreed: Proposal | None,
-    ) -> None:
-        """Plan the change again; it must touch nothing that the plan did not show."""
+    def _change(self, context: Context, design: Design) -> ConfigurationChange:
         limits = self.limits._replace(wait_s=None)
-        name = design.machine.name
-        shown = {change.subject for change in agreed.changes} if agreed else set()
-        for _ in range(TRIES):
-            # A change aborts Pacemaker's transition, which may be a migration.
-            cluster_file.await_idle(context, context.deadline(IDLE_S))
-            _require_free_name(context.view(), name)
-            design.place.allocation.keep()  # it takes time, in which a plan ages
-            change = register.adding(context, limits, self.options.file, design.guest)
-            plan = change.plan(context)
-            self._stop_for(context, plan.refusals)
-            if plan.details:
-                for part in plan.details.changes:
-                    if part.subject not in shown:
-                        raise Refused(
-                            f"{part.subject} has changed meanwhile: try again"
-                        )
-            change.look_again(context, plan)
-            registration.offer()
-            with suppress(Moved, Migrating, cluster_file.Overtaken):
-                change.execute(context, plan)
-                return
-        raise Refused("the cluster changes all the time: try again later")
-
-    def _stop_for(self, context: Context, refusals: Sequence[Refusal]) -> None:
-        if standing := runner.standing(context, refusals, self.consent):
-            refusal = standing[0]
-            way = f"; {refusal.override} accepts that" if refusal.override else ""
-            raise Refused(f"{self.options.name} was not made: {refusal.text}{way}")
+        storage = design.place.storage
+        return register.of_new(
+            context, limits, self.options.file, design.guest, storage
+        )
 
 
 def described(design: Design) -> dict[str, object]:
@@ -336,13 +311,9 @@ def _require_free_name(view: ClusterView, name: str) -> None:
 
 
 def _refusals(view: ClusterView, name: str) -> Iterator[Refusal]:
-    if held := shutdown.why_held(view.cib, name):
-        yield Refusal("shut-down", held)
-    yield from of_cluster("", {}, view.state.has_quorum, view.is_maintained, True)
+    yield from register.refusals(view, name)
     for node in view.state.nodes.values():
-        if node.is_unclean:  # it may still be making this guest
-            yield Refusal("not-whole", f"{node.name} is lost: wait until it is fenced")
-        elif not node.is_online:
+        if not (node.is_online or node.is_unclean):
             text = (
                 f"{node.name} is {node.word}, so it is unknown if {name} can run there"
             )

@@ -22,22 +22,26 @@ from vmha.heartbeat.apply import (
 )
 from vmha.heartbeat.apply.cluster_file import NAME, Draft, Overtaken
 from vmha.heartbeat.apply.difference import changes
-from vmha.heartbeat.apply.proposal import Proposal, applied, propose
+from vmha.heartbeat.apply.proposal import Proposal, applied, as_it_is, propose
 from vmha.heartbeat.clusterfile import comments
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.revisions import Superseded, named
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.heartbeat.apply.proposal import WhenReady
+
 
 class Scope(NamedTuple):
     """Whether resources of others are taken over, and missing guests removed.
 
-    ``new_mirrors`` will be made before the change.
+    ``when_ready`` shows the forecast a storage that will be made before the change.
     """
 
     adopt: bool = False
     remove: bool = False
-    new_mirrors: tuple[str, ...] = ()
+    when_ready: WhenReady = as_it_is
 
 
 def compared(

@@ -41,12 +41,19 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import ClusterFile
 
     Progress = Callable[[str], None]
+    WhenReady = Callable[[etree._Element], etree._Element]
+    """Returns a CIB as it will be once a new guest's storage can be used."""
 
 PRESENCE = ("in_ccm", "crmd", "join", "expected", "node_fenced")
 
 
 def _silent(_: str) -> None:
     """Show nobody how far the work is."""
+
+
+def as_it_is(cib: etree._Element) -> etree._Element:
+    """Return the CIB for a change that makes no storage."""
+    return cib
 
 
 def _presence(cib: etree._Element) -> tuple[object, set[str]]:
@@ -155,7 +162,7 @@ def propose(
     deadline: Deadline,
     adopt: bool = False,
     remove: bool = False,
-    new_mirrors: tuple[str, ...] = (),
+    when_ready: WhenReady = as_it_is,
     progress: Progress = _silent,
     completes: bool = True,
 ) -> Proposal:
@@ -178,7 +185,7 @@ def propose(
 
     votes = quorum.of_file(file)
     now = Forecast(live, votes, deadline)
-    expected = state.in_sync(to_be.cib, new_mirrors)
+    expected = when_ready(to_be.cib)
     if not now.cib.of_agents((mirror.TYPE,)):  # so no mirror is published yet
         expected = state.in_sync(expected, mirror.configured(expected).values())
     then = Forecast(expected, votes, deadline)
@@ -212,14 +219,14 @@ def proposed(
     after: etree._Element,
     deadline: Deadline,
     progress: Progress = _silent,
-    new_mirrors: tuple[str, ...] = (),
+    when_ready: WhenReady = as_it_is,
 ) -> Proposal:
     """Return what a CIB that was made otherwise (by undo) would do."""
     found = changes(live, after)
     if not found:
         return Proposal(live, live, (), (), (), (), ())
     progress("asking Pacemaker's scheduler")
-    expected = state.in_sync(after, new_mirrors)
+    expected = when_ready(after)
     now, then = (Forecast(cib, Quorum(), deadline) for cib in (live, expected))
     unseen = tuple(_unsafe(now, then, deadline))
     reasons = tuple(objections.abandoned(now.cib, then.cib))

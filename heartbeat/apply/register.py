@@ -1,13 +1,18 @@
-"""The change that adds one guest: through the cluster file, or without one."""
+"""The change that adds one guest, for ``create``, ``add``, ``clone`` and a restore.
+
+It goes through the cluster file if there is one. A guest from a backup gets a resource
+like the original's, which the file may not have; ``guest_entry`` enters it afterwards.
+"""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
 from lxml import etree
 
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.apply import cluster_file, objections, single
@@ -21,16 +26,22 @@ from vmha.heartbeat.apply.change import (
 from vmha.heartbeat.apply.cluster_file import Draft
 from vmha.heartbeat.apply.comparison import Scope
 from vmha.heartbeat.apply.file_change import Apply
-from vmha.heartbeat.apply.proposal import Proposal, proposed
+from vmha.heartbeat.apply.proposal import Proposal, as_it_is, proposed
 from vmha.heartbeat.apply.undo import steps
+from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.clusterfile import editing, writing
-from vmha.heartbeat.forecast.newcomer import harms
-from vmha.heartbeat.forecast.state import in_sync
+from vmha.heartbeat.forecast import newcomer
+from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.operation.refusal import Refusal, of_cluster
+from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records.revisions import named
 from vmha.heartbeat.render.model import GuestClass, GuestEntry
+from vmha.heartbeat.storage.interface import Storage
 from vmha.heartbeat.text.times import moment
+
+Edit = Callable[[etree._Element], etree._Element]
 
 
 def has_file(context: Context, path: str | None) -> bool:
@@ -40,20 +51,38 @@ def has_file(context: Context, path: str | None) -> bool:
     return bool(named(context.cluster.read(context.deadline())))
 
 
-def adding(
-    context: Context, limits: Limits, path: str | None, guest: GuestEntry
+def refusals(view: ClusterView, name: str) -> Iterator[Refusal]:
+    """Yield why the cluster can take no guest whose disks are still to be made."""
+    if held := shutdown.why_held(view.cib, name):
+        yield Refusal("shut-down", held)
+    yield from of_cluster("", {}, view.state.has_quorum, view.is_maintained, True)
+    for node in view.state.nodes.values():
+        if node.is_unclean:  # it may still be making this guest
+            yield Refusal("not-whole", f"{node.name} is lost: wait until it is fenced")
+
+
+def of_new(
+    context: Context,
+    limits: Limits,
+    path: str | None,
+    guest: GuestEntry,
+    storage: Storage,
 ) -> ConfigurationChange:
-    """Return the change, for the file as it is now."""
-    mirrors = (guest.mirror,) if guest.mirror else ()
+    """Return the change for a guest whose storage is new, and the file as it is now."""
     if has_file(context, path):
-        draft = with_guest(cluster_file.editable(context, path), guest)
-        scope = Scope(new_mirrors=mirrors)
+        draft = _with_guest(cluster_file.editable(context, path), guest)
+        scope = Scope(when_ready=storage.when_ready)
         return Apply(limits, draft, scope, command="create", is_announced=False)
     if guest.guest_class:
         raise CannotDo("--class needs a cluster file: see vmha import", "--class")
     return SingleChange(
-        limits, guest.name, lambda live: single.added(live, guest), mirrors
+        limits, guest.name, lambda live: single.added(live, guest), storage.when_ready
     )
+
+
+def of_existing(limits: Limits, draft: Draft, guest: GuestEntry) -> ConfigurationChange:
+    """Return the change for a guest whose storage must be usable already."""
+    return Apply(limits, _with_guest(draft, guest), Scope())
 
 
 @dataclass
@@ -62,25 +91,29 @@ class SingleChange(ConfigurationChange):
 
     name = "remove"
     guest: str
-    changed: Callable[[etree._Element], etree._Element]
-    new_mirrors: tuple[str, ...] = ()
+    changed: Edit
+    when_ready: Edit = as_it_is
 
     def plan(self, context: Context) -> ChangePlan:
         """Forecast the changed configuration."""
         view = context.view(self.limits.timeout_s)
         after = self.changed(view.document)
-        then = view.forecast.of(in_sync(after, self.new_mirrors))
-        if self.guest in then.guests:
-            against = harms(
-                view.forecast, then, self.guest, 1, context.forecast_progress
-            )
-        else:
-            against = objections.stopped(view.cib, then)
-        reasons = (*objections.unfinished(view.cib), *against)
+        then = view.forecast.of(self.when_ready(after))
+        reasons = tuple(self._objections(context, view.forecast, then))
         proposal = proposed(
-            view.document, after, view.deadline, context.progress, self.new_mirrors
+            view.document, after, view.deadline, context.progress, self.when_ready
         )
         return planned(proposal._replace(reasons=reasons))
+
+    def _objections(
+        self, context: Context, now: Forecast, then: Forecast
+    ) -> Iterator[str]:
+        yield from objections.unfinished(now.cib)
+        if self.guest in then.guests:
+            progress = context.forecast_progress
+            yield from newcomer.harms(now, then, self.guest, 1, progress)
+        else:
+            yield from objections.stopped(now.cib, then)
 
     def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
         """Keep what undoes the change, and make it."""
@@ -98,7 +131,36 @@ class SingleChange(ConfigurationChange):
             raise
 
 
-def with_guest(draft: Draft, guest: GuestEntry) -> Draft:
+@dataclass
+class CopyChange(SingleChange):
+    """Adds a guest that is made from a backup. ``vmha undo`` does not count it.
+
+    Once it ``is_copied``, only what would happen at once is an objection: a restore of
+    hours is not given up because the cluster has lost its reserve meanwhile.
+    """
+
+    name = "clone"
+    is_copied: bool = False
+
+    def _objections(
+        self, context: Context, now: Forecast, then: Forecast
+    ) -> Iterator[str]:
+        if self.is_copied:
+            return newcomer.harms(now, then, self.guest, tolerate=0)
+        progress = context.forecast_progress
+        return newcomer.objections(now, then, self.guest, progress=progress)
+
+    def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
+        """Make the change; it is no failure if only Pacemaker's answer is lost."""
+        try:
+            context.cluster.change(proposal.before, proposal.after, deadline)
+        except Unreachable:
+            now = context.cluster.read(context.deadline(self.limits.timeout_s))
+            if self.guest not in Configuration(now).primitives:
+                raise
+
+
+def _with_guest(draft: Draft, guest: GuestEntry) -> Draft:
     """Return the file with a new guest, with the priority and recovery of its class."""
     classes = draft.file.classes
     if guest.guest_class not in (None, *classes):

@@ -7,21 +7,31 @@ then its disks are in use.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.apply import cluster_file, register
+from vmha.heartbeat.apply.change import ConfigurationChange
+from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.cluster import connections, definitions
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.cluster.interruption import uninterrupted
+from vmha.heartbeat.cluster.live import Migrating, Moved
+from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.storage.allocation import Allocation
+from vmha.heartbeat.text.durations import duration
 
 ANSWERS_S = 60.0
 SPREADS_S = 120.0
+IDLE_S = 1800.0
+TRIES = 10  # each change of the status outdates a forecast
 
 
 class Registration:
@@ -30,11 +40,13 @@ class Registration:
     def __init__(
         self,
         context: Context,
+        consent: Consent,
         name: str,
         allocation: Allocation,
         place: File | Persistent | None = None,
     ) -> None:
         self._context = context
+        self._consent = consent
         self._name = name
         self._allocation = allocation
         self._place = place
@@ -50,8 +62,7 @@ class Registration:
         """
         with self._allocation.alone():
             cib = self._cib()
-            if self._name in cib.primitives:  # or its files would be taken back
-                raise Refused(f"there is already a guest {self._name}")
+            self._require_unused_name(cib)  # or its files would be taken back
             volumes = self._allocation.storage.volumes
             self._hosts = volumes.hosts if volumes else connections.hosts(cib)
             self._allocation.take_back_earlier(paths, self._undefine)
@@ -73,10 +84,52 @@ class Registration:
         nodes = self._context.nodes
         definitions.spread(nodes, self._hosts, self._place, definition, deadline)
 
-    def offer(self) -> None:
-        """Call this before a change of the CIB that may add the guest."""
-        self._allocation.keep()
-        self._is_offered = True
+    def register(
+        self,
+        change: Callable[[], ConfigurationChange],
+        agreed: Proposal | None,
+    ) -> None:
+        """Add the resource, after a new plan: the copy may have taken hours.
+
+        It must touch nothing that the ``agreed`` one did not show. Raises Refused.
+        """
+        context = self._context
+        for _ in range(TRIES):
+            self._await_idle()
+            view = context.view()
+            self._require_unused_name(view.cib)
+            self.stop_for(register.refusals(view, self._name))
+            self._allocation.keep()  # it takes time, in which a plan ages
+            current = change()
+            plan = current.plan(context)
+            self.stop_for(plan.refusals)
+            if unseen := sorted(_subjects(plan.details) - _subjects(agreed)):
+                raise Refused(f"{unseen[0]} has changed meanwhile: try again")
+            current.look_again(context, plan)
+            self._is_offered = True
+            with suppress(Moved, Migrating, cluster_file.Overtaken):
+                current.execute(context, plan)
+                return
+        raise Refused("the cluster changes all the time: try again later")
+
+    def stop_for(self, refusals: Iterable[Refusal]) -> None:
+        """Raise Refused for the first one that the caller has not overridden."""
+        if standing := runner.standing(self._context, list(refusals), self._consent):
+            refusal = standing[0]
+            way = f"; {refusal.override} accepts that" if refusal.override else ""
+            raise Refused(f"{self._name} was not made: {refusal.text}{way}")
+
+    def _await_idle(self) -> None:
+        """A change aborts Pacemaker's transition, which may be a migration."""
+        context = self._context
+        if not context.cluster.is_idle(context.deadline(ANSWERS_S)):
+            waits = f"waiting up to {duration(IDLE_S)} until Pacemaker has finished"
+            context.progress(f"{self._name}: {waits}")
+            cluster_file.await_idle(context, context.deadline(IDLE_S))
+
+    def _require_unused_name(self, cib: Configuration) -> None:
+        if self._name in cib.primitives:
+            raise Refused(f"there is already a guest {self._name}")
 
     def _give_up(self) -> None:
         """Take all back, unless the cluster has the guest or cannot be asked."""
@@ -120,3 +173,7 @@ class Registration:
     def _cib(self) -> Configuration:
         deadline = self._context.deadline(ANSWERS_S)
         return Configuration(self._context.cluster.read(deadline))
+
+
+def _subjects(proposal: Proposal | None) -> set[str]:
+    return {change.subject for change in proposal.changes} if proposal else set()

@@ -12,7 +12,7 @@ from vmha.heartbeat.text.times import both
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.clone import CloneResult
-    from vmha.heartbeat.backup.clone.register import Newcomer
+    from vmha.heartbeat.backup.clone.newcomer import Newcomer
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.runner import Outcome
 

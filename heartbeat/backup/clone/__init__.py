@@ -5,5 +5,5 @@
 - ``sysprep``   its host name, keys and address: virt-sysprep, cloud-init
 - ``container`` the same for a container, with its folders and its network
 - ``resource``  its resource, made after the original's; pure
-- ``register``  brings it into the cluster
+- ``newcomer``  plans and writes all that, for ``apply.registration``
 """

@@ -9,7 +9,8 @@ from lab.operations.backup import NAME, NOW, THEN, Protected
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api import clone
-from vmha.heartbeat.backup.clone import new_guest, register, resource, sysprep
+from vmha.heartbeat.apply.registration import Registration
+from vmha.heartbeat.backup.clone import new_guest, newcomer, resource, sysprep
 from vmha.heartbeat.cluster import definitions
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.domain.container.folders import Folder
@@ -73,7 +74,7 @@ def test_what_a_killed_clone_of_a_release_has_left_is_deleted(context):
 
 
 def test_a_guest_that_has_run_keeps_its_files(context):
-    kill_after(context, CLONE, register, "_add")  # and later it was removed
+    kill_after(context, CLONE, Registration, "register")  # and later it was removed
     run("qemu-io", "-c", f"write -P {NOW} 0 {BLOCK}", context.folder / FILES[0])
     definition = (context.folder / FILES[1]).read_text()
     code, _, err = context.vmha(*CLONE)
@@ -85,11 +86,11 @@ def test_a_guest_that_has_run_keeps_its_files(context):
 def test_a_guest_that_another_clone_has_just_added_keeps_its_files(context):
     options, wanted = clone.CloneOptions("db2"), clone.BackupChoice(NAME)
     new = clone.clone(context, "db1", wanted, options, Consent()).plan.details
-    kill_after(context, CLONE, register, "_add")
+    kill_after(context, CLONE, Registration, "register")
     context.added = resource.added(context.view().document, "db1", new.wanted)
     before = (context.folder / FILES[1]).read_text()
     with pytest.raises(Refused, match="already"):
-        register.join(context, new)
+        newcomer.join(context, Consent(), new)
     assert (context.folder / FILES[1]).read_text() == before
 
 
@@ -103,7 +104,7 @@ def test_the_tree_of_a_container_is_taken_back_only_unchanged(tmp_path, has_run)
     file, folder = new_guest.File(archive, str(tree), ""), Folder("/", str(tree))
     guest = new_guest.NewGuest("box2", "12", "xml", (file,), (), tmp_path, (folder,))
     killed, later = (new_guest.allocation(guest, FolderStorage()) for _ in range(2))
-    new_guest.make(guest, killed, print, renew=partial(register._renew, True, print))
+    new_guest.make(guest, killed, print, renew=partial(newcomer._renew, True, print))
     assert (tree / "etc/hostname").read_text() == "box2\n"
     undefined = []
     if has_run:

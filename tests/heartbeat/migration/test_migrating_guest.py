@@ -1,5 +1,6 @@
 """No change of the CIB while a guest migrates, with Pacemaker's own cibadmin."""
 
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -9,10 +10,15 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.clone import register, resource
+from vmha.heartbeat.apply.change import Limits
+from vmha.heartbeat.apply.register import CopyChange
+from vmha.heartbeat.apply.registration import Registration
+from vmha.heartbeat.backup.clone import resource
 from vmha.heartbeat.cluster import live, transition
+from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.guests import lifecycle
+from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.setup import shells
 
 RECORDED = Path(__file__).parents[2] / "data/doctor/recovered.xml"
@@ -136,14 +142,22 @@ def test_an_urgent_change_does_not_wait_and_the_next_one_does(busy):
     assert not busy.read(busy.context.deadline()).xpath(HISTORY)
 
 
-def test_a_clone_or_a_restored_guest_is_added_after_the_migration(busy, monkeypatch):
-    monkeypatch.setattr(register, "Deadline", busy.context.deadline)
-    wanted = resource.NewResource("web9", {"domain": "web9"}, 1, 64, True)
-    register._add(
-        SimpleNamespace(copy=SimpleNamespace(guest="web1"), wanted=wanted), busy
+def test_a_new_guest_is_added_after_the_migration(busy):
+    context = busy.context
+    context.observed = Observed("node1", "", True, {}, {}, (), ())
+    busy.is_idle = lambda deadline: (
+        not busy.read(deadline).xpath(f"{HISTORY}/*[@op-status='-1']")
     )
-    assert (busy.ends_s, busy.shown()) == (None, [WAITING])
-    assert "web9" in Configuration(busy.read(busy.context.deadline())).primitives
+    wanted = resource.NewResource("web9", {"domain": "web9"}, 1, 64, True)
+    added = partial(resource.added, original="web1", wanted=wanted)
+    change = CopyChange(Limits(60), "web9", added, is_copied=True)
+    agreed = change.plan(context).details
+    consent = Consent(overrides=frozenset({"--force"}))
+    registration = Registration(context, consent, "web9", SimpleNamespace(keep=bool))
+    registration.register(lambda: change, agreed)
+    assert busy.ends_s is None
+    assert [text for text in busy.shown() if "waiting up to 30 min" in text]
+    assert "web9" in Configuration(busy.read(context.deadline())).primitives
 
 
 def test_failures_are_refreshed_after_the_migration(busy, monkeypatch):

@@ -9,7 +9,8 @@ from lab.backups.mirrored import NEW, MirroredSite
 from lab.clusters.examples import MIRRORED, deadline
 
 from vmha.heartbeat.api import clone
-from vmha.heartbeat.backup.clone import register, resource, sysprep
+from vmha.heartbeat.apply import register
+from vmha.heartbeat.backup.clone import newcomer, resource, sysprep
 from vmha.heartbeat.cluster import live
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.command import offline
@@ -91,10 +92,11 @@ def test_a_clone_gets_its_own_mirror_and_a_failed_one_leaves_none(site):
     def without_pacemaker():
         clone.Clone.accepts_saved = True
         offline.admitted = lambda _, __, environ, ___: environ
-        clone.objections = lambda *_, **__: ()
+        register.CopyChange._objections = lambda *_: ()
+        live.Cluster.is_idle = lambda *_: True
         clone.guest_entry.copy = lambda *_: None
         sysprep.SYSPREP = "/bin/true"
-        register.started = lambda *_: "n2"
+        newcomer.started = lambda *_: "n2"
         live.Cluster.change = lambda _, __, after, ___: site.change(
             added=[mirror.configured(after), site.state()["kept"]]
         )

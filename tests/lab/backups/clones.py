@@ -7,6 +7,7 @@ from lab.clusters.context import FakeContext
 from lab.clusters.examples import live
 from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.backup.clone import new_guest
+from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.storage.folder import FolderStorage
 
 
@@ -15,7 +16,7 @@ def attempt(guest):
     """Yield the allocation; a failure takes its files back."""
     context = FakeContext(SimpleNamespace(read=lambda _: live(2, "")), None)
     allocation = new_guest.allocation(guest, FolderStorage())
-    with Registration(context, guest.name, allocation).attempt(guest.paths):
+    with Registration(context, Consent(), guest.name, allocation).attempt(guest.paths):
         yield allocation
 
 

@@ -48,6 +48,7 @@ class Protected(FakeContext):
         cluster = SimpleNamespace(
             read=self._read, change=self._change, amend=self._amend, settle=bool
         )
+        cluster.is_idle = bool
         nodes = SimpleNamespace(own="n1", run=self._run, call=self._call)
         super().__init__(cluster, nodes)
         self.folder, self.image = folder, folder / "db1.img"

@@ -10,7 +10,7 @@ from lab.backups import clones
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup.clone import new_guest, register, sysprep
+from vmha.heartbeat.backup.clone import new_guest, newcomer, sysprep
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions, planned
 from vmha.heartbeat.backup.clone.resource import NewResource
 from vmha.heartbeat.records.copies import CopiedDisk, Copy
@@ -192,13 +192,13 @@ def test_a_second_clone_of_that_name_leaves_the_first_alone(tmp_path, monkeypatc
     options = CloneOptions("db2", str(tmp_path))
     made = planned(copy(tmp_path, ""), tmp_path / "c1", options)
     wanted = NewResource("db2", {}, 1, 64, True)
-    new = register.Newcomer(None, made, None, wanted, FolderStorage())
+    new = newcomer.Newcomer(None, made, None, wanted, FolderStorage())
 
     @contextmanager
     def meanwhile():
         yield
         with pytest.raises(Refused, match="another command"):
-            register.join(None, new)
+            newcomer.join(None, None, new)
 
     monkeypatch.setattr(new_guest.images, "copy", lambda *a, **_: Path(a[2]).touch())
     with new_guest.alone(made):

@@ -11,14 +11,13 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused, Unreachable
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.apply.change import Limits
+from vmha.heartbeat.apply.register import CopyChange
 from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.backup import verification, volumes
 from vmha.heartbeat.backup.clone import container, new_guest, resource, sysprep
-from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.cluster.definitions import File, Persistent
-from vmha.heartbeat.cluster.live import Migrating, Moved, raised
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.forecast.guests import size
@@ -27,29 +26,30 @@ from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.heartbeat.apply.proposal import Proposal
     from vmha.heartbeat.backup.clone.new_guest import CloneOptions, NewGuest
     from vmha.heartbeat.backup.clone.resource import NewResource
     from vmha.heartbeat.backup.store import Store
-    from vmha.heartbeat.cluster.live import Cluster
     from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.operation.runner import Consent
     from vmha.heartbeat.storage.allocation import Allocation
     from vmha.heartbeat.storage.interface import Storage, Volume, VolumeStorage
     from vmha.heartbeat.storage.progress import Say
 
 ANSWERS_S = 60.0
+FORECAST_S = 600.0
 STARTS_S = 300.0
 POLL_S = 1.0
 STARTED = "Started"
 UNCHANGED = "a restore changes nothing"
 RENEWING = "renewing host name, host keys and machine id"
-TRIES = 10  # the status changes all the time, and each change needs the newest one
 
 
 class Newcomer(NamedTuple):
     """A guest that is to come: its files, where its definition goes, its resource.
 
     A restored guest is no clone: nothing inside it is changed. ``volumes`` are those
-    that it would get now.
+    that it would get now, and ``proposal`` is the change of the configuration.
     """
 
     copy: Copy
@@ -59,6 +59,7 @@ class Newcomer(NamedTuple):
     storage: Storage
     is_clone: bool = False
     volumes: tuple[Volume, ...] = ()
+    proposal: Proposal | None = None
 
     @property
     def written(self) -> list[str]:
@@ -109,20 +110,26 @@ def planned(
     return Newcomer(copy, guest, place, wanted, storage, is_clone, tuple(new))
 
 
-def join(context: Context, new: Newcomer) -> str:
+def change(new: Newcomer, is_copied: bool = False) -> CopyChange:
+    """Return the change that gives it a resource like the original's."""
+    added = partial(resource.added, original=new.copy.guest, wanted=new.wanted)
+    ready = new.storage.when_ready
+    return CopyChange(Limits(FORECAST_S), new.wanted.name, added, ready, is_copied)
+
+
+def join(context: Context, consent: Consent, new: Newcomer) -> str:
     """Make the guest and add it; raises AgentError.
 
     Returns why virt-sysprep has not renewed what is inside it, "" if it has.
     """
     name = new.wanted.name
     allocation = new_guest.allocation(new.guest, new.storage)
-    registration = Registration(context, name, allocation, new.place)
+    registration = Registration(context, consent, name, allocation, new.place)
     try:
         with new_guest.alone(new.guest), registration.attempt(new.guest.paths):
             xml, not_renewed = _write(new, allocation, context.progress)
             registration.define(xml)
-            registration.offer()
-            _add(new, context.cluster)
+            registration.register(partial(change, new, is_copied=True), new.proposal)
     except OSError as error:
         raise Refused(f"{name} was not made: {error.strerror}") from error
     return not_renewed
@@ -161,24 +168,6 @@ def _renew(is_clone: bool, say: Say, guest: NewGuest) -> str:
     if guest.folders:
         return container.renew(guest.name, guest.uuid, guest.folders)
     return sysprep.renew(guest.name, guest.images)
-
-
-def _add(new: Newcomer, cluster: Cluster) -> None:
-    patience = Deadline(transition.WAITS_S)
-    for _ in range(TRIES):
-        before = cluster.read(Deadline(ANSWERS_S))
-        if new.wanted.name in Configuration(before).primitives:
-            return  # only the answer to the last try was lost
-        after = raised(resource.added(before, new.copy.guest, new.wanted))
-        try:
-            cluster.change(before, after, Deadline(ANSWERS_S))
-        except Migrating:
-            cluster.await_migrations(patience)
-        except (Moved, Unreachable):
-            continue
-        else:
-            return
-    raise Refused("the cluster's configuration changes all the time: try again later")
 
 
 def started(context: Context, name: str) -> str:
