@@ -15,9 +15,10 @@ from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
-from vmha.heartbeat.operation.refusal import Refusal, of_mirrors
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Plan
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.storage import redundancy
 from vmha.heartbeat.text.durations import duration
 
 ASKS_S = 120.0
@@ -117,7 +118,7 @@ class Balance(Operation[BalancePlan, tuple[Move, str]]):
     ) -> Sequence[Refusal]:
         """Raise Refused if the cluster has changed since the measurement began."""
         context.require_unchanged(plan.details.view, moving.ANSWERS_S)
-        return list(of_mirrors(context.mirrors(plan.details.view.cib)))
+        return redundancy.refusals(context, plan.details.view.cib)
 
     def execute(self, context: Context, plan: Plan[BalancePlan]) -> tuple[Move, str]:
         """Return the move, and what happened instead of it, if anything."""

@@ -17,8 +17,9 @@ from vmha.heartbeat.history.ledger import Ledger
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
-from vmha.heartbeat.operation.refusal import Refusal, of_mirrors
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.storage import redundancy
 
 CRASHED = "The memory of {}, with all that is not yet on disk, as in a power cut."
 
@@ -67,7 +68,7 @@ class Drill(Operation[DrillPlan, Record]):
             self.fault.question.format(subject),
             execute.terms(details, self.wait_s),
             [
-                *of_mirrors(context.mirrors(details.view.cib)),
+                *redundancy.refusals(context, details.view.cib),
                 *takeover.refusals(details.pairs, details.takeovers),
                 *refusal.reasons(details.now),
             ],
@@ -78,7 +79,7 @@ class Drill(Operation[DrillPlan, Record]):
     def look_again(self, context: Context, plan: Plan[DrillPlan]) -> list[Refusal]:
         """Refuse if the forecast is outdated; the fence devices are left alone."""
         context.require_unchanged(plan.details.view)
-        refusals = list(of_mirrors(context.mirrors(plan.details.view.cib)))
+        refusals = redundancy.refusals(context, plan.details.view.cib)
         if hit := plan.details.takeovers:
             view = context.view()
             refusals += takeover.refusals(lockstep.of(view.cib, view.state), hit)

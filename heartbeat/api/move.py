@@ -26,9 +26,10 @@ from vmha.heartbeat.nodes.balance.decision import Move
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operation.refusal import of_cluster, of_mirrors, unknown
+from vmha.heartbeat.operation.refusal import of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Plan
 from vmha.heartbeat.render.timeouts import LINK_MIB_PER_S, PASSES
+from vmha.heartbeat.storage import redundancy
 
 
 def move(context: Context, guest: str, node: str, consent: Consent) -> GuestOutcome:
@@ -63,9 +64,9 @@ class MoveGuest(guest_operation.RestartGuest):
         if view.cib.is_lockstep(guest) and self.node != plan.source:
             step = lockstep.how_to_vacate(view.cib, view.state, guest, str(plan.source))
             plan.refuse("lockstep", f"{guest} moves only by a takeover: {step}")
-        own = [m for m in context.mirrors(view.cib) if m.guest == guest]
         if self.node != plan.source:
-            plan.refusals += of_mirrors(own, str(plan.source))
+            source = str(plan.source)
+            plan.refusals += redundancy.refusals(context, view.cib, source, guest)
         if plan.refusals:
             return
         until_s = context.now_s() + guest_operation.FORECAST_S

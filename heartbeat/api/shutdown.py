@@ -12,13 +12,11 @@ from typing import NamedTuple
 
 from vmha.agents.cib import stopped
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.cluster import shutdown as record
 from vmha.heartbeat.cluster.live import ShutDown
 from vmha.heartbeat.forecast import scheduler
 from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.nodes import resync
 from vmha.heartbeat.nodes.shutdown import guests, hosts, order, ups
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
@@ -26,6 +24,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.storage import redundancy
 
 FORCE = "--force"
 READ_S = 120.0
@@ -91,8 +90,8 @@ class ClusterShutdown(Operation[Schedule, None]):
             schedule = Schedule(order.steps(order.ranks(view.cib, homes), homes), homes)
             claim = Terms(self.limit_s)
             refusals = list(self._refusals(view))
-            for mirror in mirrors.unprotected(context.mirrors(view.cib)):
-                context.notice(f"warning: {mirror.text}")
+            for lack in redundancy.refusals(context, view.cib):
+                context.notice(f"warning: {lack.text}")
             present = _online(view)
             nodes = present | _missing(view)
         if self.powers_off:
@@ -206,8 +205,9 @@ class ClusterStartup(Operation[Schedule, Started]):
                 "run systemctl stop vmha-ups there"
             )
             refusals.append(Refusal("on-battery", text, facts={"nodes": nodes}))
-        if self.is_forced and missing and mirrors.configured(cib):
-            context.notice(mirrors.WITHOUT_PEER)
+        if self.is_forced and missing:
+            for warning in redundancy.warnings_without_nodes(cib):
+                context.notice(warning)
         question = "Start the guests?"
         if self.is_forced:
             question = "Start the guests, and let Pacemaker fence missing nodes?"
@@ -221,9 +221,9 @@ class ClusterStartup(Operation[Schedule, Started]):
         """Wait for the nodes, start the guests, and read back where they run."""
         cib = self._await_nodes(context).cib
         former = record.read(cib)
-        if not self.is_forced:  # a guest whose mirror is not up would lose its turn
-            for mirror in resync.wait(context, cib, (*mirrors.EQUAL, mirrors.RESYNC)):
-                context.notice(f"warning: {mirror.text}")
+        if not self.is_forced:  # a guest whose storage is not up would lose its turn
+            for text in redundancy.await_connections(context, cib):
+                context.notice(f"warning: {text}")
         if former and former.problem and self.is_forced:
             context.cluster.amend(lambda c: guests.written(c, None), context.deadline())
         guests.turn_round(context, by_ups=False)

@@ -6,12 +6,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.nodes import stranded
 from vmha.heartbeat.nodes.unblock import Blocked, execute, look, refusals
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.storage import redundancy
 
 FRESH_S = 0.2  # consent that comes so soon was given in advance
 
@@ -42,7 +42,7 @@ class Unblock(Operation[Blocked, str]):
         context.progress("asking the fence devices of the absent nodes")
         blocked = look(context)
         if blocked.has_quorum and not blocked.absent:
-            blocked = blocked._replace(stranded=stranded.look(context, wait_s=0))
+            blocked = blocked._replace(stranded=redundancy.stranded(context, wait_s=0))
         self.blocked = blocked
         self._fresh = context.deadline(FRESH_S)
         against = refusals(blocked, self._seen_off)
@@ -61,7 +61,7 @@ class Unblock(Operation[Blocked, str]):
         """Act on the latest answers of the devices."""
         context.progress(f"waiting until {self._absent()} counts as off")
         if execute(context, self.blocked):
-            self.blocked = self.blocked._replace(stranded=stranded.look(context))
+            self.blocked = self.blocked._replace(stranded=redundancy.stranded(context))
             return ""
         return f"{self._absent()} is not yet proven off: see vmha status"
 

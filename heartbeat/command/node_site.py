@@ -25,5 +25,5 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.site.pair import node_site
 
     context = terminal.context(arguments, streams)
-    streams.line(node_site(context, arguments.step, sys.stdin.read()))
+    streams.json(node_site(context, arguments.step, sys.stdin.read()))
     return 0

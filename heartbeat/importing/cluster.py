@@ -26,7 +26,7 @@ from vmha.heartbeat.forecast.guests import (
     size,
 )
 from vmha.heartbeat.forecast.scheduler import decide
-from vmha.heartbeat.render import connections, mirror
+from vmha.heartbeat.render import connections
 from vmha.heartbeat.render.marks import PREFIX, is_marked, is_own
 from vmha.heartbeat.render.model import (
     HOST,
@@ -40,6 +40,7 @@ from vmha.heartbeat.render.model import (
     Together,
 )
 from vmha.heartbeat.render.scores import BASE, PREFER, SOFT_LOCATION
+from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -131,8 +132,9 @@ def _rules(
     everywhere = set(hosts(cib))
     for guest in sorted(guests & found.keys()):
         # A copy that is stale today is no rule of the file.
+        of_storage = kinds.rule_ids(guest)
         found[guest] = [
-            place for place in found[guest] if place.constraint not in mirror.ids(guest)
+            place for place in found[guest] if place.constraint not in of_storage
         ]
         closed = {one.node for one in found[guest] if one.is_ban}
         rules += [

@@ -26,7 +26,6 @@ from vmha.heartbeat.render import (
     backup,
     guest_nodes,
     health,
-    mirror,
     recovery,
     replica,
     throttle,
@@ -40,6 +39,7 @@ from vmha.heartbeat.render.scores import (
     written_priority,
 )
 from vmha.heartbeat.render.start_order import AFTER, DELAY, FORMER_ORDER, ORDER
+from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ NAME = "vmha.yaml"
 MOST_PRIORITY = 999_999
 """Of a cluster file; Pacemaker's INFINITY is one more."""
 NOT_IN_USE = ("snapshot", "backingfile", "stateless", "copyindirs")
-_FOUND = ("config", "domain", "hypervisor", mirror.PARAMETER)
+_FOUND = ("config", "domain", "hypervisor")
 
 
 class Import(NamedTuple):
@@ -174,7 +174,7 @@ def _health(cib: Configuration, left_out: list[str]) -> bool:
         left_out.append(f"the health of nodes, so the file has health: false: {why}")
         return False
     marked = {name for name, element in cib.primitives.items() if is_marked(element)}
-    is_ours = marked - {mirror.ID}  # a cluster without a file has that too
+    is_ours = marked - kinds.helpers().keys()  # a cluster without a file has them too
     return not is_ours or bool(cib.of_agents(health.AGENT.split(":")[2:]))
 
 
@@ -231,13 +231,12 @@ def _guest(
     if order or after:  # what the start is held back for both, and for its own sake
         delay_s = number(meta.get(DELAY, "0"))
     return replace(
-        guest,
+        kinds.entered(guest, parameters),
         cpu=cpu,
         memory_mib=memory_mib,
         config=parameters.get("config"),
         domain=parameters.get("domain"),
         hypervisor=parameters.get("hypervisor"),
-        mirror=parameters.get(mirror.PARAMETER) or None,
         guest_cluster=meta.get(guest_clusters.NAME) or None,
         priority=priority,
         after=tuple(
@@ -280,8 +279,9 @@ def _parameters(
 ) -> dict[str, str]:
     """Return the further parameters; accounting is the file's and no parameter."""
     kept = {}
+    own_keys = {*_FOUND, *kinds.parameter_names()}
     for key, value in sorted(parameters.items()):
-        if key in _FOUND or key.startswith(("autoset_utilization", "unset_util")):
+        if key in own_keys or key.startswith(("autoset_utilization", "unset_util")):
             continue
         if key in NOT_IN_USE and value and not is_false(value):
             left_out.append(f"guest {name}: parameter {key}, which vmha does not have")

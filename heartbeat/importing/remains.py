@@ -12,7 +12,6 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.cib.times import seconds
-from vmha.agents.mirror import published
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.importing.cluster import hosts
 from vmha.heartbeat.render import (
@@ -29,6 +28,7 @@ from vmha.heartbeat.render import (
 from vmha.heartbeat.render.marks import MARK, is_marked
 from vmha.heartbeat.render.placement import SIZE
 from vmha.heartbeat.render.start_order import AFTER, DELAY, FORMER_ORDER, ORDER
+from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -48,7 +48,7 @@ CARRIED = frozenset(
 """Meta attributes that a file says, or that vmha sets by its own rules."""
 _RETRIES = (f"{tiebreak.RETRY_S}s", f"{timeouts.DEVICE_RETRY_S}s")
 _SIZES = (CPU, *MEMORY)
-_OWN_AGENTS = (listener.AGENT, health.AGENT, health.GUARD, published.AGENT)
+_OWN_AGENTS = (listener.AGENT, health.AGENT, health.GUARD)
 
 
 def settings(cib: etree._Element, sizes: Mapping[str, int]) -> list[str]:
@@ -69,6 +69,7 @@ def settings(cib: etree._Element, sizes: Mapping[str, int]) -> list[str]:
 def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
     """Yield the resources that are no guests, and guests inside of something."""
     remote = {*hosts(known)} & {*known.remote_hosts}
+    own_agents = {*_OWN_AGENTS, *kinds.helpers().values()}
     for ident, one in known.primitives.items():
         if one.get("template"):
             yield f"resource {ident}: it is made from a template"
@@ -85,7 +86,7 @@ def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
         elif ident in remote:
             if port := (known.parameters(ident) or {}).get("port"):
                 yield f"remote host {ident}: its port {port}"
-        elif agent[0] != "stonith" and ":".join(agent) not in _OWN_AGENTS:
+        elif agent[0] != "stonith" and ":".join(agent) not in own_agents:
             yield f"resource {ident} ({':'.join(filter(None, agent))}) is not a guest"
 
 

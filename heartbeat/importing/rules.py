@@ -14,8 +14,8 @@ from lxml import etree
 
 from vmha.agents.cib import LOCKSTEP, is_false, number
 from vmha.agents.cib.times import seconds
-from vmha.heartbeat.render import mirror
 from vmha.heartbeat.render.model import Avoid, Pin, Rule, Spread, Together
+from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -108,7 +108,7 @@ def orders(cib: etree._Element, guests: set[str]) -> Orders:
         members = {ref.get("id") for ref in one.iter("resource_ref")}
         if not members & guests and not {then, first} & guests:
             continue
-        if one.get("id") in mirror.ids(first):
+        if one.get("id") in kinds.rule_ids(first):
             continue
         why = _otherwise(one, guests)
         if why:

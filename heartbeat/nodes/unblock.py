@@ -19,15 +19,16 @@ from vmha.agents.cib import GUEST_AGENTS, Configuration, membership, stopped
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import fence_agent, mirrors
+from vmha.heartbeat.cluster import fence_agent
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.nodes import held_starts
-from vmha.heartbeat.nodes.stranded import Stranded
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.storage import redundancy
+from vmha.heartbeat.storage.interface import Stranded
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -91,8 +92,8 @@ def look(context: Context) -> Blocked:
         cib = Configuration(context.cluster.read(deadline))
         if cib.remote_hosts and away[0] in cib.members:
             context.notice("if a remote host stays away, run vmha unblock again")
-        if mirrors.configured(cib):
-            context.notice(mirrors.WITHOUT_PEER)
+        for warning in redundancy.warnings_without_nodes(cib):
+            context.notice(warning)
         found = tuple(_power(cib, name, deadline) for name in away)
         if fencing.has_watchdog(cib):
             context.notice(
@@ -186,7 +187,7 @@ def refusals(blocked: Blocked, seen_off: Collection[str]) -> list[Refusal]:
     if blocked.has_quorum and not blocked.absent:
         text = "the cluster has quorum: nothing keeps it from starting guests"
         if blocked.stranded:
-            text = "the cluster has quorum already, but mirrored guests need a decision"
+            text = "the cluster has quorum already, but guests' disks need a decision"
         return [Refusal("has-quorum", text)]
     absent = [node.name for node in blocked.absent]
     if strange := sorted(set(seen_off) - set(absent)):

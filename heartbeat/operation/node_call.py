@@ -17,6 +17,7 @@ from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.heartbeat.cluster.remote import Nodes
     from vmha.heartbeat.operation.context import Context
 
 Request = TypeVar("Request")
@@ -47,8 +48,14 @@ class NodeCall(Generic[Request, Reply]):
         """
         if node == context.nodes.own:
             return self._handler(context, request, deadline)
+        return self.over_ssh(context.nodes, node, request, deadline)
+
+    def over_ssh(
+        self, nodes: Nodes, host: str, request: Request, deadline: Deadline
+    ) -> Reply:
+        """Do the same for a host that is not this one, such as one of another site."""
         text = self._request.text(request)
-        answer = context.nodes.call(node, self._argv, deadline, text)
+        answer = nodes.call(host, self._argv, deadline, text)
         return self._reply.read(answer.stdout, "its answer")
 
     def ask_each(

@@ -6,11 +6,10 @@ Each is one sentence that also says what to do.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.cluster.shutdown import Shutdown
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.clusterfile.guesses import Guesser, listed
@@ -66,13 +65,6 @@ def of_cluster(
     if not is_idle:
         text = "Pacemaker has an operation under way: wait until it has finished"
         yield Refusal("not-idle", text)
-
-
-def of_mirrors(mirrors: Iterable[GuestMirror], node: str = "") -> Iterator[Refusal]:
-    """Yield the mirrors that cannot do without a node; for "", all not in sync."""
-    for mirror in mirrors:
-        if mirror.needs(node) if node else not mirror.is_protected:
-            yield Refusal("mirror", mirror.text, facts=mirror.as_json())
 
 
 def unknown(kind: str, name: str, known: Collection[str]) -> Refused:

@@ -19,11 +19,13 @@ from typing import NamedTuple
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol import durable
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.cluster import connections, shares
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import KNOWN_HOSTS, MARK, Pairing
 from vmha.heartbeat.site import keys, store
@@ -63,6 +65,17 @@ def step(context: Context, name: str, request: Keys) -> Facts:
         return STEPS[name](context, request)
 
 
+def call(name: str) -> NodeCall[Keys, Facts]:
+    """Return a step as a call to any node; raises Refused for an unknown one."""
+    if name not in STEPS:
+        raise Refused(f"this vmha does not know the step {name}: upgrade this node")
+
+    def handle(context: Context, request: Keys, _: Deadline) -> Facts:
+        return step(context, name, request)
+
+    return NodeCall(["node-site", name], REQUEST, FACTS, handle)
+
+
 def _cib(context: Context) -> Configuration:
     return Configuration(context.cluster.read(context.deadline()))
 
@@ -70,14 +83,11 @@ def _cib(context: Context) -> Configuration:
 def _on(
     context: Context, name: str, request: Keys, nodes: Iterable[str]
 ) -> list[Facts]:
-    def ask(node: str) -> Facts:
-        words = ["node-site", name]
-        text = REQUEST.text(request)
-        return FACTS.read(context.nodes.call(node, words, deadline, text).stdout, node)
-
-    deadline = context.deadline()
+    requests = dict.fromkeys(nodes, request)
     answers = []
-    for node, facts in together({n: partial(ask, n) for n in nodes}, deadline).items():
+    for node, facts in (
+        call(name).ask_each(context, requests, context.deadline()).items()
+    ):
         if isinstance(facts, AgentError):
             raise Refused(f"{node}: {facts}")
         answers.append(facts)

@@ -4,6 +4,7 @@ What the commands use:
 
 - ``interface``   what they may ask of a ``Storage``, whatever its kind
 - ``kinds``       finds a guest's storage: a ``folder`` or a ``mirror``
+- ``redundancy``  what storage needs of a node that is to leave, or has come back
 - ``allocation``  the disks and files of a new guest, until the cluster has it
 - ``staging``     the folder in which those files are written
 - ``images``      disk images through QEMU's own tools
@@ -13,5 +14,6 @@ What the commands use:
 - ``progress``    bytes, rate and time left of long work
 
 Below a mirror: ``pair`` works on both nodes, ``local_mirror`` has this node's steps,
-``mirror_status`` its state here, and ``volumes`` the logical volumes.
+``mirror_status`` its state here, ``mirror_redundancy`` that of all, and ``volumes`` the
+logical volumes.
 """

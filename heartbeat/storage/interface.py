@@ -125,6 +125,7 @@ class VolumeStorage(Storage):
 
     parameter: ClassVar[str]  # of the guest's resource; its value is the ``name``
     is_exclusive: ClassVar[bool]  # while ``opened``, no other node can start the guest
+    helpers: ClassVar[Mapping[str, str]]  # the resources of ``add_rules``: id and agent
 
     def __init__(self, context: Context, name: str) -> None:
         self._context = context
@@ -143,7 +144,16 @@ class VolumeStorage(Storage):
         """Return its name as its parameter."""
         return {self.parameter: self.name}
 
+    def entered(self, guest: GuestEntry) -> GuestEntry:
+        """Return the guest with its name."""
+        return self.entered_as(guest, self.name)
+
     # What ``kinds`` asks of each kind.
+
+    @classmethod
+    @abstractmethod
+    def entered_as(cls, guest: GuestEntry, name: str) -> GuestEntry:
+        """Return a guest of the cluster file that is on the one with this name."""
 
     @classmethod
     @abstractmethod
@@ -276,3 +286,42 @@ class VolumeStorage(Storage):
     @abstractmethod
     def prune(self, *added: Volume) -> None:
         """Delete what an unfinished growth has left, and volumes that ``add`` made."""
+
+
+class Stranded(NamedTuple):
+    """A guest that waits for a person, the command for it, and what to know before."""
+
+    guest: str
+    command: str
+    text: str
+
+
+class Redundancy(ABC):
+    """All storages of a kind that keeps its copies on the nodes' own disks.
+
+    Commands use it through ``redundancy``, whose functions say more.
+    """
+
+    without_nodes: ClassVar[str]  # the warning before the cluster goes on without some
+
+    @abstractmethod
+    def is_used(self, cib: Configuration) -> bool:
+        """Return whether a guest is on this kind."""
+
+    @abstractmethod
+    def refusals(
+        self, context: Context, cib: Configuration, node: str, guest: str
+    ) -> list[Refusal]:
+        """Return one for each storage that needs the node; "" stands for any."""
+
+    @abstractmethod
+    def await_copies(self, context: Context, cib: Configuration) -> list[str]:
+        """Wait until all copies are current; describe those that stopped advancing."""
+
+    @abstractmethod
+    def await_connections(self, context: Context, cib: Configuration) -> list[str]:
+        """Wait until guests can start; describe the storages that stay unusable."""
+
+    @abstractmethod
+    def stranded(self, context: Context, wait_s: float) -> list[Stranded]:
+        """Return the guests for which no present node has a current copy."""

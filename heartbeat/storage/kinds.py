@@ -9,8 +9,9 @@ from collections.abc import Mapping
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage.folder import FolderStorage
-from vmha.heartbeat.storage.interface import Storage, Volume, VolumeStorage
+from vmha.heartbeat.storage.interface import Redundancy, Storage, Volume, VolumeStorage
 from vmha.heartbeat.storage.mirror import MirrorStorage
+from vmha.heartbeat.storage.mirror_redundancy import MirrorRedundancy
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,8 +20,10 @@ if TYPE_CHECKING:
     from vmha.agents.cib import Configuration
     from vmha.agents.domainxml.document import Document
     from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.render.model import GuestEntry
 
 WITH_VOLUMES: tuple[type[VolumeStorage], ...] = (MirrorStorage,)
+REDUNDANT: tuple[Redundancy, ...] = (MirrorRedundancy(),)
 
 
 def kind_of(parameters: Mapping[str, str]) -> type[Storage]:
@@ -43,6 +46,26 @@ def of_definition(context: Context, definition: Document) -> Storage:
         if name := kind.named_in(context, definition):
             return kind(context, name)
     return FolderStorage()
+
+
+def entered(guest: GuestEntry, parameters: Mapping[str, str]) -> GuestEntry:
+    """Return a guest of the cluster file, on the storage that its resource names."""
+    for kind in WITH_VOLUMES:
+        if name := parameters.get(kind.parameter):
+            return kind.entered_as(guest, name)
+    return guest
+
+
+def parameter_names() -> set[str]:
+    """Return the parameters by which a resource can name its storage."""
+    return {kind.parameter for kind in WITH_VOLUMES}
+
+
+def helpers() -> dict[str, str]:
+    """Return the agent of each resource that ``add_rules`` adds for all guests."""
+    return {
+        ident: agent for kind in WITH_VOLUMES for ident, agent in kind.helpers.items()
+    }
 
 
 def in_folder(folder: str) -> Storage:

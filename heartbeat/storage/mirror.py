@@ -6,12 +6,13 @@ device numbers are used again after a mirror is deleted: a path alone proves no 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
+from typing import ClassVar
 
 from vmha.agents.domainxml.document import Document, parse
 from vmha.agents.mirror import coverage, marks, published, resource, state
@@ -48,6 +49,7 @@ class MirrorStorage(VolumeStorage):
     has_shared_files = False
     parameter = rules.PARAMETER
     is_exclusive = True
+    helpers: ClassVar[Mapping[str, str]] = {rules.ID: published.AGENT}
 
     def __init__(self, context: Context, name: str) -> None:
         super().__init__(context, name)
@@ -111,9 +113,10 @@ class MirrorStorage(VolumeStorage):
         """Return those of its rule and its order."""
         return rules.ids(guest)
 
-    def entered(self, guest: GuestEntry) -> GuestEntry:
+    @classmethod
+    def entered_as(cls, guest: GuestEntry, name: str) -> GuestEntry:
         """Give the guest the key ``mirror``."""
-        return replace(guest, mirror=self.name)
+        return replace(guest, mirror=name)
 
     def when_ready(self, cib: etree._Element) -> etree._Element:
         """Let both nodes report it as in sync."""

@@ -8,30 +8,30 @@ from lab.checkout.source import production
 MIRROR = re.compile("mirror|drbd", re.IGNORECASE)
 KINDS = (
     *("vmha.agents.mirror", "vmha.heartbeat.render.mirror"),
+    *("vmha.heartbeat.cluster.mirrors", "vmha.heartbeat.storage.mirror_redundancy"),
     *(f"vmha.heartbeat.storage.{name}" for name in ("folder", "mirror", "pair")),
     *(f"vmha.heartbeat.storage.{name}" for name in ("local_mirror", "volumes")),
 )
-# These work on one guest's disks.
+# These work on one guest's disks, or take a node away from them.
 OPERATIONS = (
-    "add",
-    "backup",
-    "clone",
-    "create",
-    "remove",
-    "resize",
-    "site",
-    "snapshot",
+    *("add", "backup", "clone", "create", "remove", "resize", "site", "snapshot"),
+    *("balance", "drill", "maintain", "move", "power", "shutdown", "unblock"),
 )
 
-# The mirror itself is their subject, or the word is not theirs to choose.
+# Decision 0061: these repair mirrors, prepare them, or report on them.
 ABOUT_MIRRORS = {
-    "mirror/": "repairs and verifies them",
-    "setup/": "prepares the nodes' disks and link",
-    "doctor/": "judges the state of both copies",
-    "history/": "sends alerts and metrics about that state",
-    "nodes/": "waits for the resync before a node leaves",
-    "importing/": "writes the cluster file's key mirror",
+    "mirror": "adoption repair steps verification __init__",
+    "setup": "admission mirror notes plan proof remote_hosts",
+    "doctor": "assessment catalogue evidence facts overview problems source",
+    "doctor/checks": "hosts mirrors placement",
+    "doctor/node": "guests mirrors",
+    "history": "metrics",
+    "history/alerts": "cluster message mirrors news sender",
+}
+# The word is not theirs to choose.
+HOMONYMS = {
     "guests/deletion_journal.py": "has the stored field mirror, for any kind's name",
+    "nodes/power/proposal.py": "has DRBD's threads among a host's foreign services",
     "site/host_ends.py": "has libvirt's element <mirror>, which is a copy job",
 }
 
@@ -45,13 +45,15 @@ def _inside(module):
 def test_no_capability_names_a_kind_of_storage():
     own = [m for m in MODULES if _inside(m).split("/")[0] in CAPABILITIES]
     naming = [m for m in own if MIRROR.search(m.text) or m.imports_any(*KINDS)]
-    paths = [_inside(module) for module in naming]
-    assert [path for path in paths if not path.startswith((*ABOUT_MIRRORS,))] == []
-    unused = [e for e in ABOUT_MIRRORS if not any(p.startswith(e) for p in paths)]
-    assert unused == []
+    about = {
+        f"{folder}/{name}.py"
+        for folder, names in ABOUT_MIRRORS.items()
+        for name in names.split()
+    }
+    assert {_inside(module) for module in naming} == about | HOMONYMS.keys()
 
 
-def test_no_operation_on_a_guests_disks_imports_a_kind_of_storage():
+def test_no_operation_on_a_guest_or_a_node_imports_a_kind_of_storage():
     for name in OPERATIONS:
         own = [m for m in MODULES if re.match(rf"api/{name}[./_]", _inside(m))]
         assert own, name
@@ -59,6 +61,7 @@ def test_no_operation_on_a_guests_disks_imports_a_kind_of_storage():
 
 
 def test_only_the_table_of_kinds_imports_one():
-    classes = ("vmha.heartbeat.storage.folder", "vmha.heartbeat.storage.mirror")
+    names = ("folder", "mirror", "mirror_redundancy")
+    classes = [f"vmha.heartbeat.storage.{name}" for name in names]
     importers = [_inside(m) for m in MODULES if m.imports_any(*classes)]
     assert importers == ["storage/kinds.py"]

@@ -17,7 +17,7 @@ from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.site import keys, pairing
 from vmha.heartbeat.site.connection import destination
 from vmha.heartbeat.site.keys import Keys
-from vmha.heartbeat.site.pairing import FACTS, REQUEST, Facts
+from vmha.heartbeat.site.pairing import Facts
 
 STEP_S = 120.0
 
@@ -36,12 +36,10 @@ def pair(
     return runner.run(request, context, consent)
 
 
-def node_site(context: Context, step: str, request: str) -> str:
-    """Take one step for another node or site, and return the answer."""
+def node_site(context: Context, step: str, request: str) -> object:
+    """Take one step for another node or site, and return the answer for JSON."""
     runner.require_root(context, "node-site")
-    if step not in pairing.STEPS:
-        raise Refused(f"this vmha does not know the step {step}: upgrade this node")
-    return FACTS.text(pairing.step(context, step, REQUEST.read(request, "the request")))
+    return pairing.call(step).serve(context, request, context.deadline(STEP_S))
 
 
 @dataclass
@@ -109,15 +107,14 @@ class PairSites(Operation[Sides, None]):
     def _both(self, context: Context, step: str, sides: Sides) -> tuple[Facts, Facts]:
         own = pairing.step(context, step, sides.here)
         host = self.hosts[0]
-        words = ["node-site", step]
-        text = REQUEST.text(sides.there)
+        nodes = Nodes("", context.environ)  # a node there may have this one's name
+        deadline = context.deadline(STEP_S)
         try:
-            result = Nodes("", context.environ).call(
-                destination(host), words, context.deadline(STEP_S), text
+            other = pairing.call(step).over_ssh(
+                nodes, destination(host), sides.there, deadline
             )
         except AgentError as error:
             raise Refused(f"{host}: {error}") from error
-        other = FACTS.read(result.stdout, host)
         for warning in (*own.warnings, *other.warnings):
             context.notice(f"warning: {warning}")
         return own, other

@@ -17,9 +17,10 @@ from vmha.heartbeat.nodes.balance import decision, fitness, load, trial
 from vmha.heartbeat.nodes.balance.decision import BalanceDecision, Limits, Move, Past
 from vmha.heartbeat.nodes.balance.load import Load
 from vmha.heartbeat.nodes.balance.trial import Objection
-from vmha.heartbeat.operation.refusal import Refusal, of_mirrors
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.records.event import BALANCE, BALANCED, OK, Event
 from vmha.heartbeat.render.timeouts import MIGRATE_FROM_S, MIGRATION_LEAST_S, SETTLING_S
+from vmha.heartbeat.storage import redundancy
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ class Proposal(NamedTuple):
 def refusals(context: Context, view: ClusterView) -> Iterator[Refusal]:
     """Yield why nothing may be moved now."""
     yield from view.refusals("balancing", context.cluster.is_idle(view.deadline))
-    yield from of_mirrors(context.mirrors(view.cib))
+    yield from redundancy.refusals(context, view.cib)
     kept = moves.kept(view.document)
     for guest in sorted(kept.keys() - moves.expired(view.document, context.now_s())):
         text = (

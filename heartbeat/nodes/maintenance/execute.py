@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import mirrors, site
+from vmha.heartbeat.cluster import site
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.obstacles import Rules
-from vmha.heartbeat.nodes import moves, preflight, resync
+from vmha.heartbeat.nodes import moves, preflight
 from vmha.heartbeat.nodes.maintenance import job, plan, recovery, refusal, standstill
 from vmha.heartbeat.nodes.maintenance import record as records
 from vmha.heartbeat.nodes.maintenance.record import (
@@ -31,8 +31,8 @@ from vmha.heartbeat.nodes.maintenance.record import (
 from vmha.heartbeat.nodes.maintenance.work import Failed, Work
 from vmha.heartbeat.nodes.moves import Halted, Mover, Unfit
 from vmha.heartbeat.operation import claim
-from vmha.heartbeat.operation.refusal import of_mirrors
 from vmha.heartbeat.records import event
+from vmha.heartbeat.storage import redundancy
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -227,9 +227,8 @@ class Maintenance:
     def _put_on_standby(self, record: Record, mover: Mover) -> None:
         """Take the node out; guests that would not leave before leave now."""
         cib = Configuration(self._cluster.read(self._limit()))
-        needed = next(of_mirrors(self._context.mirrors(cib), record.node), None)
-        if needed is not None:
-            raise Halted(f"{record.node} is not put on standby: {needed.text}")
+        if needs := redundancy.refusals(self._context, cib, record.node):
+            raise Halted(f"{record.node} is not put on standby: {needs[0].text}")
         state = self._context.state(self._limit())
         places = {guest: state.where(guest) or "" for guest in record.guests}
         left = {guest: "" for guest, place in places.items() if place == record.node}
@@ -340,10 +339,10 @@ class Maintenance:
 
     def _return(self, record: Record) -> End | None:
         """Let guests come back that are where they were put, and forget the node."""
-        # A mirror that does not recover stops the next node, not the end of this one.
+        # A storage that does not recover stops the next node, not the end of this one.
         cib = Configuration(self._cluster.read(self._limit()))
-        late = resync.wait(self._context, cib)
-        if mirrors.configured(cib):  # the placement follows their attributes
+        late = redundancy.await_copies(self._context, cib)
+        if redundancy.is_used(cib):  # the placement follows the nodes' reports
             self._cluster.settle(self._context.deadline(moves.SETTLES_S))
         state = self._context.state(self._limit())
         places = {guest: state.where(guest) for guest in record.guests}
@@ -354,7 +353,7 @@ class Maintenance:
             for guest, node in away.items()
             if guest not in there
         ]
-        left += [mirror.text for mirror in late]
+        left += late
         if record.returns:
             left += self._bring_back(record.node, there)
         if not record.restarts:

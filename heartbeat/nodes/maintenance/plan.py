@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster import lockstep, site
-from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.shutdown import Shutdown
 from vmha.heartbeat.cluster.site import Site
@@ -20,7 +19,8 @@ from vmha.heartbeat.nodes.maintenance import prediction
 from vmha.heartbeat.nodes.maintenance.prediction import Prediction
 from vmha.heartbeat.nodes.preflight import Rehearsed
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.operation.refusal import unknown
+from vmha.heartbeat.operation.refusal import Refusal, unknown
+from vmha.heartbeat.storage import redundancy
 
 ASKS_S = 120.0
 SITE_S = 20.0
@@ -49,7 +49,7 @@ class NodePlan(NamedTuple):
     at_once: int = moves.AT_ONCE
     unvoted: tuple[str, ...] = ()
     shutdown: Shutdown | None = None
-    mirrors: tuple[GuestMirror, ...] = ()
+    storage_needs: tuple[Refusal, ...] = ()
     halves: Mapping[str, str] = {}
 
     def unable(self) -> dict[str, str]:
@@ -86,7 +86,7 @@ def look(context: Context, node: str, limit_s: float = ASKS_S) -> NodePlan:
         is_idle=context.cluster.is_idle(deadline),
         is_maintained=view.is_maintained,
         shutdown=view.shutdown,
-        mirrors=context.mirrors(view.cib),
+        storage_needs=tuple(redundancy.refusals(context, view.cib, node)),
         halves={
             guest: lockstep.how_to_vacate(view.cib, view.state, guest, node)
             for guest, state in resources.items()

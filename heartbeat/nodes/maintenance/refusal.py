@@ -17,7 +17,7 @@ from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.corosync import qdevice
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.nodes.maintenance.plan import NodePlan
-from vmha.heartbeat.operation.refusal import ONLINE, Refusal, of_cluster, of_mirrors
+from vmha.heartbeat.operation.refusal import ONLINE, Refusal, of_cluster
 
 NOT_LIVE, UNCOVERED = "not-live", "uncovered"
 ACCEPTED_BY = {NOT_LIVE: "--allow-restart", UNCOVERED: "--uncovered"}
@@ -40,8 +40,8 @@ def reasons(now: NodePlan) -> list[Refusal]:
     """Return what speaks against emptying a node, the gravest first."""
     if now.halves:
         return [*_of_cluster(now), *_of_halves(now)]
-    # While a mirror needs the node, the forecast's advice to make room would mislead.
-    guests = [*of_mirrors(now.mirrors, now.node)] or [*_of_guests(now), *uncovered(now)]
+    # While storage needs the node, the forecast's advice to make room would mislead.
+    guests = now.storage_needs or [*_of_guests(now), *uncovered(now)]
     return [*_of_cluster(now), *_of_node(now), *guests]
 
 

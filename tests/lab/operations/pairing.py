@@ -1,5 +1,6 @@
 """The cluster north, of n1 and n2, and the single server south; ssh is left out."""
 
+import json
 import os
 from contextlib import contextmanager, nullcontext
 from types import SimpleNamespace
@@ -13,6 +14,7 @@ from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.api.site import pair
 from vmha.heartbeat.cluster import fence_keys
 from vmha.heartbeat.cluster.observed import NodeState, Observed
+from vmha.heartbeat.operation import node_call
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Image, Replica
 from vmha.heartbeat.site import keys, pairing, store
@@ -34,6 +36,7 @@ class Machines:
         monkeypatch.setattr(pair, "Nodes", lambda *_: self)
         monkeypatch.setattr(pairing, "SiteConnection", self.line)
         monkeypatch.setattr(pairing, "together", self.in_turn)
+        monkeypatch.setattr(node_call, "together", self.in_turn)
         monkeypatch.setattr(pairing, "STORED_CIB", str(folder / "cib.xml"))
         monkeypatch.setattr(pairing.pacemaker, "is_remote_host", lambda: False)
         monkeypatch.setattr(keys, "SYSTEMD", str(folder / "none"))
@@ -80,7 +83,8 @@ class Machines:
         if words[1] not in ("describe", "look"):
             self.context.effect((node, words[1]))
         with self.on(node):
-            return SimpleNamespace(stdout=pair.node_site(self.context, words[1], stdin))
+            answer = pair.node_site(self.context, words[1], stdin)
+        return SimpleNamespace(stdout=json.dumps(answer))
 
     def line(self, paired, **_):
         with self.on(paired.hosts[0]):
