@@ -78,9 +78,9 @@ class Disk:
 
     def __init__(self, element: Document) -> None:
         self.kind = element.attribute("type") or "file"  # libvirt's default
-        paths = element.attributes("source", "file") + element.attributes(
-            "source", "dev"
-        )
+        # Of both, libvirt reads that of the type (virDomainStorageSourceParse).
+        names = ("dev", "file") if self.kind == "block" else ("file", "dev")
+        paths = [path for name in names for path in element.attributes("source", name)]
         self.path = paths[0] if paths and self.kind in ("file", "block") else ""
         targets = element.attributes("target", "dev")
         self.target = targets[0] if targets else ""

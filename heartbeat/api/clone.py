@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
@@ -109,9 +109,8 @@ class Clone(Operation[Newcomer, CloneResult]):
             context, view.cib, store, copy, self.options, self.is_clone
         )
         context.progress(ASKING)
-        change = newcomer.change(new).plan(context)
-        new = new._replace(proposal=change.details)
-        refusals = [*register.refusals(view, name), *map(_coded, change.refusals)]
+        change = newcomer.change(new, register.CopyChange).plan(context)
+        refusals = [*register.refusals(view, name), *change.refusals]
         if copy.guest in guest_nodes.by_guest(view.cib):
             context.notice(
                 f"warning: {name} is no guest node, but gets the cluster's key with "
@@ -153,11 +152,6 @@ class Clone(Operation[Newcomer, CloneResult]):
     def _require_unused_name(self, context: Context) -> None:
         if self.options.name in selection.configuration(context).primitives:
             raise CannotDo(f"there is already a guest {self.options.name}", "NEW")
-
-
-def _coded(refusal: Refusal) -> Refusal:
-    """Give an objection of the forecast the code that this command has for it."""
-    return replace(refusal, code="forecast") if refusal.override else refusal
 
 
 def _fresh_backup(context: Context, store: Store) -> Copy:

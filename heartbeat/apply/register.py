@@ -17,6 +17,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.apply import cluster_file, objections, single
 from vmha.heartbeat.apply.change import (
+    TRIES,
     ChangePlan,
     ConfigurationChange,
     Limits,
@@ -29,7 +30,9 @@ from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.apply.proposal import Proposal, as_it_is, proposed
 from vmha.heartbeat.apply.undo import steps
 from vmha.heartbeat.cluster import shutdown
+from vmha.heartbeat.cluster.live import Moved
 from vmha.heartbeat.clusterfile import editing, writing
+from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.forecast import newcomer
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.operation.context import Context
@@ -41,6 +44,7 @@ from vmha.heartbeat.render.model import GuestClass, GuestEntry
 from vmha.heartbeat.storage.interface import Storage
 from vmha.heartbeat.text.times import moment
 
+ANSWERS_S = 60.0
 Edit = Callable[[etree._Element], etree._Element]
 
 
@@ -133,31 +137,80 @@ class SingleChange(ConfigurationChange):
 
 @dataclass
 class CopyChange(SingleChange):
-    """Adds a guest that is made from a backup. ``vmha undo`` does not count it.
-
-    Once it ``is_copied``, only what would happen at once is an objection: a restore of
-    hours is not given up because the cluster has lost its reserve meanwhile.
-    """
+    """Adds a guest that is made from a backup. ``vmha undo`` does not count it."""
 
     name = "clone"
-    is_copied: bool = False
+
+    def plan(self, context: Context) -> ChangePlan:
+        """Give the objections the code that these commands have for them."""
+        plan = super().plan(context)
+        coded = [
+            replace(r, code="forecast") if r.override else r for r in plan.refusals
+        ]
+        return replace(plan, refusals=coded)
 
     def _objections(
         self, context: Context, now: Forecast, then: Forecast
     ) -> Iterator[str]:
-        if self.is_copied:
-            return newcomer.harms(now, then, self.guest, tolerate=0)
         progress = context.forecast_progress
         return newcomer.objections(now, then, self.guest, progress=progress)
 
     def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
-        """Make the change; it is no failure if only Pacemaker's answer is lost."""
-        try:
-            context.cluster.change(proposal.before, proposal.after, deadline)
-        except Unreachable:
-            now = context.cluster.read(context.deadline(self.limits.timeout_s))
-            if self.guest not in Configuration(now).primitives:
-                raise
+        """Make the change; it is no failure if only Pacemaker's answer is lost.
+
+        A patch can be sent again, because it carries the version of the CIB.
+        """
+        wanted = Configuration(proposal.after).parameters(self.guest)
+        for left in reversed(range(TRIES)):
+            try:
+                limit = context.deadline(ANSWERS_S)
+                context.cluster.change(proposal.before, proposal.after, limit)
+            except (Moved, Unreachable) as error:
+                now = Configuration(context.cluster.read(context.deadline(ANSWERS_S)))
+                if (
+                    self.guest in now.primitives
+                    and now.parameters(self.guest) == wanted
+                ):
+                    return
+                if isinstance(error, Moved) or not left:
+                    raise
+            else:
+                return
+
+
+@dataclass
+class CopiedChange(CopyChange):
+    """The same once its disks are written, which may have taken hours.
+
+    The forecast no longer refuses it. Unless ``is_forced``, a guest that could not
+    start or would displace another one is added as stopped.
+    """
+
+    is_forced: bool = False
+
+    def plan(self, context: Context) -> ChangePlan:
+        """Say in the proposal's ``warnings`` why it stays stopped."""
+        view = context.view(self.limits.timeout_s)
+        after = self.changed(view.document)
+        harms: tuple[str, ...] = ()
+        if not self.is_forced:
+            then = view.forecast.of(self.when_ready(after))
+            harms = tuple(newcomer.harms(view.forecast, then, self.guest, tolerate=0))
+        if harms:
+            after = with_meta(after, self.guest, {"target-role": "Stopped"})
+        proposal = proposed(
+            view.document, after, view.deadline, context.progress, self.when_ready
+        )
+        return planned(proposal._replace(warnings=harms))
+
+    def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
+        """Make the change, and say why the guest does not start."""
+        super().change(context, proposal, deadline)
+        for harm in proposal.warnings:
+            context.notice(
+                f"warning: {self.guest} stays stopped until vmha start {self.guest}: "
+                f"{harm}"
+            )
 
 
 def _with_guest(draft: Draft, guest: GuestEntry) -> Draft:

@@ -14,13 +14,14 @@ from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.apply import cluster_file, register
+from vmha.heartbeat.apply import cluster_file
 from vmha.heartbeat.apply.change import ConfigurationChange
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.cluster import connections, definitions
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Migrating, Moved
+from vmha.heartbeat.cluster.transition import WAITS_S
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
@@ -30,7 +31,7 @@ from vmha.heartbeat.text.durations import duration
 
 ANSWERS_S = 60.0
 SPREADS_S = 120.0
-IDLE_S = 1800.0
+POLL_S = 1.0
 TRIES = 10  # each change of the status outdates a forecast
 
 
@@ -87,24 +88,22 @@ class Registration:
     def register(
         self,
         change: Callable[[], ConfigurationChange],
-        agreed: Proposal | None,
+        agreed: Proposal | None = None,
     ) -> None:
         """Add the resource, after a new plan: the copy may have taken hours.
 
-        It must touch nothing that the ``agreed`` one did not show. Raises Refused.
+        It must touch nothing that an ``agreed`` plan did not show. Raises Refused.
         """
         context = self._context
         for _ in range(TRIES):
-            self._await_idle()
-            view = context.view()
-            self._require_unused_name(view.cib)
-            self.stop_for(register.refusals(view, self._name))
+            self._await_calm()
+            self._require_unused_name(self._cib())
             self._allocation.keep()  # it takes time, in which a plan ages
             current = change()
             plan = current.plan(context)
             self.stop_for(plan.refusals)
-            if unseen := sorted(_subjects(plan.details) - _subjects(agreed)):
-                raise Refused(f"{unseen[0]} has changed meanwhile: try again")
+            if agreed and (unseen := _subjects(plan.details) - _subjects(agreed)):
+                raise Refused(f"{min(unseen)} has changed meanwhile: try again")
             current.look_again(context, plan)
             self._is_offered = True
             with suppress(Moved, Migrating, cluster_file.Overtaken):
@@ -119,17 +118,37 @@ class Registration:
             way = f"; {refusal.override} accepts that" if refusal.override else ""
             raise Refused(f"{self._name} was not made: {refusal.text}{way}")
 
-    def _await_idle(self) -> None:
-        """A change aborts Pacemaker's transition, which may be a migration."""
+    def _await_calm(self) -> None:
+        """Wait as long as a migration may take: giving up would cost the whole copy."""
         context = self._context
+        patience = context.deadline(WAITS_S)
+        while unrest := self._unrest():
+            if patience.expired():
+                waited = duration(WAITS_S)
+                raise Refused(f"{unrest}; waited {waited}: try again later")
+            context.progress(f"{self._name}: waiting while {unrest}")
+            patience.sleep(POLL_S)
+
+    def _unrest(self) -> str:
+        """Return what keeps a change of the CIB waiting, "" for nothing."""
+        context = self._context
+        state = context.state(context.deadline(ANSWERS_S))
+        if not state.has_quorum:  # the other partition's CIB would replace this one
+            return "the cluster has no quorum"
+        if lost := [node.name for node in state.nodes.values() if node.is_unclean]:
+            return f"{lost[0]} is lost and not yet fenced"
+        # A change aborts Pacemaker's transition, which may be a migration.
         if not context.cluster.is_idle(context.deadline(ANSWERS_S)):
-            waits = f"waiting up to {duration(IDLE_S)} until Pacemaker has finished"
-            context.progress(f"{self._name}: {waits}")
-            cluster_file.await_idle(context, context.deadline(IDLE_S))
+            return "Pacemaker has an operation under way"
+        return ""
 
     def _require_unused_name(self, cib: Configuration) -> None:
-        if self._name in cib.primitives:
-            raise Refused(f"there is already a guest {self._name}")
+        name = self._name
+        if name in cib.primitives:
+            raise Refused(f"there is already a guest {name}")
+        ids = (element.get("id") for element in cib.root.iterfind("configuration//*"))
+        if name in cib.hosts or name in ids:
+            raise Refused(f"the cluster already has something named {name}")
 
     def _give_up(self) -> None:
         """Take all back, unless the cluster has the guest or cannot be asked."""

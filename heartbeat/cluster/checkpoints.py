@@ -1,4 +1,4 @@
-"""Removes the bitmaps that backups and replicas have left in a running guest's images.
+"""Removes the bitmaps that backups and replicas have left in a guest's images.
 
 Called by these and by ``vmha resize``. A bitmap is in the image; its checkpoint is in
 the libvirt of one node, and ends there with the guest. QEMU resizes no image with a
@@ -76,6 +76,13 @@ def remove_broken(backups: Backups, disk: str, path: str) -> bool:
     return is_removed
 
 
+def remove_broken_of_stopped(path: str) -> None:
+    """Do the same for an image that nobody uses: there "in-use" means broken."""
+    broken = [name for name, flags in _stored(path).items() if "in-use" in flags]
+    for name in sorted(_own(broken, _BACKUPS, _REPLICAS)):
+        _qemu_img("bitmap", "--remove", "-f", "qcow2", path, name)
+
+
 def is_whole(backups: Backups, disks: Iterable[str], name: str) -> bool:
     """Give libvirt a checkpoint, if all these disks have its bitmap without a gap."""
     try:
@@ -113,14 +120,18 @@ def _checkpoint(name: str, *disks: str) -> str:
     return etree.tostring(root, encoding="unicode")
 
 
-def _stored(path: str) -> set[str]:
-    """Return the bitmaps in an image; QEMU stores a new one only when it ends."""
-    words = [QEMU_IMG, "info", "-U", "--output=json", "-f", "qcow2", path]
-    answer = process.run(words, Deadline(ANSWERS_S))
+def _stored(path: str) -> dict[str, list[str]]:
+    """Return an image's bitmaps with their flags; QEMU stores new ones when it ends."""
+    said = _qemu_img("info", "-U", "--output=json", "-f", "qcow2", path)
+    facts = json.loads(said).get("format-specific", {}).get("data", {})
+    return {bitmap["name"]: bitmap["flags"] for bitmap in facts.get("bitmaps", ())}
+
+
+def _qemu_img(*words: str) -> str:
+    answer = process.run([QEMU_IMG, *words], Deadline(ANSWERS_S))
     if answer.exit_code != 0:
         raise Refused(" ".join(answer.stderr.split()))
-    facts = json.loads(answer.stdout).get("format-specific", {}).get("data", {})
-    return {bitmap["name"] for bitmap in facts.get("bitmaps", ())}
+    return answer.stdout
 
 
 def _own(names: Iterable[str], *kinds: re.Pattern[str]) -> set[str]:

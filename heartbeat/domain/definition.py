@@ -50,6 +50,14 @@ class Disk(devices.Disk):
         return self.has(".//encryption")
 
     @property
+    def indirection(self) -> str:
+        """What makes the guest see other data than QEMU's tools at its path; or ""."""
+        if self.is_encrypted:
+            return "<encryption>"
+        tags = (tag for tag in ("slices", "dataStore") if self.has(f".//{tag}"))
+        return next((f"<{tag}>" for tag in tags), "")
+
+    @property
     def has_source(self) -> bool:
         """Whether it has a <source>; that of an empty drive may name nothing."""
         return self.has("source")

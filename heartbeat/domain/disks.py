@@ -55,10 +55,24 @@ def chosen(definition: Document) -> tuple[list[SourceDisk], list[str]]:
         elif disk.has("transient"):
             left_out.append(f"{disk.target} (transient)")
         else:
-            path = disk.source("file") or disk.source("dev")
             kind = disk.driver("type") or "raw"
-            found.append(SourceDisk(disk.target, path, kind, pool=disk.source("pool")))
+            pool = disk.source("pool")
+            found.append(SourceDisk(disk.target, disk.path, kind, pool=pool))
     return found, left_out
+
+
+def dropped(stored: Document, running: Document) -> list[str]:
+    """Return, as ``chosen`` does, the optional disks that the guest runs without.
+
+    libvirt removes one that it cannot open at the start (formatdomain.rst,
+    startupPolicy). Its data are then lost or out of reach, but not unwanted.
+    """
+    present = {disk.target for disk in Definition.of(running).disks}
+    return [
+        f"{disk.target} (optional, and missing in the running guest)"
+        for disk in Definition.of(stored).disks
+        if disk.is_optional and disk.is_written and disk.target not in present
+    ]
 
 
 def backup_xml(

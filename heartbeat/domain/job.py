@@ -61,9 +61,18 @@ class Scratch(NamedTuple):
 
 
 class Job:
-    """One job of a guest. It first ends one that was left behind; raises AgentError."""
+    """One job of a guest. It first ends one that was left behind; raises AgentError.
 
-    def __init__(self, guest: str, backups: Backups, scratch: Scratch) -> None:
+    ``stored`` is the definition from which the guest starts, None if that is lost.
+    """
+
+    def __init__(
+        self,
+        guest: str,
+        backups: Backups,
+        scratch: Scratch,
+        stored: document.Document | None,
+    ) -> None:
         self._guest = guest
         self._backups = backups
         self._scratch = scratch
@@ -79,6 +88,8 @@ class Job:
         self.running = document.parse(backups.running_definition(), guest)
         self.socket = str(access.own_folder(self.running.child("name")) / SOCKET)
         chosen, self.left_out = disks.chosen(resolved(self.running, backups.uri))
+        if stored is not None:
+            self.left_out += disks.dropped(stored, self.running)
         if not chosen:
             raise Refused(f"guest {guest} has no disk that can be copied")
         self.disks = [

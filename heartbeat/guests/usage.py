@@ -6,10 +6,9 @@ read may have any file as its base.
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.domainxml import firmware
@@ -22,6 +21,7 @@ from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests import node_files
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
+from vmha.heartbeat.storage.images import files_in
 
 WITHOUT_BASE = ("", "raw", "iso", "fat", "dir")
 """Formats that have no backing file; libvirt takes a disk without a format as raw."""
@@ -155,7 +155,7 @@ def _of_node(
                 f"its base is unknown ({' '.join(chain[1:].split())})"
             )
         else:
-            paths.update(dict.fromkeys(_parts(chain), _name(image.guest)))
+            paths.update(dict.fromkeys(files_in(chain), _name(image.guest)))
     known = [(i, i.is_declared or bool(chain)) for i, chain in zip(images, chains)]
     return _NodeUsage(paths, known, unreadable)
 
@@ -193,12 +193,3 @@ def _path(context: Context, node: str, disk: Disk) -> str:
     if protocol := disk.source("protocol"):
         return f"{protocol}:{disk.source('name')}"
     return disk.path
-
-
-def _parts(chain: str) -> Iterator[str]:
-    """Yield the backing files, data files and extents in qemu-img's answer."""
-    for image in json.loads(chain or "[]"):
-        own = image.get("format-specific", {}).get("data", {})
-        yield from (part["filename"] for part in (image, *own.get("extents", ())))
-        if "data-file" in own:
-            yield os.path.join(os.path.dirname(image["filename"]), own["data-file"])

@@ -22,6 +22,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import migrations
 from vmha.heartbeat.cluster.failures import refresh
 from vmha.heartbeat.forecast import scheduler
+from vmha.heartbeat.render import marks
 from vmha.heartbeat.render.expiring import PULL, date, location
 from vmha.heartbeat.text.durations import duration
 
@@ -38,8 +39,7 @@ if TYPE_CHECKING:
     Make = Callable[[etree._Element], etree._Element]
     Tell = Callable[[int, int], None]
 
-PREFIX = "moved-by-vmha-"
-"""Not "vmha-": ``vmha apply`` would remove the constraint half-way."""
+PREFIX = marks.MIGRATION
 MIGRATE, START = "migrate", "start"
 ANYWHERE = ""
 AT_ONCE = 2  # more share one link, and none of them converges

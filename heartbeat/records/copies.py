@@ -120,6 +120,11 @@ class Copy(NamedTuple):
         return self.verified_s > 0 and not self.damage
 
     @property
+    def left_out_names(self) -> set[str]:
+        """Return the names in ``left_out``, which lists "NAME (REASON)" with commas."""
+        return {part.partition(" (")[0] for part in self.left_out.split("), ")} - {""}
+
+    @property
     def is_container(self) -> bool:
         """Return whether it has archives of folders, and no images."""
         return any(disk.kind == ARCHIVE for disk in self.disks)

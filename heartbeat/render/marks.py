@@ -28,6 +28,8 @@ WATCHDOG_PROVEN = "vmha-watchdog-proof"
 PROOFS = (PROVEN, WATCHDOG_PROVEN)
 RESIZE = "vmha-resize"
 """The attribute of a node on which ``vmha resize`` has not ended."""
+MIGRATION = "moved-by-vmha-"
+"""Begins the constraint of a move. With "vmha-", ``vmha apply`` would remove it."""
 RESTART = "restarted-by-vmha-"
 """With a guest's name: the expiring constraint of ``vmha restart``."""
 BEFORE = "vmha-role-before"

@@ -31,10 +31,8 @@ def against(definition: Document, disk: disks.SourceDisk) -> str:
         return ""
     if defined.is_encrypted:
         return f"libvirt encrypts disk {disk.target}"
-    if defined.has(".//slices"):
-        return f"the definition gives disk {disk.target} a slice of its image"
-    if defined.has(".//dataStore"):
-        return f"the definition gives disk {disk.target} a data file"
+    if defined.indirection:
+        return f"the definition of disk {disk.target} has {defined.indirection}"
     links = defined.element.findall(".//backingStore")
     if links and not _follows_headers(disk, links):
         return f"the definition gives disk {disk.target} a backing chain of its own"

@@ -61,7 +61,8 @@ class RunningGuest:
             self._scratch.prepare()
             backups = self._connected(stack)
             self._check()
-            job = Job(self._guest, backups, self._scratch)
+            stored = document.parse(self._stored, self._guest)
+            job = Job(self._guest, backups, self._scratch, stored)
             require_plain(job.running)  # a disk may have been plugged in
             job.remove_scratch()
             guard = Safeguard(self._guest, self._record, self._scratch.mark)

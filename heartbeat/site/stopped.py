@@ -46,7 +46,7 @@ class StoppedGuest(NamedTuple):
         """Be a ``cycle.Source``."""
         age = aged(0.0)
         chosen = self._disks()
-        chains = {d.target: images.chain(d.source, d.kind, True) for d in chosen}
+        chains = {d.target: images.files(d.source, d.kind) for d in chosen}
         stamp = _stamp(chains)
         pause = Deadline(LOOKS_S)
         files = self._files(bool(base) and not self.ran_here)

@@ -258,16 +258,28 @@ def size_bytes(path: str) -> int:
         return int.from_bytes(file.read(8), "big")
 
 
-def chain(path: str, kind: str = COPIED, is_shared: bool = False) -> list[str]:
+def chain(path: str) -> list[str]:
     """Return a copy's image and those that it needs, the newest first.
 
     Raises Refused if one cannot be opened.
     """
-    words = ["info"]
-    if is_shared:
-        words.append("-U")
-    words += ["--backing-chain", "--output=json", "-f", kind, path]
+    words = ["info", "--backing-chain", "--output=json", "-f", COPIED, path]
     return [image["filename"] for image in json.loads(_ask(words))]
+
+
+def files(path: str, kind: str) -> list[str]:
+    """Return all files with the data of an image that may be in use; raises Refused."""
+    words = ["info", "-U", "--backing-chain", "--output=json", "-f", kind, path]
+    return list(dict.fromkeys(files_in(_ask(words))))
+
+
+def files_in(chain: str) -> Iterator[str]:
+    """Yield the backing files, data files and extents in qemu-img's answer."""
+    for image in json.loads(chain or "[]"):
+        own = image.get("format-specific", {}).get("data", {})
+        yield from (part["filename"] for part in (image, *own.get("extents", ())))
+        if "data-file" in own:
+            yield os.path.join(os.path.dirname(image["filename"]), own["data-file"])
 
 
 def create(path: str, size_bytes: int) -> None:

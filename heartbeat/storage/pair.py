@@ -72,6 +72,7 @@ class Pair:
 
     def planned(self, sizes: Sequence[int]) -> Mirror:
         """Return the mirror that ``make`` would make now, or raise why it would not."""
+        volumes.require_name(self.name)
         inventories = self.look()
         self._require_unfinished(inventories)
         self.require_room_for(inventories, sizes)

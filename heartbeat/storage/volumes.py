@@ -26,6 +26,10 @@ UNFINISHED = "vmha-unfinished"  # a tag: no guest has ever used it
 BYTES_PER_BITMAP_BYTE = 8 * 4096
 BLKZEROOUT = 0x127F  # linux/fs.h
 ZEROED_BYTES = 64 * MIB
+_RESERVED = re.compile(  # lib/misc/lvm-string.c
+    "_(cdata|cmeta|corig|cpool|cvol|wcorig|mimage|mlog|rimage|rmeta|tdata|tmeta|vdata"
+    "|imeta|iorig|pmspare|vorigin)"
+)
 _NAME = re.compile(rf"({DATA}|{METADATA}|{GROWTH})(\d+)-(.+)")
 
 
@@ -50,6 +54,12 @@ def volume(mirror: str, number: int, minor: int) -> Volume:
     return Volume(number, minor, *paths)
 
 
+def require_name(mirror: str) -> None:
+    """Raise Refused for a name that LVM would not take as part of its own."""
+    if reserved := _RESERVED.search(mirror):
+        raise Refused(f"LVM takes no name with {reserved[0]} in it: choose another one")
+
+
 def rounded(size_bytes: int) -> int:
     """Return the size that a disk really gets."""
     return size_bytes + -size_bytes % EXTENT_BYTES
@@ -68,12 +78,17 @@ def needed_bytes(size_bytes: int) -> int:
 
 def listing(deadline: Deadline) -> list[LogicalVolume]:
     """Return those that vmha has made."""
+    # With report/compact_output, LVM omits a column that is empty in all rows.
     rows = _report(deadline, "lvs", "lv_name,lv_size,lv_tags", GROUP)
-    return [
-        LogicalVolume(m[1], int(m[2]), m[3], int(size), UNFINISHED in tags.split(","))
-        for name, size, tags in rows
-        if (m := _NAME.fullmatch(name))
-    ]
+    own = []
+    for name, size, *column in rows:
+        if match := _NAME.fullmatch(name):
+            kind, number, mirror = match.groups()
+            is_unfinished = UNFINISHED in ",".join(column).split(",")
+            own.append(
+                LogicalVolume(kind, int(number), mirror, int(size), is_unfinished)
+            )
+    return own
 
 
 def free_bytes(deadline: Deadline) -> int:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import os
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply.change import Limits
-from vmha.heartbeat.apply.register import CopyChange
+from vmha.heartbeat.apply.register import CopiedChange, CopyChange
 from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.backup import verification, volumes
 from vmha.heartbeat.backup.clone import container, new_guest, resource, sysprep
@@ -26,7 +26,6 @@ from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from vmha.heartbeat.apply.proposal import Proposal
     from vmha.heartbeat.backup.clone.new_guest import CloneOptions, NewGuest
     from vmha.heartbeat.backup.clone.resource import NewResource
     from vmha.heartbeat.backup.store import Store
@@ -44,12 +43,14 @@ STARTED = "Started"
 UNCHANGED = "a restore changes nothing"
 RENEWING = "renewing host name, host keys and machine id"
 
+Change = TypeVar("Change", bound=CopyChange)
+
 
 class Newcomer(NamedTuple):
     """A guest that is to come: its files, where its definition goes, its resource.
 
     A restored guest is no clone: nothing inside it is changed. ``volumes`` are those
-    that it would get now, and ``proposal`` is the change of the configuration.
+    that it would get now.
     """
 
     copy: Copy
@@ -59,7 +60,6 @@ class Newcomer(NamedTuple):
     storage: Storage
     is_clone: bool = False
     volumes: tuple[Volume, ...] = ()
-    proposal: Proposal | None = None
 
     @property
     def written(self) -> list[str]:
@@ -110,11 +110,10 @@ def planned(
     return Newcomer(copy, guest, place, wanted, storage, is_clone, tuple(new))
 
 
-def change(new: Newcomer, is_copied: bool = False) -> CopyChange:
+def change(new: Newcomer, kind: type[Change]) -> Change:
     """Return the change that gives it a resource like the original's."""
     added = partial(resource.added, original=new.copy.guest, wanted=new.wanted)
-    ready = new.storage.when_ready
-    return CopyChange(Limits(FORECAST_S), new.wanted.name, added, ready, is_copied)
+    return kind(Limits(FORECAST_S), new.wanted.name, added, new.storage.when_ready)
 
 
 def join(context: Context, consent: Consent, new: Newcomer) -> str:
@@ -129,7 +128,9 @@ def join(context: Context, consent: Consent, new: Newcomer) -> str:
         with new_guest.alone(new.guest), registration.attempt(new.guest.paths):
             xml, not_renewed = _write(new, allocation, context.progress)
             registration.define(xml)
-            registration.register(partial(change, new, is_copied=True), new.proposal)
+            adding = change(new, CopiedChange)
+            adding.is_forced = "--force" in consent.overrides
+            registration.register(lambda: adding)
     except OSError as error:
         raise Refused(f"{name} was not made: {error.strerror}") from error
     return not_renewed
@@ -172,6 +173,9 @@ def _renew(is_clone: bool, say: Say, guest: NewGuest) -> str:
 
 def started(context: Context, name: str) -> str:
     """Wait until Pacemaker has started the guest; return its node, "" if it has not."""
+    cib = Configuration(context.cluster.read(context.deadline(ANSWERS_S)))
+    if cib.meta(name).get("target-role") == "Stopped":
+        return ""
     nodes: list[str] = []
 
     def is_up() -> bool:

@@ -22,7 +22,7 @@ from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import guest_nodes, recovery, rendering
 from vmha.heartbeat.render.configuration import Operation, Primitive
-from vmha.heartbeat.render.marks import MARK, PREFIX
+from vmha.heartbeat.render.marks import MARK, MIGRATION, PREFIX, RESTART
 from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
 ENDS = ("rsc", "with-rsc", "first", "then")
 MOVED_BY_HAND = "cli-"
+TEMPORARY = (MOVED_BY_HAND, MIGRATION, RESTART, HOLD)
 KEPT = (f"{PREFIX}backup-",)
 """Of vmha's own meta attributes: the others are about the original's start and size."""
 
@@ -128,7 +129,7 @@ def _constrain(
         if one.get("id") in kinds.rule_ids(original) or ownership.is_own(one):
             continue
         ends = {end: one.get(end) for end in ENDS if one.get(end)}
-        is_temporary = str(one.get("id")).startswith((MOVED_BY_HAND, HOLD))
+        is_temporary = str(one.get("id")).startswith(TEMPORARY)
         is_own = original in (ends.get("rsc"), ends.get("then"))
         if not is_own or is_temporary or others & {*ends.values()}:
             continue

@@ -35,6 +35,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from vmha.agents.domainxml.document import Document
     from vmha.agents.hypervisor.backups import Backups
     from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.domain.freeze import Safeguard
@@ -69,13 +70,15 @@ class Copier:
         self._say = say
         self._origins: dict[str, Origin] = {}
 
-    def copy(self, copies: Sequence[Copy], wants_full: str = "") -> Copy:
+    def copy(
+        self, stored: Document | None, copies: Sequence[Copy], wants_full: str = ""
+    ) -> Copy:
         """Return the new copy, verified; ``copies`` has the newest first.
 
-        ``wants_full`` is the reason for a full copy that somebody wants. Raises
-        AgentError; then nothing is left of it.
+        ``wants_full`` is the reason for a full copy that somebody wants, ``stored``
+        the guest's definition. Raises AgentError; then nothing is left of it.
         """
-        self._job = Job(self._guest, self._backups, self._site.scratch)
+        self._job = Job(self._guest, self._backups, self._site.scratch, stored)
         chosen = self._job.disks
         self._origins = self._origins_of(chosen)
         base = chain.base(copies, chosen, time.time())

@@ -34,7 +34,7 @@ from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.cluster import precedence
 from vmha.heartbeat.domain.errors import NotHere
 from vmha.heartbeat.domain.freeze import Safeguard, Standstill
-from vmha.heartbeat.domain.lookup import OtherDisks
+from vmha.heartbeat.domain.lookup import OtherDisks, definition_of
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records
 
@@ -155,8 +155,12 @@ def _backed_up(
                 standstill = Standstill(guest, record)
                 return container.copy(site, backups, standstill, others(), known, say)
             guard = Safeguard(guest, record, site.scratch.mark)
+            stored = None
+            with suppress(AgentError):  # the backup then has the only definition
+                stored = definition_of(guest, store.parameters)
             with precedence.taken(record.name):
-                return Copier(guest, site, backups, guard, say).copy(known, wants_full)
+                copier = Copier(guest, site, backups, guard, say)
+                return copier.copy(stored, known, wants_full)
         finally:
             connection.close(Deadline(ANSWERS_S))
 

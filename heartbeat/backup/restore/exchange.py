@@ -11,13 +11,15 @@ becomes ``PATH``. A block device cannot be renamed, so its content is copied.
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import stat
 from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, process
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import volumes
 from vmha.heartbeat.domain.container import folders
@@ -116,10 +118,15 @@ class DeviceSteps:
         self._say = say
 
     def check(self, part: Part) -> None:
-        """Raise Refused if this node lacks the device, or an emulator has it open."""
+        """Raise Refused if this node lacks the device, or it is in use."""
         if not is_device(part.path):
             raise Refused(f"this node has no block device {part.path} now")
         _check_unused(part.path)
+        words = ["/bin/sh", "-c", mounts_script(part.path)]
+        answer = process.run(words, Deadline(images.ANSWERS_S))
+        if answer.exit_code:
+            raise Refused(f"it is unknown if {part.path} is mounted: {answer.stderr}")
+        require_unmounted(part.path, "this node", answer.stdout)
 
     def keep(self, part: Part) -> bool:
         """Copy its content to an image in the folder of copies."""
@@ -151,6 +158,22 @@ def is_device(path: str) -> bool:
         return stat.S_ISBLK(os.stat(path).st_mode)
     except OSError:
         return False
+
+
+def mounts_script(device: str) -> str:
+    """Return the script that prints where a device, or one on top of it, is mounted.
+
+    A mount takes none of QEMU's locks. O_EXCL would also fail for the partitions that
+    multipath maps by itself.
+    """
+    path = shlex.quote(device)
+    return f"[ ! -b {path} ] || lsblk --noheadings --output MOUNTPOINT {path}"
+
+
+def require_unmounted(device: str, node: str, mounts: str) -> None:
+    """Raise Refused if ``mounts_script`` has printed any: they would write into it."""
+    if places := mounts.split():
+        raise Refused(f"{device} is mounted at {places[0]} on {node}: unmount it first")
 
 
 def _check_unused(path: str) -> None:

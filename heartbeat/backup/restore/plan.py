@@ -21,7 +21,13 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import verification
-from vmha.heartbeat.backup.restore.exchange import FORMER, RAW, is_device
+from vmha.heartbeat.backup.restore.exchange import (
+    FORMER,
+    RAW,
+    is_device,
+    mounts_script,
+    require_unmounted,
+)
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.container import folders
@@ -223,11 +229,13 @@ class Planner:
 
     def _disk(self, copied: CopiedDisk, disk: SourceDisk, now: Document) -> Source:
         defined = Definition.of(now).disk(disk.target)
-        # A backing store would show through where the guest had zeros.
-        if defined and (defined.is_encrypted or defined.has("backingStore/source")):
+        element = defined.indirection if defined else ""
+        if defined and defined.has("backingStore/source"):
+            element = "<backingStore>"  # it would show through the guest's zeros
+        if element:
             raise Refused(
-                f"the definition of disk {disk.target} has <encryption> or "
-                f"<backingStore>, and a restored image has neither: {BESIDE}"
+                f"the definition of disk {disk.target} has {element}, which does not "
+                f"fit a restored image: {BESIDE}"
             )
         if is_device(disk.source) and disk.kind == RAW:
             return self._device(copied, disk.source)
@@ -248,6 +256,8 @@ class Planner:
                 f"{device} has {has_bytes} bytes, and the disk in the backup "
                 f"{copied.size_bytes}: grow the device first"
             )
+        for node, said in sorted(self._hosts.ask(mounts_script(device)).items()):
+            require_unmounted(device, node, said)
         free = shutil.disk_usage(self._store.folder).free
         self._needed_bytes += has_bytes + has_bytes // 100  # with qcow2's tables
         if free < self._needed_bytes:

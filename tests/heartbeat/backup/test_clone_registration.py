@@ -1,17 +1,26 @@
 """A guest from a backup enters the cluster under the same rules as one of create."""
 
+import itertools
+
 import pytest
 from lab.operations.backup import NAME, Protected
 from lxml import etree
 
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster import definitions
+from vmha.heartbeat.cluster.live import Moved
 from vmha.heartbeat.cluster.observed import NodeState
 from vmha.heartbeat.corosync.quorum import Quorum
+from vmha.heartbeat.nodes import moves
+from vmha.heartbeat.render import marks
 
 CLONE = ("clone", "db1", "db2", "--at", NAME, "--yes")
 RESTORE = ("backup", "restore", "db1", "--as", "db2", "--at", NAME, "--yes")
 COMMANDS = pytest.mark.parametrize("words", [CLONE, RESTORE], ids=["clone", "restore"])
+HOUR_S = 3600
+SILENT = Unreachable("cibadmin did not answer in time")
+BAN = '<rsc_location id="{}" rsc="db1" node="n2" score="-INFINITY"/>'
 COUNTED = '<nvpair id="counted" name="placement-strategy" value="utilization"/>'
 FENCE = '<primitive id="fence" class="stonith" type="fence_vmha_ipmi"/>'
 CAPACITY = """<utilization id="{0}-u"><nvpair id="{0}-cpu" name="cpu" value="8"/>
@@ -24,6 +33,7 @@ class Counted(Protected):
     def __init__(self, *fixtures):
         super().__init__(*fixtures)
         self.room_mib, self.changes = {"n1": 4096, "n2": 4096}, {}
+        self.bans = []
         self.quorum = Quorum(two_node=True)
 
     def _read(self, deadline):
@@ -32,6 +42,8 @@ class Counted(Protected):
         cib = super()._read(deadline)
         cib.find(".//cluster_property_set").append(etree.fromstring(COUNTED))
         cib.find(".//resources").append(etree.fromstring(FENCE))
+        for ident in self.bans:
+            cib.find(".//constraints").append(etree.fromstring(BAN.format(ident)))
         for node in cib.iterfind("configuration/nodes/node"):
             name = node.get("uname")
             node.append(etree.fromstring(CAPACITY.format(name, self.room_mib[name])))
@@ -77,26 +89,42 @@ def test_nothing_is_copied_for_a_cluster_that_can_take_no_guest(
     assert (context.codes("refusal"), context.files()) == ([code], [])
 
 
-@COMMANDS
-@pytest.mark.parametrize(("changes", "code"), UNFIT)
-def test_the_cluster_is_looked_at_again_after_the_copy(
-    context, after_the_copy, words, changes, code
+@pytest.mark.parametrize("changes", [changes for changes, _ in UNFIT])
+def test_after_the_copy_it_waits_for_a_cluster_that_can_take_it(
+    context, after_the_copy, changes
 ):
+    def sleep(_):
+        assert not context.has("db2")
+        context.time_s += HOUR_S
+        if context.time_s - began_s >= 3 * HOUR_S:
+            context.changes.clear()
+
+    began_s, context.sleep = context.time_s, sleep
     after_the_copy(lambda: context.changes.update(changes))
-    assert context.vmha(*words, "--force")[0] != 0
-    assert context.codes("refusal") == [code]
-    assert (context.has("db2"), context.files()) == (False, [])
+    code, _, err = context.vmha(*RESTORE)
+    assert (code, context.has("db2"), context.changes) == (0, True, {}), err
 
 
 @pytest.mark.parametrize("is_forced", [False, True])
-def test_the_room_that_was_taken_during_the_copy_is_an_objection(
+def test_a_guest_whose_room_was_taken_during_the_copy_is_kept_stopped(
     context, after_the_copy, is_forced
 ):
     after_the_copy(lambda: context.room_mib.update(n1=1, n2=1))
     options = ["--force"] if is_forced else []
-    _, _, err = context.vmha(*CLONE, *options)
-    assert ("db2 was not made: Pacemaker could not start db2" in err) != is_forced
-    assert (context.has("db2"), bool(context.files())) == (is_forced, is_forced)
+    code, _, err = context.vmha(*CLONE, *options)
+    role = Configuration(context.added).meta("db2").get("target-role")
+    assert (context.has("db2"), len(context.files())) == (True, 2)
+    assert (code, role) == ((0, None) if is_forced else (1, "Stopped"))
+    assert ("until vmha start db2: Pacemaker could not start" in err) != is_forced
+
+
+@pytest.mark.parametrize("prefix", [moves.PREFIX, marks.RESTART, "cli-ban-"])
+def test_what_holds_the_original_for_a_moment_is_not_copied(
+    context, after_the_copy, prefix
+):
+    after_the_copy(lambda: context.bans.append(f"{prefix}db1"))
+    code, _, err = context.vmha(*CLONE)
+    assert (code, context.added.xpath("//rsc_location/@rsc")) == (0, ["db1"]), err
 
 
 def test_a_reserve_that_was_lost_during_the_copy_does_not_undo_a_restore(
@@ -111,15 +139,21 @@ def test_a_reserve_that_was_lost_during_the_copy_does_not_undo_a_restore(
     assert (code, context.has("db2")) == (0, True), err
 
 
-@pytest.mark.parametrize("is_taken", [True, False])
+@pytest.mark.parametrize(
+    ("error", "taken_at"),
+    [(SILENT, 1), (SILENT, 2), (SILENT, None), (Moved("0.1.0", "0.2.0"), 1)],
+    ids=["taken", "taken the second time", "never taken", "cibadmin timed out"],
+)
 def test_a_patch_without_an_answer_counts_if_the_cluster_has_the_guest(
-    context, is_taken
+    context, error, taken_at
 ):
     def unanswered(*arguments):
-        if is_taken:
+        if next(tries) == taken_at:
             context._change(*arguments)
-        raise Unreachable("cibadmin did not answer in time")
+        raise error
 
+    tries = itertools.count(1)
     context.cluster.change = unanswered
     code, _, _ = context.vmha(*CLONE)
+    is_taken = taken_at is not None
     assert (code == 0, context.has("db2"), bool(context.files())) == (is_taken,) * 3

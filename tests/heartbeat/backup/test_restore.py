@@ -127,6 +127,31 @@ def test_a_block_device_gets_the_copy_and_its_own_content_back(nodes, device):
     assert Path(device).read_bytes()[BLOCK * BLOCKS :] == b"\1" * BLOCK
 
 
+@pytest.mark.parametrize("is_late", [False, True], ids=["at once", "after the plan"])
+def test_a_block_device_that_a_host_has_mounted_is_not_written(
+    nodes, device, tmp_path, is_late
+):
+    def mount():
+        run("mount", "-o", "ro", device, tmp_path / "rescue")
+
+    def prepare():  # the mount ends with the command's namespace
+        from vmha.heartbeat.backup.restore import restoring
+
+        real = restoring.prepare
+        restoring.prepare = lambda *given: (real(*given), mount())
+
+    nodes.use_device(device)
+    nodes.back_up()
+    (tmp_path / "rescue").mkdir()
+    run("mkfs.ext2", "-q", "-F", device)
+    nodes.starts()  # forgets the first one
+    before = nodes.content()
+    answer = nodes.vmha(*RESTORE, prepare=prepare if is_late else mount)
+    assert f"{device} is mounted at {tmp_path}/rescue" in answer.said
+    assert (answer.code, nodes.content(), nodes.leftovers()) == (2, before, [])
+    assert (nodes.node(), len(nodes.starts())) == ("n1", int(is_late))
+
+
 def test_a_block_device_that_is_too_small_is_refused(nodes, device, tmp_path):
     nodes.use_device(device)
     then_and_now(nodes)
@@ -167,6 +192,8 @@ def test_a_disk_behind_a_link_is_restored_where_the_link_leads(nodes):
         ("type='raw'", "type='qcow2'"),
         ("<target", "<backingStore><source file='/srv/base'/></backingStore><target"),
         ("<target", "<encryption format='luks'/><target"),
+        ("vdb.img'/>", "vdb.img'><slices><slice offset='512'/></slices></source>"),
+        ("vda.img'/>", "vda.img'><dataStore type='file'/></source>"),
         ("file='/srv/guests/vdb.img'", "protocol='rbd' name='guests/db1'"),
     ],
 )

@@ -11,7 +11,7 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply.change import Limits
-from vmha.heartbeat.apply.register import CopyChange
+from vmha.heartbeat.apply.register import CopiedChange
 from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.backup.clone import resource
 from vmha.heartbeat.cluster import live, transition
@@ -142,7 +142,8 @@ def test_an_urgent_change_does_not_wait_and_the_next_one_does(busy):
     assert not busy.read(busy.context.deadline()).xpath(HISTORY)
 
 
-def test_a_new_guest_is_added_after_the_migration(busy):
+def test_a_new_guest_is_added_after_the_migration(busy, monkeypatch):
+    monkeypatch.setattr("vmha.heartbeat.apply.registration.POLL_S", 100.0)
     context = busy.context
     context.observed = Observed("node1", "", True, {}, {}, (), ())
     busy.is_idle = lambda deadline: (
@@ -150,13 +151,11 @@ def test_a_new_guest_is_added_after_the_migration(busy):
     )
     wanted = resource.NewResource("web9", {"domain": "web9"}, 1, 64, True)
     added = partial(resource.added, original="web1", wanted=wanted)
-    change = CopyChange(Limits(60), "web9", added, is_copied=True)
-    agreed = change.plan(context).details
-    consent = Consent(overrides=frozenset({"--force"}))
-    registration = Registration(context, consent, "web9", SimpleNamespace(keep=bool))
-    registration.register(lambda: change, agreed)
+    change = CopiedChange(Limits(60), "web9", added)
+    registration = Registration(context, Consent(), "web9", SimpleNamespace(keep=bool))
+    registration.register(lambda: change)
     assert busy.ends_s is None
-    assert [text for text in busy.shown() if "waiting up to 30 min" in text]
+    assert "web9: waiting while Pacemaker has an operation under way" in busy.shown()
     assert "web9" in Configuration(busy.read(context.deadline())).primitives
 
 

@@ -11,7 +11,7 @@ from lab.operations.create import Site, domain
 from vmha.agents.domainxml.document import parse
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.forecast.state import in_sync
-from vmha.heartbeat.storage import images, local_mirror
+from vmha.heartbeat.storage import images, local_mirror, volumes
 from vmha.heartbeat.storage.kinds import of_definition
 from vmha.heartbeat.storage.pair import Pair
 
@@ -189,3 +189,23 @@ def test_a_mirror_stays_if_its_guest_names_none_of_its_volumes(site, halves):
         (node.folder / "db.xml").write_text(domain("db"))
     code, _, problem = site.context.vmha("remove", "db", "--yes", "--delete-disks")
     assert (code, remains(halves)) == (2, before), problem
+
+
+def test_a_name_that_lvm_reserves_is_refused_in_the_plan(halves):
+    pair = halves.pair()
+    assert pair.planned([MIB])
+    pair.name = "erp_tdata"
+    with pytest.raises(Refused, match="no name with _tdata"):
+        pair.planned([MIB])
+
+
+@pytest.mark.parametrize(
+    ("tags", "is_unfinished"),
+    [("", False), ("|", False), ("|other,vmha-unfinished", True)],
+    ids=["compact_output", "no tag", "tags"],
+)
+def test_volumes_are_listed_with_and_without_their_tags(
+    monkeypatch, tags, is_unfinished
+):
+    monkeypatch.setattr(volumes, "_lvm", lambda *_: f"  disk0-db|{MIB}{tags}\n")
+    assert volumes.listing(None) == [("disk", 0, "db", MIB, is_unfinished)]

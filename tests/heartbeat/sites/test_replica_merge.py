@@ -133,3 +133,22 @@ def test_a_receiver_whose_lock_has_expired_keeps_the_record_of_another_node(
         south.send("new", new, old)
     replica = store.load(south.place)
     assert (replica.is_promoted, replica.moment) == (True, moment)
+
+
+def test_a_write_to_the_data_file_of_a_stopped_guest_is_a_change(tmp_path):
+    image, data = tmp_path / "vda.qcow2", tmp_path / "vda.raw"
+    options = f"data_file={data},data_file_raw=on"
+    subprocess.run(
+        ["qemu-img", "create", "-qfqcow2", "-o", options, image, "1M"], check=True
+    )
+    own = document.parse(DOMAIN.format(f"<source file='{image}'/>"), "db1")
+
+    def moment(base):
+        with StoppedGuest(own, lambda: None).moment(base) as now:
+            return now
+
+    first = moment("").name
+    assert moment(first).recorded == ["vda"]
+    with data.open("r+b") as file:
+        file.write(b"new")
+    assert moment(first).recorded == []

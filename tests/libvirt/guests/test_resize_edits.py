@@ -248,3 +248,23 @@ def test_a_guest_of_vmha_create_takes_all_changes_and_starts_without_its_iso(two
     two.resize("--eject")
     for host in two.hosts.values():
         host.run("ip", "link", "delete", "lan8")
+
+
+@pytest.mark.long
+def test_a_stopped_guests_disk_grows_after_a_crash_has_broken_a_bitmap(two):
+    image, own = str(two.folder / "a.qcow2"), "vmha-2026-01-01T000000Z"
+    subprocess.run(["qemu-img", "bitmap", "--add", image, own], check=True)
+    crash = ["qemu-io", "-c", "write 0 4k", "-c", "sigraise 9", image]
+    assert subprocess.run(crash, check=False).returncode == -9
+    two.resize("--disk=vda=+1M")
+    two.start("n1")
+    assert two.capacity("vda") == 2 * MIB
+
+
+@pytest.mark.long
+def test_the_image_of_a_stopped_guest_is_not_taken_for_a_slice_of_it(two):
+    sliced = "'><slices><slice type='storage' offset='0' size='512'/></slices></source>"
+    for host in two.hosts.values():
+        xml = two.xml.replace("a.qcow2'/>", f"a.qcow2{sliced}")
+        guests.put_config(host, two.guest, xml)
+    assert "no plain image file" in two.refusal("--disk=vda=2M")

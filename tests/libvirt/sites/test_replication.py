@@ -182,6 +182,23 @@ def test_a_cycle_on_a_dead_line_gives_way(db, work):
 
 
 @long
+def test_an_optional_disk_that_is_lost_keeps_its_replica_and_is_missed_by_backups(new):
+    raw = new.folder / "vdb.raw"
+    raw.write_bytes(b"\1" * MIB)
+    disk = guests.disk(str(raw)).replace("vda", "vdb")
+    new.define(disk.replace("<source ", "<source startupPolicy='optional' "))
+    new.call("start")
+    new.send()
+    moment = new.replica().moment
+    new.call("stop")
+    raw.unlink()
+    new.call("start")
+    assert "its replica would lack vdb" in json.dumps(new.report(new.begin()))
+    assert new.replica().moment == moment
+    assert back_up(new.host, new.guest)["left_out"].startswith("vdb (optional")
+
+
+@long
 def test_a_disk_grows_after_a_crash_has_broken_the_replicas_bitmap(db):
     db.call("stop", "start")
     guests.crash(db.host, db.guest)

@@ -35,7 +35,7 @@ def of(element: etree._Element) -> Drive:
     sources = ("file", "dev", "dir", "volume", "protocol")
     return Drive(
         disk.device,
-        disk.source("file"),
+        "" if disk.kind == "block" else disk.source("file"),
         disk.driver("type") or "raw",
         disk.device == "disk" and disk.is_written,
         any(disk.source(name) for name in sources),

@@ -15,6 +15,8 @@ from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.configuration import bounded
+from vmha.heartbeat.cluster import checkpoints
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.guests.resize import definition, layout
 from vmha.heartbeat.guests.resize.edits import drives, size
 from vmha.heartbeat.guests.resize.edits import edit as kinds
@@ -64,12 +66,19 @@ class Editor:
     def look(self) -> EditReply:
         """Return the drives, and what this node has against the request."""
         request = self._request
-        defined = self._drives()
+        root = definition.parse(self._guest.text(), self._source)
+        defined = drives.read(root)
+        plain = {disk.target for disk in Definition(root).disks if not disk.indirection}
         sizes = {}
         objections = {}
         free_bytes = -1
         for name, drive in defined.items():
-            if name in request.disks and drive.path and drive.is_written:
+            if (
+                name in plain
+                and name in request.disks
+                and drive.path
+                and drive.is_written
+            ):
                 sizes[name] = images.virtual_bytes(drive.path, drive.format)
         if (first := drives.first_image(defined)) and self._exists(defined[first].path):
             free_bytes = shutil.disk_usage(os.path.dirname(defined[first].path)).free
@@ -120,6 +129,8 @@ class Editor:
         elif edit.kind == kinds.GROW:
             drive = self._drives()[edit.name]
             if _is_due(edit, str(images.virtual_bytes(drive.path, drive.format))):
+                if drive.format == images.COPIED:
+                    checkpoints.remove_broken_of_stopped(drive.path)
                 images.enlarge(drive.path, drive.format, int(edit.after))
         elif edit.is_live:
             with self._guest.undisturbed():

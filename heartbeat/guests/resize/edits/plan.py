@@ -194,8 +194,8 @@ class Planner:
             elif name in on_volumes:
                 self.extend({name: wanted})
             elif name not in own.sizes:
-                text = f"{name} is no file: it can grow only while {self._guest} runs"
-                self._refuse("disk-fixed", text)
+                when = f"it can grow only while {self._guest} runs"
+                self._refuse("disk-fixed", f"{name} is no plain image file: {when}")
             elif wanted != own.sizes[name]:
                 amounts = str(own.sizes[name]), str(wanted)
                 self.edits.append(Edit(self._home, kinds.GROW, name, *amounts, name))

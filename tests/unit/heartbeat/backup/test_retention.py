@@ -7,7 +7,16 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy, pushed, row, version_1
+from unit.heartbeat.backup.copies import (
+    DAY_S,
+    DISK,
+    HOUR_S,
+    at,
+    copy,
+    pushed,
+    row,
+    version_1,
+)
 
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.create.retention import kept
@@ -98,3 +107,14 @@ def test_a_second_verification_makes_no_copy_younger(tmp_path: Path) -> None:
     (tmp_path / old.name / RECORD).write_text(version_1(old))
     assert verification.verified(old, tmp_path).at_s == taken_s
     assert verification.verified(old, tmp_path).at_s == taken_s
+
+
+def test_the_last_copy_of_a_disk_that_is_left_out_is_kept() -> None:
+    both = (DISK, DISK._replace(target="vdb"))
+    whole = row([NOON - day * DAY_S for day in (8, 9)], disks=both)
+    times = [NOON - day * DAY_S for day in range(5)]
+    lacking = row(times, left_out="vdb (optional, and missing), vdc (shared)")
+    found = kept([*lacking, *whole], DAILY)
+    assert found.keys() == names(times[:3]) | {whole[0].name}
+    assert found[whole[0].name] == "last with vdb"
+    assert kept([*row(times), *whole], DAILY).keys() == names(times[:3])

@@ -11,7 +11,8 @@ XML = """<domain type="test"><name>db</name><memory>1024</memory>
 <os><type>hvm</type></os><devices>
   <disk><source file="/a"/><target dev="vda"/><serial>se<!-- a -->ed</serial></disk>
   <disk device="cdrom"><target dev="hdc"/></disk>
-  <disk type="block"><source dev="/dev/b"/><target dev="vdb"/><shareable/></disk>
+  <disk type="block">
+    <source file="/former" dev="/dev/b"/><target dev="vdb"/><shareable/></disk>
   <filesystem><source dir="/srv"/><target dir="/"/><readonly/></filesystem>
   <interface type="bridge"><source bridge="br0"/><mac address="52:54:00:AA:BB:CC"/>
   </interface>
