@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
+RUN_MARK = "VMHA_TEST_RUN"  # in the environment of what tests/all starts
+
 
 @dataclass(frozen=True)
 class Process:
@@ -69,6 +71,12 @@ class Process:
             pass
         finally:
             os.close(handle)
+
+
+def mount_source(mark: str = "") -> str:
+    """Return the source of a mount that tests/all is to remove after an interrupt."""
+    mark = mark or os.environ.get(RUN_MARK, "")
+    return f"vmha-lab-{mark}" if mark else "vmha-lab"
 
 
 def spawn(argv: list[str], log: Path) -> Process:

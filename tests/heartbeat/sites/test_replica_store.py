@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from lab.processes import mount_source
 from lab.receiving import KIB, KILL, MIB, NEW, OLD, UUID, South, commit, noise
 
 from vmha.agents.protocol.deadline import Deadline
@@ -222,7 +223,7 @@ def test_a_transfer_cannot_commit_once_a_failover_has_begun(south, step):
 def test_without_room_the_last_replica_survives(south, kib, fault):
     store.place(south.south, UUID)
     subprocess.run(
-        ["mount", "-t", "tmpfs", "-osize=12m", "none", south.place], check=True
+        ["mount", "-t", "tmpfs", "-osize=12m", mount_source(), south.place], check=True
     )
     try:
         south.send("old", OLD)

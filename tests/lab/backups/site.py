@@ -24,6 +24,7 @@ from lxml import etree
 
 from lab.backups import killing, standins
 from lab.clusters.examples import live, probed
+from lab.processes import mount_source
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat import backup
 from vmha.heartbeat.command import main
@@ -112,7 +113,7 @@ class Site:
         self.clock = (0.0, False)
         self.config.parent.mkdir(parents=True)
         self.folder.parent.mkdir()
-        run("mount", "-t", "tmpfs", "-o", "size=64m", "copies", self.folder.parent)
+        run("mount", "-t", "tmpfs", "-osize=64m", mount_source(), self.folder.parent)
         for node in self.NODES:
             self.local(node, NVRAM).parent.mkdir(parents=True)
             status = self.local(node, "run/libvirt/qemu/db1.xml")

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from io import BytesIO
 
 from lab.checkout.source import ROOT
-from lab.embedded.sweep import RUN_MARK
+from lab.processes import RUN_MARK
 from lab.tiers import child, leftovers, machine
 from lab.tiers.declared import EVERYWHERE, ONE_TEST_S, TIERS, Tier
 from lab.tiers.parts import LONG_TEST_S

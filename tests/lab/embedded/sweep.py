@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from lab.commands import run
 from lab.errors import LabError
 from lab.images.cache import mounts, remove_tree
-from lab.processes import Process, end
+from lab.processes import RUN_MARK, Process, end
 
 from .plan import GROUP, RUN
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 OURS = ("machine.py", "ipmi_sim", "chassis", "filesystem.py")
 UMOUNT_S = 15.0
-RUN_MARK = "VMHA_TEST_RUN"  # in the environment of what tests/all starts
 
 
 def mark(directory: Path) -> None:

@@ -31,7 +31,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from lab.errors import LabError
-from lab.processes import Process, end, spawn
+from lab.processes import RUN_MARK, Process, end, spawn
 from lab.waiting import until
 
 FAULTS = ("hang", "error", "read-only", "full", "slow", "flush", "forgets")
@@ -65,6 +65,8 @@ class Storage:
         (self._folder / "mounted").unlink(missing_ok=True)
         python = ["/usr/bin/python3", "-I", str(PROGRAM)]
         argv = [*python, str(self._folder), str(backing), point, str(pid)]
+        if not pid and RUN_MARK in os.environ:  # no lab ends it
+            argv = ["env", f"{RUN_MARK}={os.environ[RUN_MARK]}", *argv]
         process = spawn(argv, self._folder / "log")
         process.write(self._folder / "process")
         until(

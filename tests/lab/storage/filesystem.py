@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from lab.embedded import namespaces as ns
+from lab.processes import mount_source
 from lab.storage import power_address
 from lab.storage import requests as fuse
 from lab.storage.inodes import ROOT, Inodes
@@ -339,7 +340,7 @@ def mount(device: int, point: str, pid: int) -> None:
         ns.unmount(point)  # what a server that was killed has left
     os.makedirs(point, exist_ok=True)
     options = f"fd={device},rootmode=40000,user_id=0,group_id=0,allow_other"
-    ns.mount("vmha-lab", point, KIND, ns.MS_NOSUID | ns.MS_NODEV, options)
+    ns.mount(mount_source(), point, KIND, ns.MS_NOSUID | ns.MS_NODEV, options)
     os._exit(0)
 
 

@@ -2,21 +2,23 @@
 
 Fixtures take their labs down, but cannot be relied on: pytest-xdist interrupts a worker
 again after 5 s and kills it after 10. So a run has a mark. Its processes have it in
-their environment, and its labs in their directory. Nothing without it is touched.
+their environment, its labs in their directory, and its mounts in their source. Nothing
+without it is touched.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import signal
 import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from lab.embedded import sweep
+from lab.embedded import namespaces, sweep
 from lab.errors import LabError
-from lab.processes import Process, end
+from lab.processes import RUN_MARK, Process, end, mount_source
 
 from .child import Console
 
@@ -68,6 +70,11 @@ def _remove(mark: str) -> list[str]:
             end(left)
     except LabError as error:
         remarks.append(str(error))
+    for point in _mounts(mark):  # pytest would fail to delete their folders
+        try:
+            namespaces.unmount(point)
+        except OSError as error:
+            remarks.append(f"{point} stays mounted: {error.strerror}")
     if os.environ.get("VMHA_LAB_KEEP"):
         return remarks
     for directory in sweep.marked(mark):
@@ -79,8 +86,18 @@ def _remove(mark: str) -> list[str]:
     return remarks
 
 
+def _mounts(mark: str) -> list[str]:
+    """Return their mount points, the last one first (fstab(5) has the escapes)."""
+    lines = Path("/proc/self/mounts").read_text().splitlines()
+    return [
+        re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), point)
+        for source, point, *_ in map(str.split, reversed(lines))
+        if source == mount_source(mark)
+    ]
+
+
 def _processes(mark: str) -> list[Process]:
-    wanted, found = f"{sweep.RUN_MARK}={mark}".encode(), []
+    wanted, found = f"{RUN_MARK}={mark}".encode(), []
     for pid in filter(str.isdigit, os.listdir("/proc")):
         process = Process.of(int(pid))
         try:

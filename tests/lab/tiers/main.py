@@ -11,7 +11,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from lab.embedded.sweep import RUN_MARK
+from lab.processes import RUN_MARK
 
 from . import javascript, leftovers, machine, parts, report
 from .child import Console, run, run_quietly
