@@ -38,6 +38,7 @@ UNCHECKED_ATTRIBUTE = "vmha-unchecked-"
 """Begins that of a guest that was started without an answer (``vm.unchecked``)."""
 DISCONNECTED = 102
 """With it all of Pacemaker's tools end if its daemons cannot be reached."""
+GROUP = "haclient"
 MOVES_S = 5.0  # a remote host's tools fail while its connection moves
 AGAIN_S = 0.25
 NAME_ATTRIBUTE = "vmha-machine"
@@ -400,12 +401,29 @@ def answer(words: list[str], deadline: Deadline, environ: Mapping[str, str]) -> 
 
 def refusal(tool: str, exit_code: int, reason: str) -> Refused:
     """Return the error for a tool that failed; its words do not say what to do."""
+    if exit_code == DISCONNECTED and not _may_connect():
+        return Refused(
+            f"Pacemaker answers only root and the group {GROUP}: use sudo, on a node "
+            "of the cluster"
+        )
     if exit_code == DISCONNECTED:
         return Refused(
             "Pacemaker does not answer on this node: start it (pcs cluster start), or "
             "log in as root on a node of the cluster"
         )
     return Refused(f"{tool} failed: {reason}")
+
+
+def _may_connect() -> bool:
+    """Return whether its daemons accept this user; the tools fail alike otherwise."""
+    import grp  # only after a failure
+
+    if os.geteuid() == 0:
+        return True
+    try:
+        return grp.getgrnam(GROUP).gr_gid in (os.getegid(), *os.getgroups())
+    except KeyError:
+        return False
 
 
 def _program(name: str) -> str:

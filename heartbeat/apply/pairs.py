@@ -22,6 +22,8 @@ STATE = (
     *marks.PROOFS,
 )
 """No cluster file has these. They stay whatever their id, or a held guest starts."""
+OF_COMMANDS = ("target-role", marks.BEFORE, marks.EXCHANGE)
+"""vmha stop and a restore write these too, so they are not reported as others'."""
 
 
 class Pairs:
@@ -61,8 +63,7 @@ class Pairs:
         for name, pair in present.items():
             if name not in (*wanted, *STATE) and (alone or is_own(pair)):
                 self._remove(pair)
-        strange = [n for n, p in self._present().items() if n not in wanted]
-        self.others = tuple(sorted(strange))
+        self.others = tuple(sorted(self._present().keys() - {*wanted, *OF_COMMANDS}))
         return refused
 
     def _rename_set(self) -> None:

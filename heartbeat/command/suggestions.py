@@ -15,6 +15,7 @@ HARMLESS = (
 LEAST_SIMILARITY = 0.7
 
 ELSEWHERE = {
+    "delete": "to take a guest out of the cluster: vmha remove GUEST",
     "drbd": "to see the mirrored disks: vmha mirror",
     "failover": "to read how the second site takes over: vmha site failover --help",
     "migrate": "to move a guest: vmha move GUEST NODE",

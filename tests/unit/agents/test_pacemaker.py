@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -65,3 +66,17 @@ def test_an_attribute_is_read_for_all_nodes(monkeypatch: pytest.MonkeyPatch) -> 
     assert found == {"node1": "quiet", "node2": "ask:s1/node2/1f leaves"}
     with pytest.raises(Unreachable):
         cluster(monkeypatch, 'name="a"').attribute_of_all("a", Deadline(1))
+
+
+@pytest.mark.parametrize(
+    ("user", "groups", "remedy"),
+    [(0, [], "start it"), (1000, [189], "start it"), (1000, [100], "use sudo")],
+    ids=["root", "haclient", "other"],
+)
+def test_only_who_may_connect_is_told_to_start_pacemaker(
+    monkeypatch, user, groups, remedy
+):
+    monkeypatch.setattr("os.geteuid", lambda: user)
+    monkeypatch.setattr("os.getgroups", lambda: groups)
+    monkeypatch.setattr("grp.getgrnam", lambda _: SimpleNamespace(gr_gid=189))
+    assert remedy in str(pacemaker.refusal("cibadmin", pacemaker.DISCONNECTED, ""))

@@ -174,13 +174,13 @@ def test_an_option_of_another_stays_when_the_file_says_nothing_of_it() -> None:
 def test_what_an_administrator_added_to_a_guest_stays_and_is_told() -> None:
     cib = applied()
     path = ".//primitive[@id='web1']/meta_attributes"
-    put(cib, path, "nvpair", id="by-hand", name="target-role", value="Stopped")
+    put(cib, path, "nvpair", id="by-hand", name="maintenance", value="true")
+    put(cib, path, "nvpair", id="by-stop", name="target-role", value="Stopped")
     made = target(cib, WANTED)
-    assert made.cib.find(".//nvpair[@id='by-hand']") is not None
-    assert (
-        "resource web1: meta_attributes target-role was not written by vmha"
-        in made.kept
-    )
+    assert len(made.cib.xpath("//nvpair[@id='by-hand' or @id='by-stop']")) == 2
+    assert [text for text in made.kept if "web1" in text] == [
+        "resource web1: meta_attributes maintenance was not written by vmha"
+    ]
 
 
 def test_a_value_that_was_changed_behind_the_file_is_set_back() -> None:

@@ -21,6 +21,7 @@ def answer(word):
     ("word", "line"),
     [
         ("migrate", "vmha move GUEST NODE"),
+        ("delete", "vmha remove GUEST"),
         ("lst", "did you mean list?"),
         ("staus", "did you mean status?"),
     ],
