@@ -10,7 +10,7 @@ from lab.images import foreign
 from lab.operations.create import NODES, Site
 from lxml import etree
 
-from vmha.heartbeat.apply import cluster_file
+from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.storage import staging
 
 STATE = b"the keys"
@@ -93,11 +93,11 @@ def test_a_tpm_is_taken_back_after_a_failure_and_never_overwritten(site):
 def test_a_guest_is_not_brought_in_twice_at_once(site, monkeypatch):
     path, said = foreign.ova(site.image, site.folder), []
 
-    def await_idle(*_):
-        monkeypatch.setattr(cluster_file, "await_idle", lambda *_: None)
+    def await_calm(*_):
+        monkeypatch.setattr(Registration, "_await_calm", lambda *_: None)
         said.append(create(site, "again", path)[1])
 
-    monkeypatch.setattr(cluster_file, "await_idle", await_idle)
+    monkeypatch.setattr(Registration, "_await_calm", await_calm)
     create(site, "wiki", path, "--force")
 
     assert site.guests() == ["wiki"]
