@@ -256,8 +256,9 @@ class Planner:
                 f"{device} has {has_bytes} bytes, and the disk in the backup "
                 f"{copied.size_bytes}: grow the device first"
             )
-        for node, said in sorted(self._hosts.ask(mounts_script(device)).items()):
-            require_unmounted(device, node, said)
+        if not own_volume(self._volumes, device):  # that is checked once it is opened
+            for node, said in sorted(self._hosts.ask(mounts_script(device)).items()):
+                require_unmounted(device, node, said)
         free = shutil.disk_usage(self._store.folder).free
         self._needed_bytes += has_bytes + has_bytes // 100  # with qcow2's tables
         if free < self._needed_bytes:
