@@ -319,12 +319,18 @@ def await_power_on(
 
 
 def _send_on(device: Device, deadline: Deadline, say: Callable[[str], None]) -> str:
-    """Send power on until the device accepts it."""
+    """Send power on until the device accepts it; one without an answer may work."""
+    is_unanswered = False
     while True:
         say("power on is sent")
-        failure = device.order(ON, deadline).failure
+        receipt = device.order(ON, deadline)
+        failure = receipt.failure
         if failure is None:
             return ""
+        if receipt.sent and isinstance(failure, Unreachable):
+            is_unanswered = True
         if deadline.expired():
+            if is_unanswered:
+                return f"the node may stay off, power on got no answer: {failure}"
             return f"the node is off and stays off, power on was refused: {failure}"
         deadline.sleep(REFUSED_AGAIN_AFTER_S)

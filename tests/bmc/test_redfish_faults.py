@@ -248,7 +248,11 @@ MENDED = {
         says(500, plan.RESET, skip=1), "reboot", stdout=REBOOTED, warned=True
     ),
     "on not answered": Case(
-        wrong(plan.SILENT, plan.RESET, skip=1), "reboot", stdout=REBOOTED, warned=True
+        wrong(plan.SILENT, plan.RESET, skip=1),
+        "reboot",
+        stdout=REBOOTED,
+        warned=True,
+        warning="the node may stay off, power on got no answer",
     ),
     "a task that lasts": Case(Plan(takes_as_task_s=2.0), "reboot", stdout=REBOOTED),
     "tasks cannot be asked": Case(

@@ -38,6 +38,7 @@ class Case:
     certificate: str = "right"  # or "expired", "other", "own", "none"
     may_leave_session: bool = False  # the service never told that there is one
     warned: bool = False  # the node is off and stays off, says a line on stderr
+    warning: str = "the node is off and stays off"  # or that line says this
 
 
 def patient(case: Case) -> Case:
@@ -124,7 +125,7 @@ def assert_safe(ended: Ended) -> None:
     if not ended.case.may_leave_session:
         assert bmc.sessions == {}, ended
     if ended.case.warned:
-        assert "the node is off and stays off" in outcome.stderr, ended
+        assert ended.case.warning in outcome.stderr, ended
         assert len(outcome.stderr.splitlines()) == 1, ended
     elif outcome.exit_code:
         is_off = outcome.stdout == "Status: OFF\n"
