@@ -234,6 +234,3 @@ GIVES_WAY = ("nice", "-n", "5")
 TIMED = ("libvirt", "bmc")
 # One busy process for many minutes, whose clock ignores the load: it begins at once.
 EMULATED = "machines"
-# The tiers that give way run in a row, which ends last. This one leaves that row, and
-# takes the place of the shorter timed tier.
-FOLLOWS = {"packages": "bmc"}

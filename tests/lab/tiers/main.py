@@ -19,7 +19,6 @@ from .declared import (
     BESIDE,
     EMULATED,
     EVERYWHERE,
-    FOLLOWS,
     GIVES_WAY,
     LEFT_OUT_BY_FAST,
     ONE_TEST_S,
@@ -233,10 +232,6 @@ def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
     apart: dict[Tier, Tier | None] = {}
     if labs:
         apart = {labs: None, **{tier: labs for tier in tiers if tier.name in TIMED}}
-        timed = {tier.name: tier for tier in apart}
-        for tier in tiers:
-            if before := timed.get(FOLLOWS.get(tier.name, "")):
-                apart[tier] = before
     apart.update({tier: None for tier in tiers if tier.name == EMULATED})
     queue = [tier for tier in tiers if tier not in apart]
     return {**apart, **dict(zip(queue, [None, *queue]))}

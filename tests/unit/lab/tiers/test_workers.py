@@ -60,7 +60,6 @@ def test_the_bench_runs_the_tests_of_speed_and_no_others(folder: Path) -> None:
 def test_the_two_tiers_with_many_guests_never_run_together() -> None:
     before = _predecessors(TIERS)
     assert before[named("libvirt")] == named("cluster")
-    assert before[named("packages")] == named("bmc")
     first = [tier.name for tier in TIERS if not before[tier]]
     assert first == ["static", "cluster", "machines"]
 
