@@ -321,13 +321,18 @@ def await_power_on(
 def _send_on(device: Device, deadline: Deadline, say: Callable[[str], None]) -> str:
     """Send power on until the device accepts it; one without an answer may work."""
     is_unanswered = False
+    refusal: AgentError | None = None
     while True:
         say("power on is sent")
         receipt = device.order(ON, deadline)
         failure = receipt.failure
         if failure is None:
             return ""
-        if receipt.sent and isinstance(failure, Unreachable):
+        if not isinstance(failure, Unreachable):
+            refusal = failure
+        elif refusal and deadline.expired():  # we have cut the last try short
+            failure = refusal
+        elif receipt.sent:
             is_unanswered = True
         if deadline.expired():
             if is_unanswered:
