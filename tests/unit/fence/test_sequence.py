@@ -232,6 +232,16 @@ def test_a_reboot_whose_on_fails_holds_with_a_warning(node: Node) -> None:
     assert "nonsense" in call.notes.warnings[0]
 
 
+@pytest.mark.parametrize("is_sent", [True, False])
+def test_only_an_on_that_was_never_sent_surely_leaves_the_node_off(
+    node: Node, is_sent: bool
+) -> None:
+    node.answers = lambda n: Receipt(is_sent, SILENCE) if n > 1 else None
+    (warning,) = Call(node)("reboot").notes.warnings
+    assert node.truth() == (ON if is_sent else OFF)
+    assert ("may stay off" in warning, "stays off" in warning) == (is_sent, not is_sent)
+
+
 @pytest.mark.parametrize("action", ["off", "reboot"])
 @pytest.mark.parametrize("takes_s", [0.0, 0.35])
 def test_interrupted_anywhere_nothing_false_was_claimed(
