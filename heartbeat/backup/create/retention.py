@@ -2,7 +2,7 @@
 
 Days, weeks and months are those of UTC, weeks begin on Monday. A copy that others build
 on is kept as long as they are. The newest verified copy is always kept, whatever the
-settings say, and so is the last one with a disk that it had to leave out. Nothing is
+settings say, and so is the last one with a disk that a kept one lacks. Nothing is
 deleted because of its age alone: a clock that jumps ahead, or a backup that fails for
 months, costs no copy.
 """
@@ -39,10 +39,12 @@ def kept(
     newest = newest_verified(copies)
     if newest is not None:
         found.setdefault(newest.name, "newest verified")
-        for disk in sorted(newest.left_out_names):
-            having = (c for c in sound if disk in {d.target for d in c.disks})
-            if last := next(having, None):
-                found.setdefault(last.name, f"last with {disk}")
+    # Not the newest alone: a backup misses no disk while the definition is unreadable.
+    lacking = {name for c in copies if c.name in found for name in c.left_out_names}
+    for disk in sorted(lacking):
+        having = (c for c in sound if disk in {d.target for d in c.disks})
+        if last := next(having, None):
+            found.setdefault(last.name, f"last with {disk}")
     for name, reason in _chosen(copies, rules).items():
         found.setdefault(name, f"{reason}, if it can be read again")
     return {**_needed(found, copies), **found}

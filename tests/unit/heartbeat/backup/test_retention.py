@@ -117,4 +117,5 @@ def test_the_last_copy_of_a_disk_that_is_left_out_is_kept() -> None:
     found = kept([*lacking, *whole], DAILY)
     assert found.keys() == names(times[:3]) | {whole[0].name}
     assert found[whole[0].name] == "last with vdb"
+    assert whole[0].name in kept([copy(NOON + DAY_S), *lacking, *whole], DAILY)
     assert kept([*row(times), *whole], DAILY).keys() == names(times[:3])
