@@ -331,6 +331,11 @@ def _send_on(device: Device, deadline: Deadline, say: Callable[[str], None]) -> 
         if not isinstance(failure, Unreachable):
             refusal = failure
         elif refusal and deadline.expired():  # we have cut the last try short
+            if receipt.sent and not is_unanswered:
+                return (
+                    "the node is off and stays off, unless the last try works: power "
+                    f"on got no answer in time, and was refused before: {refusal}"
+                )
             failure = refusal
         elif receipt.sent:
             is_unanswered = True

@@ -106,7 +106,7 @@ def test_reboot_succeeds_when_a_tenth_of_all_packets_is_lost(
         # Where the end of the session with the off was not confirmed in time, the node
         # stays off, and the one line on stderr says so.
         # If all answers to the power on were lost, the line says that this is unknown.
-        if "may stay off, power on got no answer" not in trial.outcome.stderr:
+        if "power on got no answer" not in trial.outcome.stderr:
             assert (trial.power == 1) is (trial.outcome.stderr == ""), trial
     assert sum(trial.power for trial in trials) >= RUNS - 3
     figures.append(summary("reboot, 10 % loss", trials))

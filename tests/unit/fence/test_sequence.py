@@ -242,6 +242,20 @@ def test_only_an_on_that_was_never_sent_surely_leaves_the_node_off(
     assert ("may stay off" in warning, "stays off" in warning) == (is_sent, not is_sent)
 
 
+@pytest.mark.parametrize("is_sent", [True, False])
+def test_a_refusal_does_not_hide_a_last_on_without_an_answer(node, is_sent):
+    def answer(number):
+        if number == 3:
+            node.clock.sleep(60)
+        return {2: Receipt(False, NONSENSE), 3: Receipt(is_sent, SILENCE)}.get(number)
+
+    node.answers = answer
+    (warning,) = Call(node)("reboot").notes.warnings
+    assert node.truth() == (ON if is_sent else OFF)
+    assert "nonsense" in warning
+    assert ("unless the last try works" in warning) is is_sent
+
+
 @pytest.mark.parametrize("action", ["off", "reboot"])
 @pytest.mark.parametrize("takes_s", [0.0, 0.35])
 def test_interrupted_anywhere_nothing_false_was_claimed(
