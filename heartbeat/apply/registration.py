@@ -132,7 +132,10 @@ class Registration:
     def _unrest(self) -> str:
         """Return what keeps a change of the CIB waiting, "" for nothing."""
         context = self._context
-        state = context.state(context.deadline(ANSWERS_S))
+        try:
+            state = context.state(context.deadline(ANSWERS_S))
+        except AgentError as error:  # such as while Pacemaker restarts a daemon
+            return f"the cluster's state is unknown ({error})"
         if not state.has_quorum:  # the other partition's CIB would replace this one
             return "the cluster has no quorum"
         if lost := [node.name for node in state.nodes.values() if node.is_unclean]:

@@ -1,5 +1,6 @@
 """No change of the CIB while a guest migrates, with Pacemaker's own cibadmin."""
 
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -157,6 +158,31 @@ def test_a_new_guest_is_added_after_the_migration(busy, monkeypatch):
     assert busy.ends_s is None
     assert "web9: waiting while Pacemaker has an operation under way" in busy.shown()
     assert "web9" in Configuration(busy.read(context.deadline())).primitives
+
+
+@pytest.mark.parametrize("silent_s", [250, float("inf")])
+def test_a_new_guest_waits_for_a_status_that_fails(busy, monkeypatch, silent_s):
+    monkeypatch.setattr("vmha.heartbeat.apply.registration.POLL_S", 100.0)
+    context = busy.context
+    answers_s = context.time_s + silent_s
+    busy.ends_s = context.time_s
+
+    def state(_deadline):
+        if context.time_s < answers_s:
+            raise Refused("crm_mon failed")
+        return Observed("node1", "", True, {}, {}, (), ())
+
+    context.state = state
+    busy.is_idle = lambda _deadline: True
+    wanted = resource.NewResource("web9", {"domain": "web9"}, 1, 64, True)
+    added = partial(resource.added, original="web1", wanted=wanted)
+    change = CopiedChange(Limits(60), "web9", added)
+    registration = Registration(context, Consent(), "web9", SimpleNamespace(keep=bool))
+    is_added = silent_s < transition.WAITS_S
+    with nullcontext() if is_added else pytest.raises(Refused, match="is unknown"):
+        registration.register(lambda: change)
+    guests = Configuration(busy.read(context.deadline())).primitives
+    assert ("web9" in guests) is is_added
 
 
 def test_failures_are_refreshed_after_the_migration(busy, monkeypatch):
