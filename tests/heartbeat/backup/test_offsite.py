@@ -128,6 +128,27 @@ def test_off_site_only_what_the_settings_keep_stays(site: Site) -> None:
     assert site.off_site() == made[-2:]
 
 
+@pytest.mark.long
+def test_off_site_the_last_copy_of_a_missing_disk_stays(site: Site) -> None:
+    def sent(days_ago, without_vda):
+        name = site.copy(days_ago)
+        if without_vda:
+            place = site.folder / name
+            disks = (copies.at(place).disks[0]._replace(target="vdb"),)
+            copies.noted(place, disks=disks, left_out="vda (optional, and missing)")
+        send(site)
+        assert "not deleted" not in site.vmha.said
+        return name
+
+    as_documented(site, "restic init")
+    site.configure(keep_daily="2")
+    whole = [sent(days_ago, False) for days_ago in (9, 8)]
+    lacking = [sent(days_ago, True) for days_ago in (7, 6, 5)]
+    assert site.off_site() == [whole[-1], *lacking[-2:]]
+    again = sent(4, False)
+    assert site.off_site() == [lacking[-1], again]
+
+
 LOGIN = "me:secret@"
 FAULTS = (
     ({"RESTIC_PASSWORD": "another"}, "does not take the password in"),
