@@ -155,9 +155,14 @@ def _backed_up(
                 standstill = Standstill(guest, record)
                 return container.copy(site, backups, standstill, others(), known, say)
             guard = Safeguard(guest, record, site.scratch.mark)
-            stored = None
-            with suppress(AgentError):  # the backup then has the only definition
+            try:
                 stored = definition_of(guest, store.parameters)
+            except AgentError as error:  # the backup then has the only definition
+                stored = None
+                say(
+                    f"warning: {guest} is backed up as it runs, perhaps without an "
+                    f"optional disk: {error}"
+                )
             with precedence.taken(record.name):
                 copier = Copier(guest, site, backups, guard, say)
                 return copier.copy(stored, known, wants_full)

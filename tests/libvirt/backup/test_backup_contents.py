@@ -35,6 +35,13 @@ def test_a_copy_that_the_storage_has_lost_fails_and_displaces_no_other(
     assert [one.name for one in folder.iterdir()] == [good["name"]]
 
 
+def test_without_its_definition_a_backup_warns_of_a_missing_disk(alpha, protected):
+    _, guest = protected
+    alpha.path(guests.config_path(guest)).unlink()
+    answer = vmha(alpha, "backup", "create", guest.name)
+    assert "perhaps without an optional disk" in answer.stderr
+
+
 def test_each_file_of_a_compressed_copy_has_a_checksum_and_is_for_root_alone(
     alpha, protected
 ):
