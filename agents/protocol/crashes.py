@@ -20,6 +20,9 @@ from __future__ import annotations
 PANIC = "kernel panic"
 HANG = "hang"
 LOST_HERE = "on this node only"  # ends the words for a lost storage; it never changes
+REPORTED = "Simulated failure"
+"""What Pacemaker writes if ``crm_resource --fail`` reports a failure, as GuestWatch
+does. It was not simulated."""
 
 
 def labelled(cause: str, sentence: str) -> str:

@@ -18,7 +18,7 @@ from vmha.agents import pacemaker, pending
 from vmha.agents.cib import LOCKSTEP, number
 from vmha.agents.health.node import published
 from vmha.agents.health.node.findings import GOOD, PRESSURE, worst
-from vmha.agents.protocol import process
+from vmha.agents.protocol import crashes, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.cluster import answers, dialect
@@ -93,6 +93,13 @@ class Failure(NamedTuple):
     node: str
     reason: str
     when: str
+
+    @property
+    def sentence(self) -> str:
+        """Return what has failed where; Pacemaker calls a reported one simulated."""
+        if self.reason == crashes.REPORTED:
+            return f"it was reported as failed on {self.node}"
+        return f"{self.operation} failed on {self.node}: {self.reason}"
 
 
 class Fencing(NamedTuple):

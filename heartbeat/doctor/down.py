@@ -53,7 +53,7 @@ def _of_failures(guest: Resource, now: ObservedPlacement, free: list[str]) -> st
         return ""
     last = max(failures, key=lambda failure: recorded(failure.when))
     remedy = after_failure(guest.id, guest.id in now.rules.retried)
-    return f"{last.operation} failed on {last.node}: {last.reason}; {remedy}"
+    return f"{last.sentence}; {remedy}"
 
 
 def is_stopped(guest: Resource, now: ObservedPlacement) -> bool:
@@ -174,7 +174,7 @@ def _of_halves(guest: Resource, now: ObservedPlacement) -> str:
     if state is None or not state.halves:
         return ""
     failed = [f for f in now.observed.failures if f.resource == guest.id][-1:]
-    why = "".join(f"; {f.operation} failed on {f.node}: {f.reason}" for f in failed)
+    why = "".join(f"; {failure.sentence}" for failure in failed)
     return f"Pacemaker has promoted none of its lockstep instances{why}"
 
 

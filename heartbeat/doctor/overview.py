@@ -395,5 +395,4 @@ def _failure(resource: str, observed: Observed) -> str:
     failures = [f for f in observed.failures if f.resource == resource]
     if not failures:
         return ""
-    last = failures[-1]
-    return f"{last.operation} failed on {last.node}: {last.reason}"
+    return failures[-1].sentence

@@ -79,9 +79,6 @@ CODES = {
 }
 """Exit codes in the words of Pacemaker 2 and 3. Only for the journal, whose lines lack
 the number: include/crm/services.h, lib/common/results.c."""
-REPORTED = "Simulated failure"
-"""What Pacemaker writes if ``crm_resource --fail`` reports a failure, as GuestWatch
-does. It was not simulated."""
 
 _MESSAGE = re.compile(
     r"(?:^| )pacemaker-(controld|execd|remoted|fenced|schedulerd) *(?:\[\d+\])?"
@@ -209,7 +206,7 @@ class Reader:
             return self._made(line, FOUND, resource, node)
         if not is_monitor and operation not in OPERATIONS:
             return None
-        reason = "" if reason == REPORTED else reason
+        reason = "" if reason == crashes.REPORTED else reason
         interval = _INTERVAL.search(details) if is_monitor else None
         event = self._made(line, operation, resource, node, code, reason)
         event = event._replace(took_s=int(interval[1]) / 1000 if interval else 0.0)

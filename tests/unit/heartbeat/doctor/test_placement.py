@@ -287,3 +287,12 @@ def test_crm_mon_is_read_with_its_nodes_clones_failures_and_fencings() -> None:
     assert failure.reason == "web's disk"
     # What is under way comes first, then the newest.
     assert [e.status for e in seen.fencings] == ["pending", "failed", "success"]
+
+
+def test_a_reported_failure_is_not_called_simulated() -> None:
+    (failure,) = observed.parse(MON).failures
+    assert failure.sentence == "start failed on n1: web's disk"
+    text = MON.replace("_start_", "_asyncmon_")
+    text = text.replace("web&amp;apos;s disk", "Simulated failure")
+    (failure,) = observed.parse(text).failures
+    assert failure.sentence == "it was reported as failed on n1"
