@@ -35,6 +35,7 @@ class Progress:
     @contextmanager
     def step(self, what: str) -> Iterator[None]:
         """Show that ``what`` is being done, then that it is done and its time."""
+        outer = self._step, self._began
         self._step, self._began = what, time.monotonic()
         self._said = self._began
         self._write(f"{what} ...", over=True)
@@ -43,10 +44,13 @@ class Progress:
         except BaseException:
             self._write(f"{what}: failed after {self._elapsed_s():.1f} s\n")
             raise
-        if not self._only_now:
-            self._write(f"{what}: {self._elapsed_s():.1f} s\n")
-        elif self._moving:
-            self._write("")
+        else:
+            if not self._only_now:
+                self._write(f"{what}: {self._elapsed_s():.1f} s\n")
+            elif self._moving:
+                self._write("")
+        finally:
+            self._step, self._began = outer
 
     def life(self, detail: str) -> None:
         """A detail of the running step; shown at most as often as is useful."""
@@ -54,7 +58,9 @@ class Progress:
         if now - self._said < (0.2 if self._moving else LIFE_S):
             return
         self._said = now
-        line = f"{self._step} ... {self._elapsed_s():.0f} s: {detail.strip()}"
+        line = detail.strip()
+        if self._step:
+            line = f"{self._step} ... {self._elapsed_s():.0f} s: {line}"
         self._write(line[:LONGEST], over=True)
 
     def say(self, sentence: str) -> None:
