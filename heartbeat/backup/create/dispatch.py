@@ -25,6 +25,7 @@ def back_up(context: Context, store: Store, is_full: bool = False) -> Copy:
             return node.back_up(
                 store,
                 say,
+                context.notice,
                 "it was asked for" if is_full else "",
                 lambda: disks_of_others(configuration(context), guest),
             )

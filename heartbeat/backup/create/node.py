@@ -99,6 +99,7 @@ def copies_here(
 def back_up(
     store: Store,
     say: Callable[[str], None],
+    warn: Callable[[str], None],
     wants_full: str = "",
     others: OtherDisks = dict,
 ) -> Copy:
@@ -108,7 +109,7 @@ def back_up(
     """
     guest = store.guest
     try:
-        copy = _backed_up(store, say, wants_full, others)
+        copy = _backed_up(store, say, warn, wants_full, others)
     except NotHere:
         raise
     except AgentError as error:
@@ -130,7 +131,11 @@ def _note(guest: str, reason: str) -> None:
 
 
 def _backed_up(
-    store: Store, say: Callable[[str], None], wants_full: str, others: OtherDisks
+    store: Store,
+    say: Callable[[str], None],
+    warn: Callable[[str], None],
+    wants_full: str,
+    others: OtherDisks,
 ) -> Copy:
     guest = store.guest
     record = RecordStore().read(guest)
@@ -159,7 +164,7 @@ def _backed_up(
                 stored = definition_of(guest, store.parameters)
             except AgentError as error:  # the backup then has the only definition
                 stored = None
-                say(
+                warn(
                     f"warning: {guest} is backed up as it runs, perhaps without an "
                     f"optional disk: {error}"
                 )
