@@ -10,22 +10,14 @@ from __future__ import annotations
 import os
 import time
 from contextlib import suppress
-from functools import cache, partial
 
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.create import pruning, retention
 from vmha.heartbeat.backup.hold import held
-from vmha.heartbeat.backup.offsite import owners
-from vmha.heartbeat.backup.offsite.repository import Busy, Repository, Snapshot
+from vmha.heartbeat.backup.offsite import missing_disks, owners
+from vmha.heartbeat.backup.offsite.repository import Repository, Snapshot
 from vmha.heartbeat.records import protection
-from vmha.heartbeat.records.copies import (
-    FORMAT,
-    RECORD,
-    Copy,
-    ancestors,
-    newest_verified,
-    noted,
-)
+from vmha.heartbeat.records.copies import Copy, ancestors, newest_verified, noted
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.text.durations import HOUR, duration
 
@@ -193,45 +185,4 @@ def _expire(
     ids = expired(left, new.copy, store.settings, time.time())
     if ids and (reason := pruning.objection(store)):
         raise Refused(reason)
-    lacking = {name for copy in store.own() for name in copy.left_out_names}
-    spared = _last_with(repository, left, ids, lacking)
-    repository.forget([one for one in ids if one not in spared])
-
-
-def _last_with(
-    repository: Repository,
-    snapshots: Sequence[Snapshot],
-    ids: Sequence[str],
-    disks: set[str],
-) -> set[str]:
-    """Return those of the ``ids`` that may be the last snapshot with one of ``disks``.
-
-    Each record costs a call of restic, so newer ones are read only for such a disk.
-    """
-    if not disks:
-        return set()
-    targets_of = cache(partial(_targets, repository))
-    spared = set()
-    for position, snapshot in enumerate(snapshots):
-        if snapshot.id not in ids:
-            continue
-        own = targets_of(snapshot)
-        only_here = set(disks) if own is None else disks & own
-        for newer in reversed(snapshots[:position]):
-            if not only_here:
-                break
-            only_here -= targets_of(newer) or set()
-        if only_here:
-            spared.add(snapshot.id)
-    return spared
-
-
-def _targets(repository: Repository, snapshot: Snapshot) -> set[str] | None:
-    """Return the disks of a snapshot's newest copy, None if its record is unusable."""
-    try:
-        text = repository.text(snapshot, f"{snapshot.places[-1]}/{RECORD}")
-        return {disk.target for disk in FORMAT.read(text, snapshot.copy).disks}
-    except Busy:
-        raise
-    except Refused:
-        return None
+    repository.forget(missing_disks.dispensable(repository, left, ids, store.own()))

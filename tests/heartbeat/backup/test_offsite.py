@@ -130,12 +130,12 @@ def test_off_site_only_what_the_settings_keep_stays(site: Site) -> None:
 
 @pytest.mark.long
 def test_off_site_the_last_copy_of_a_missing_disk_stays(site: Site) -> None:
-    def sent(days_ago, without_vda):
+    def sent(days_ago, without_vda, left_out="vda (optional, and missing)"):
         name = site.copy(days_ago)
         if without_vda:
             place = site.folder / name
             disks = (copies.at(place).disks[0]._replace(target="vdb"),)
-            copies.noted(place, disks=disks, left_out="vda (optional, and missing)")
+            copies.noted(place, disks=disks, left_out=left_out)
         send(site)
         assert "not deleted" not in site.vmha.said
         return name
@@ -145,8 +145,11 @@ def test_off_site_the_last_copy_of_a_missing_disk_stays(site: Site) -> None:
     whole = [sent(days_ago, False) for days_ago in (9, 8)]
     lacking = [sent(days_ago, True) for days_ago in (7, 6, 5)]
     assert site.off_site() == [whole[-1], *lacking[-2:]]
-    again = sent(4, False)
-    assert site.off_site() == [lacking[-1], again]
+    shutil.rmtree(site.folder)
+    unaware = sent(4, True, left_out="")
+    assert site.off_site() == [whole[-1], lacking[-1], unaware]
+    again = sent(3, False)
+    assert site.off_site() == [unaware, again]
 
 
 LOGIN = "me:secret@"
