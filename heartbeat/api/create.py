@@ -253,6 +253,7 @@ class Create(Operation[CreatePlan, Created]):
         for number, disk in enumerate(machine.disks):
             make = images.grow if number < filled else images.create
             make(staged.disk(number), disk.size_bytes)
+        registration.await_calm()
         view = context.view()
         registration.stop_for(_refusals(view, machine.name))
         design = self._designed(context, view, machine, plan.offer, plan.design.place)

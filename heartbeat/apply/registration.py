@@ -96,11 +96,16 @@ class Registration:
         """
         context = self._context
         for _ in range(TRIES):
-            self._await_calm()
-            self._require_unused_name(self._cib())
-            self._allocation.keep()  # it takes time, in which a plan ages
-            current = change()
-            plan = current.plan(context)
+            self.await_calm()
+            try:
+                self._require_unused_name(self._cib())
+                self._allocation.keep()  # it takes time, in which a plan ages
+                current = change()
+                plan = current.plan(context)
+            except AgentError:
+                if self._is_silent():
+                    continue
+                raise
             self.stop_for(plan.refusals)
             if agreed and (unseen := _subjects(plan.details) - _subjects(agreed)):
                 raise Refused(f"{min(unseen)} has changed meanwhile: try again")
@@ -118,7 +123,7 @@ class Registration:
             way = f"; {refusal.override} accepts that" if refusal.override else ""
             raise Refused(f"{self._name} was not made: {refusal.text}{way}")
 
-    def _await_calm(self) -> None:
+    def await_calm(self) -> None:
         """Wait as long as a migration may take: giving up would cost the whole copy."""
         context = self._context
         patience = context.deadline(WAITS_S)
@@ -144,6 +149,13 @@ class Registration:
         if not context.cluster.is_idle(context.deadline(ANSWERS_S)):
             return "Pacemaker has an operation under way"
         return ""
+
+    def _is_silent(self) -> bool:
+        try:
+            self._context.state(self._context.deadline(ANSWERS_S))
+        except AgentError:
+            return True
+        return False
 
     def _require_unused_name(self, cib: Configuration) -> None:
         name = self._name

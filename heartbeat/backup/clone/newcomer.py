@@ -127,6 +127,7 @@ def join(context: Context, consent: Consent, new: Newcomer) -> str:
     try:
         with new_guest.alone(new.guest), registration.attempt(new.guest.paths):
             xml, not_renewed = _write(new, allocation, context.progress)
+            registration.await_calm()
             registration.define(xml)
             adding = change(new, CopiedChange)
             adding.is_forced = "--force" in consent.overrides

@@ -94,10 +94,10 @@ def test_a_guest_is_not_brought_in_twice_at_once(site, monkeypatch):
     path, said = foreign.ova(site.image, site.folder), []
 
     def await_calm(*_):
-        monkeypatch.setattr(Registration, "_await_calm", lambda *_: None)
+        monkeypatch.setattr(Registration, "await_calm", lambda *_: None)
         said.append(create(site, "again", path)[1])
 
-    monkeypatch.setattr(Registration, "_await_calm", await_calm)
+    monkeypatch.setattr(Registration, "await_calm", await_calm)
     create(site, "wiki", path, "--force")
 
     assert site.guests() == ["wiki"]

@@ -2,6 +2,7 @@
 
 from contextlib import nullcontext
 from functools import partial
+from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -160,15 +161,18 @@ def test_a_new_guest_is_added_after_the_migration(busy, monkeypatch):
     assert "web9" in Configuration(busy.read(context.deadline())).primitives
 
 
-@pytest.mark.parametrize("silent_s", [250, float("inf")])
-def test_a_new_guest_waits_for_a_status_that_fails(busy, monkeypatch, silent_s):
+@pytest.mark.parametrize(("answered", "silent_s"), [(0, 250), (1, 250), (0, 1e9)])
+def test_a_new_guest_waits_for_a_status_that_fails(
+    busy, monkeypatch, answered, silent_s
+):
     monkeypatch.setattr("vmha.heartbeat.apply.registration.POLL_S", 100.0)
     context = busy.context
     answers_s = context.time_s + silent_s
+    asked = count()
     busy.ends_s = context.time_s
 
     def state(_deadline):
-        if context.time_s < answers_s:
+        if next(asked) >= answered and context.time_s < answers_s:
             raise Refused("crm_mon failed")
         return Observed("node1", "", True, {}, {}, (), ())
 
