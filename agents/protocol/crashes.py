@@ -30,6 +30,11 @@ def labelled(cause: str, sentence: str) -> str:
     return f"{cause}: {sentence}" if cause else sentence
 
 
+def worded(reason: str) -> str:
+    """Return an exit reason for people, who would take REPORTED for a test."""
+    return "reported by a watcher, not by a monitor" if reason == REPORTED else reason
+
+
 def cause_of(reason: str) -> str:
     """Return PANIC or HANG for the reason of a failed or degraded monitor, else "".
 

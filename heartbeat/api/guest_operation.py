@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import forgotten_hosts, why_unproven
+from vmha.agents.protocol.crashes import worded
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import arming
 from vmha.heartbeat.domain import guest_details
@@ -137,7 +138,7 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
         for failure in after.failures:
             if failure.resource in names and failure not in details.view.state.failures:
                 what = f"{failure.operation} of {failure.resource} failed"
-                context.notice(f"{what} on {failure.node}: {failure.reason}")
+                context.notice(f"{what} on {failure.node}: {worded(failure.reason)}")
         for name in (e.resource for e in (own, *details.others) if e.target):
             if not problem and not lifecycle.has_role(context, name, STARTED):
                 problem = f"{name} does not run"

@@ -96,10 +96,8 @@ class Failure(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        """Return what has failed where; Pacemaker calls a reported one simulated."""
-        if self.reason == crashes.REPORTED:
-            return f"it was reported as failed on {self.node}"
-        return f"{self.operation} failed on {self.node}: {self.reason}"
+        """Return what has failed where, and why."""
+        return f"{self.operation} failed on {self.node}: {crashes.worded(self.reason)}"
 
 
 class Fencing(NamedTuple):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING, Any
 
+from vmha.agents.protocol.crashes import worded
 from vmha.heartbeat.command import terminal
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.text.times import reprinted
@@ -65,7 +66,7 @@ def show(
     for failure in explanation["failures"]:
         streams.line(
             f"  failed: {failure['operation']} on {failure['node']} "
-            f"{reprinted(failure['when'])}: {failure['reason']}"
+            f"{reprinted(failure['when'])}: {worded(failure['reason'])}"
         )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
+from vmha.agents.protocol.crashes import worded
 from vmha.heartbeat.drill.fault import FREEZE, POWER, Fault
 from vmha.heartbeat.text.durations import duration
 
@@ -119,7 +120,7 @@ def _left_behind(found: Result, lost: str) -> Iterator[Difference]:
         if one.resource == lost:
             continue  # a failed connection is how a remote host is lost
         if (one.resource, one.operation, one.node) not in old:
-            text = f"has a failed {one.operation} on {one.node}: {one.reason}"
+            text = f"has a failed {one.operation} on {one.node}: {worded(one.reason)}"
             yield Difference("failure", one.resource, text)
     for name, state in found.after.nodes.items():
         known = found.before.nodes.get(name)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from vmha.agents.cib import is_true
+from vmha.agents.protocol.crashes import worded
 from vmha.heartbeat.cluster import failcounts, sleepers
 from vmha.heartbeat.doctor.check import (
     CIB,
@@ -303,7 +304,7 @@ def failed_actions(evidence: Evidence) -> Iterator[Finding]:
                 continue
             is_failure = "last_failure" in op.get("id", "") and not is_probe
             if code not in expected or (is_failure and code not in SUCCESSES):
-                why = op.get("exit-reason") or f"exit code {code}"
+                why = worded(op.get("exit-reason", "")) or f"exit code {code}"
                 text = f"{name} failed on {node}: {why}"
                 if name == "start" and resource.id not in retried:
                     text += "; vmha does not try it again"

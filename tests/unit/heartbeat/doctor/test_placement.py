@@ -295,4 +295,4 @@ def test_a_reported_failure_is_not_called_simulated() -> None:
     text = MON.replace("_start_", "_asyncmon_")
     text = text.replace("web&amp;apos;s disk", "Simulated failure")
     (failure,) = observed.parse(text).failures
-    assert failure.sentence == "it was reported as failed on n1"
+    assert failure.sentence.endswith("n1: reported by a watcher, not by a monitor")
