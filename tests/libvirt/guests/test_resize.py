@@ -270,7 +270,7 @@ def lan(alpha: Host) -> Iterator[str]:
     # The kernel of a test machine may lack the queues by which libvirt limits a card.
     alpha.run("mount", "--bind", "/usr/bin/true", TC)
     yield "lan5"
-    alpha.run("umount", TC)
+    alpha.run("umount", "--lazy", TC)  # libvirt may still clean up after the guest
     alpha.run("ip", "link", "delete", "lan5")
     restart(text)
 
