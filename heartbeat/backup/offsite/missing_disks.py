@@ -15,6 +15,7 @@ from vmha.heartbeat.records.copies import FORMAT, RECORD, Copy
 
 MOST_EXAMINED = 20
 """Expired snapshots pile up in a repository that only takes new data."""
+_ANY = "*"
 
 
 def dispensable(
@@ -37,6 +38,8 @@ def dispensable(
 
     kept = [record_of(one) for one in snapshots if one.id not in expired]
     lacking = {name for one in (*local, *kept) if one for name in one.left_out_names}
+    if None in kept:  # an unreadable one may lack any disk
+        lacking.add(_ANY)
     if not lacking:
         return list(expired)
     return [
@@ -56,7 +59,8 @@ def _may_be_last(
     """Return whether it may have one of the ``lacking`` disks that no newer one has."""
     only_here = set(lacking)
     if own := record_of(snapshot):
-        only_here &= {disk.target for disk in own.disks}
+        disks = {disk.target for disk in own.disks}
+        only_here = disks if _ANY in lacking else disks & lacking
     for other in reversed(newer):
         if not only_here:
             break
