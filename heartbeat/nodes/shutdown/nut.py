@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import json
 import os
-import shlex
+import re
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -44,6 +44,12 @@ FALSE_FSD_S = 40.0
 back. An FSD that lasts longer is obeyed: that primary will switch the UPS off."""
 # upsmon 2.8.1 never forgets a calibration, and takes each later silence for a failure.
 FORGET_CALIBRATION = ["systemctl", "--no-block", "try-restart", "nut-monitor"]
+# A quotation mark counts only at the start of a word. "=" is a word of its own.
+_TOKEN = re.compile(
+    r'(?P<end>\n)|#[^\n]*|\\\n|"(?P<quoted>(?:\\.|[^"\\])*)"?'
+    r"|(?P<plain>=|(?:\\.|[^\s#=\\])+)",
+    re.DOTALL,
+)
 Flags = dict[str, list[str]]
 """Those of each UPS; none if it is silent."""
 
@@ -91,12 +97,9 @@ def monitored() -> Monitored:
     feeds = {}
     needed = 1
     command = ""
-    for line in text.replace("\\\n", "").splitlines():
-        lexer = shlex.shlex(line, posix=True)
-        lexer.whitespace_split = True
-        lexer.quotes = '"'
+    for line in _lines(text):
         with suppress(ValueError, IndexError):  # upsmon skips such a line too
-            key, *values = lexer
+            key, *values = line
             if key == "MONITOR" and int(values[1]) > 0:
                 feeds[values[0]] = int(values[1])
             elif key == "MINSUPPLIES":
@@ -108,6 +111,18 @@ def monitored() -> Monitored:
             f"{path} has too few MONITOR lines for a UPS of this node: add one"
         )
     return Monitored(feeds, needed, command)
+
+
+def _lines(text: str) -> Iterator[list[str]]:
+    """Yield the words of each line, as NUT's common/parseconf.c reads them."""
+    line: list[str] = []
+    for token in _TOKEN.finditer(f"{text}\n"):
+        if token["end"]:
+            yield line
+            line = []
+        elif (word := token["plain"] or token["quoted"]) is not None:
+            line.append(re.sub(r"\\(.)", r"\1", word.replace("\\\n", "")))
+    yield line
 
 
 def supply(devices: Monitored) -> str:

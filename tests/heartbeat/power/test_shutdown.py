@@ -301,3 +301,17 @@ def test_two_devices_count_as_in_upsmon(tmp_path, monkeypatch, a, b, needed, sup
     )
     monkeypatch.setattr(process, "run", lambda w, _: process.Result(0, flags[w[1]], ""))
     assert nut.supply(nut.monitored()) == supply
+
+
+@pytest.mark.parametrize(
+    "password", ['exa"mple', '"a\\"b"', "a=b", "a\\#b", '""', "a#b\\", '"a"b']
+)
+def test_a_password_hides_no_device(tmp_path, monkeypatch, password):
+    conf = tmp_path / "upsmon.conf"
+    monkeypatch.setattr(nut, "PATHS", [str(conf)])
+    conf.write_text(
+        f"MONITOR a@x 1 u {password} primary\r\n# continued \\\n"
+        'MONITOR b@x 2 u p primary\nSHUTDOWNCMD "/bin/a \\"b\\""'
+    )
+
+    assert nut.monitored() == nut.Monitored({"a@x": 1, "b@x": 2}, 1, '/bin/a "b"')
