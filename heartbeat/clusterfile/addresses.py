@@ -35,6 +35,17 @@ def without_port(text: str) -> str:
     return (match[1] or match[2] or "") if match else text
 
 
+def accepted_with_port(text: str) -> str:
+    """Return what is accepted if ``text`` is no host with an optional port, else ""."""
+    host = without_port(text)
+    if advice := accepted(host):
+        return advice
+    port = text.rpartition(":")[2]
+    if host != text and port.isdigit() and not 0 < int(port[:10]) < 65536:
+        return "give a port from 1 to 65535"
+    return ""
+
+
 def problems(root: Section) -> Iterator[Problem]:
     """Check the addresses of the nodes, the arbiter and the mail server."""
     hosts: dict[Path, object] = {

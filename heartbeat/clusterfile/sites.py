@@ -7,7 +7,7 @@ from dataclasses import asdict, fields
 from typing import Any
 
 from vmha.heartbeat.clusterfile import addresses
-from vmha.heartbeat.clusterfile.controllers import Switch, switches
+from vmha.heartbeat.clusterfile.controllers import Switch, owners, switches
 from vmha.heartbeat.clusterfile.document import Path, Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.exclusions import written_options
@@ -67,6 +67,7 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
 
 
 def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:
+    nodes = owners(file)
     for name, site in file.sites.items():
         if name == file.name:
             why = "this cluster has that name: give the name of the other cluster"
@@ -74,11 +75,17 @@ def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:
         hosts: dict[Switch, str] = {}
         for host, given in site.controllers.items():
             own = switches(given["agent"], given)
+            for node in sorted({nodes[switch] for switch in own if switch in nodes}):
+                why = (
+                    f"this is the controller of this cluster's node {node}, so it "
+                    f"cannot prove that {host} is off: give that of {host}"
+                )
+                yield (SECTION, name, "controllers", host), why
             for other in sorted({hosts.setdefault(s, host) for s in own} - {host}):
                 why = f"this is the controller of {other}: give each host its own"
                 yield (SECTION, name, "controllers", host), why
         for at, host in enumerate(site.hosts):
-            if advice := addresses.accepted(addresses.without_port(host)):
+            if advice := addresses.accepted_with_port(host):
                 why = f"{host!r} is not accepted: {advice}"
                 yield (SECTION, name, "hosts", at), why
 

@@ -64,6 +64,7 @@ def test_apply_removes_what_the_file_no_longer_has():
         ("10min", "1min", "classes.gold.replica"),
         ("name: north", "name: south", "sites.south"),
         ("s2,", "192.0.2.300,", "sites.south.hosts[0]"),
+        ("s2,", "'s2:99999',", "sites.south.hosts[0]"),
         ("br1", "'a,b'", "sites.south.networks.br0"),
         ("db: {", "db: {hypervisor: 'lxc:///', ", "guests.db.class"),
         ("web: {", "web: {ha: false, ", "guests.web.replica"),
@@ -73,3 +74,13 @@ def test_a_replica_that_cannot_work_is_refused_at_its_key(right, wrong, path):
     with pytest.raises(BadClusterFile) as refused:
         reading.parse(TEXT.replace(right, wrong), "f")
     assert [problem.path for problem in refused.value.problems] == [path]
+
+
+def test_an_own_nodes_controller_proves_nothing_about_the_other_site():
+    device = "{agent: fence_vmha_ipmi, ip: 10.0.9.%d, username: a, password_file: /b}"
+    text = TEXT.replace("n1: {", f"n1: {{fencing: [[{device % 1}]], ")
+    text = text.replace("networks:", f"controllers: {{s1: {device}}}, networks:")
+    assert reading.parse(text % 2, "f").sites["south"].controllers
+    with pytest.raises(BadClusterFile) as refused:
+        reading.parse(text % 1, "f")
+    assert [p.path for p in refused.value.problems] == ["sites.south.controllers.s1"]
