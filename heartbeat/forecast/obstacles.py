@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import INFINITY, host_groups, number
 from vmha.agents.cib.constraints import (
+    PROMOTED,
     Location,
     colocations,
     locations,
@@ -116,6 +117,24 @@ class Rules:
                     found[resource].add((other, attribute))
         return found
 
+    def promotion_bans(self, resource: str, node: str) -> Iterator[tuple[str, str]]:
+        """Yield each clone that it needs promoted, with a constraint against that."""
+        for colocation in self.cib.root.iterfind("configuration/*/rsc_colocation"):
+            clone = str(colocation.get("with-rsc"))
+            if (
+                str(colocation.get("with-rsc-role")).lower() in PROMOTED
+                and number(colocation.get("score") or "INFINITY") >= INFINITY
+                and resource in self.cib.reached([str(colocation.get("rsc"))])
+            ):
+                for primitive in self.cib.reached([clone]):
+                    for place in self._of_all_roles.get(primitive, ()):
+                        if place.node == node and place.is_ban and place.constraint:
+                            yield clone, place.constraint
+
+    @cached_property
+    def _of_all_roles(self) -> dict[str, list[Location]]:
+        return locations(self.cib, ignored=())
+
     def score(self, resource: str, node: str) -> int:
         """Return the sum of a primitive's location scores for a node."""
         mine = [
@@ -179,9 +198,14 @@ class ClusterPlacement:
         found += self._of_colocation(resource, node)
         found += self._of_capacity(resource, node)
         if not found and self._scores.get(resource, {}).get(node) == "-INFINITY":
-            text = "Pacemaker's scheduler gives this node the score -INFINITY"
-            found.append(Obstacle("score", text))
+            found.append(Obstacle("score", self._of_score(resource, node)))
         return list(dict.fromkeys(found))
+
+    def _of_score(self, resource: str, node: str) -> str:
+        if ban := next(self.rules.promotion_bans(resource, node), None):
+            clone, constraint = ban
+            return f"it needs {clone} promoted, which constraint {constraint} forbids"
+        return "Pacemaker's scheduler gives this node the score -INFINITY"
 
     def _of_location(self, resource: str, node: str) -> Iterator[Obstacle]:
         for one in self.rules.locations.get(resource, ()):

@@ -289,3 +289,37 @@ def test_help_describes_exit_codes_and_shows_examples(vmha: Vmha, name: str) -> 
     assert done.returncode == 0
     assert "Exit codes" in done.stdout
     assert "examples:" in done.stdout
+
+
+TWO_NODES = """\
+<cib validate-with="pacemaker-3.8" crm_feature_set="3.16.1" epoch="1" num_updates="0"
+ admin_epoch="0" have-quorum="1" dc-uuid="1"><configuration>
+<crm_config><cluster_property_set id="o"><nvpair id="w" name="have-watchdog" value="1"/>
+<nvpair id="t" name="stonith-watchdog-timeout" value="30"/></cluster_property_set>
+</crm_config><nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
+<resources><primitive id="web" class="ocf" provider="heartbeat" type="VirtualDomain"/>
+<clone id="disk-clone"><meta_attributes id="m"><nvpair id="p" name="promotable"
+ value="true"/></meta_attributes><primitive id="disk" class="ocf" provider="linbit"
+ type="drbd"/></clone></resources>
+<constraints><rsc_colocation id="c" rsc="web" with-rsc="disk-clone"
+ with-rsc-role="Promoted" score="INFINITY"/>
+<rsc_location id="drbd-fence-by-handler-web" rsc="disk-clone"><rule id="r" role="Master"
+ score="-INFINITY"><expression id="e" attribute="#uname" operation="ne" value="n1"/>
+</rule></rsc_location></constraints></configuration><status>{}</status></cib>"""
+PROMOTABLE = """<node_state id="{0}" uname="n{0}" in_ccm="true" crmd="online"
+ join="member" expected="member"><transient_attributes id="{0}"><instance_attributes
+ id="s{0}"><nvpair id="m{0}" name="master-disk" value="10000"/></instance_attributes>
+</transient_attributes></node_state>"""
+
+
+def test_a_saved_cib_shows_why_two_nodes_would_not_fail_over(
+    vmha: Vmha, tmp_path: Path
+) -> None:
+    states = PROMOTABLE.format(1) + PROMOTABLE.format(2)
+    (tmp_path / "cib.xml").write_text(TWO_NODES.format(states))
+    findings = answer(vmha("check", "--cib", tmp_path / "cib.xml", "--json"))[
+        "findings"
+    ]
+    said = {finding["check"]: json.dumps(finding) for finding in findings}
+    assert "witness" in said["watchdog"]
+    assert "constraint drbd-fence-by-handler-web" in said["failure-margin"]

@@ -15,7 +15,7 @@ from vmha.heartbeat.doctor.check import (
 )
 from vmha.heartbeat.doctor.evidence import Evidence
 from vmha.heartbeat.forecast import fencing
-from vmha.heartbeat.render.watchdog import wait_s
+from vmha.heartbeat.render.watchdog import NEEDS_VOTES, wait_s
 
 
 @check(
@@ -37,6 +37,9 @@ def watchdog(evidence: Evidence) -> Iterator[CheckResult]:
         for node, why in evidence.silent("watchdog"):
             if fencing.resets_itself(cib, node):
                 yield Unknown(f"node {node}", why)
+    if _may_lack_witness(evidence):
+        text = f"{NEEDS_VOTES}; only vmha check on a node can see a witness"
+        yield Finding("the cluster", text, Severity.WARNING)
     for node, part in evidence.parts("watchdog"):
         if not fencing.resets_itself(cib, node):
             continue
@@ -49,3 +52,13 @@ def watchdog(evidence: Evidence) -> Iterator[CheckResult]:
             yield Finding(subject, "no reset has proven its watchdog", Severity.WARNING)
         if state.driver == sbd.SOFTDOG:
             yield Finding(subject, sbd.WEAKNESS, Severity.WARNING)
+
+
+def _may_lack_witness(evidence: Evidence) -> bool:
+    """Return whether two nodes have only watchdogs, and nothing shows their votes."""
+    if len(evidence.members) != 2 or any(evidence.parts("watchdog")):
+        return False
+    if evidence.file is not None and evidence.file.qdevice is not None:
+        return False
+    cib = evidence.cib.configuration
+    return any(fencing.has_only_watchdog(cib, node) for node in evidence.members)
