@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 # The status has an entry for each guest on each node: 30 x 3000 need about 70 MB.
 LARGEST_BYTES = 128 * 1024 * 1024
 MOST_TAGS = 2_000_000  # a parsed element needs some hundred bytes, however short it is
+MOST_VALUES = 10_000_000
 
 
 class Unusable(Refused):
@@ -30,4 +31,11 @@ def text(path: str, deadline: Deadline) -> str:
         raise Unusable(str(error)) from error
     if content.count("<") > MOST_TAGS:
         raise Unusable(f"{path} cannot be used: it has more than {MOST_TAGS} XML tags")
+    if content.lstrip().startswith(("{", "[")) and _json_values(content) > MOST_VALUES:
+        raise Unusable(f"{path} cannot be used: it has more than {MOST_VALUES} values")
     return content
+
+
+def _json_values(content: str) -> int:
+    """Return an upper bound: these characters may also be inside a string."""
+    return sum(map(content.count, ",[{"))

@@ -183,3 +183,12 @@ def test_the_manual_states_the_limits():
     assert f"{bounds.DEEPEST} levels" in page
     assert "{nodes} nodes, {guests} guests".format(**bounds.MOST) in page
     assert f"{saved.LARGEST_BYTES >> 20} MiB, {saved.MOST_TAGS} XML tags" in page
+
+
+def test_facts_of_many_small_values_are_refused_before_they_fill_the_memory(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr(saved, "MOST_VALUES", 100)
+    (tmp_path / "facts.json").write_text(f"[{'[],' * 50}0]")
+    with pytest.raises(saved.Unusable, match="more than 100 values"):
+        saved.text(str(tmp_path / "facts.json"), Deadline(60))
