@@ -126,11 +126,13 @@ class Create(Operation[CreatePlan, Created]):
         _require_free_name(view, name)
         group = host_groups.chosen(view.cib, self.options.host_group)
         self.options = self.options._replace(host_group=group)
-        offer = self.source.offer(name)
+        offer = self.source.offer(name, context.progress)
         machine = choices.adjusted(offer, self.options)
         design = self._designed(context, view, machine, offer, None)
         of_place = design.place.plan(machine, design.platform, offer.needed_bytes)
         remarks = (*offer.remarks, *_remarks(context, design, of_place))
+        if self.options.address and not machine.cards:
+            remarks += ("--address has no effect: the guest has no network card",)
         change = before_definition(self._change(context, design).plan(context), name)
         refusals = [*_refusals(view, name), *change.refusals]
         facts = {**change.facts, **described(design), "origin": offer.origin}
@@ -210,10 +212,8 @@ class Create(Operation[CreatePlan, Created]):
         place.require(asked, machine)
         asked = {node: asked[node] for node in group}  # this one only writes the files
         networks = {node: host.networks for node, host in asked.items()}
-        cards = tuple(
-            card._replace(network=choices.network(card.network, networks, known))
-            for card in machine.cards
-        )
+        named = len(self.options.networks)
+        cards = choices.connected(machine.cards, named, networks, known)
         return Design(
             machine._replace(cards=cards),
             hosts.platform(context, asked, machine),

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Iterator
 
 from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.guesses import Guesser, listed
+from vmha.heartbeat.text import ssh_keys
 
 SECTION = "guest_clusters"
-_FIELDS = {"ssh-ed25519": 2, "ssh-rsa": 3} | {
-    f"ecdsa-sha2-nistp{bits}": 3 for bits in (256, 384, 521)
-}
+_KINDS = (
+    "ssh-ed25519",
+    "ssh-rsa",
+    "ecdsa-sha2-nistp256",
+    "ecdsa-sha2-nistp384",
+    "ecdsa-sha2-nistp521",
+)
 
 
 def read(root: Section) -> dict[str, tuple[str, ...]]:
@@ -48,11 +52,7 @@ def public_key(text: str) -> str:
     """Return "TYPE BASE64", or "" unless it is one whole key (RFC 4253, 6.6)."""
     try:
         kind, encoded, *_ = text.split()
-        blob = base64.b64decode(encoded, validate=True)
     except ValueError:
         return ""
-    end = 0
-    for _field in range(_FIELDS.get(kind, 0)):
-        end += 4 + int.from_bytes(blob[end : end + 4], "big")
-    is_whole = end == len(blob) and blob[4:].startswith(kind.encode())
+    is_whole = kind in _KINDS and ssh_keys.is_whole(kind, encoded)
     return f"{kind} {encoded}" if is_whole and "\n" not in text.strip() else ""

@@ -79,6 +79,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api import clone as api
 
     network = seed.network(arguments)
+    if network:
+        for remark in network.remarks():
+            streams.say(remark)
     size = (arguments.cpu, arguments.memory)
     options = api.CloneOptions(
         arguments.name, arguments.disks, *size, arguments.connected, network

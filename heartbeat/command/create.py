@@ -6,6 +6,7 @@ import argparse
 
 from vmha.heartbeat.command import amounts, consent, difference, disks, seed, terminal
 from vmha.heartbeat.command.add import HOST_GROUP, add_answers
+from vmha.heartbeat.command.repetition import Once
 from vmha.heartbeat.command.resize import count, mib
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
@@ -40,10 +41,13 @@ def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     parser.add_argument("name", metavar="NAME", help="the name of the new guest")
     source = parser.add_mutually_exclusive_group(required=True)
-    source.add_argument("--image", metavar="FILE", help="a qcow2 or raw disk to copy")
-    source.add_argument("--iso", metavar="FILE", help="an installer")
+    text = "a qcow2 or raw disk to copy; it may be compressed"
+    source.add_argument("--image", action=Once, metavar="FILE", help=text)
+    source.add_argument("--iso", action=Once, metavar="FILE", help="an installer")
     text = "a guest that is shut down: .ova, .ovf, .vmx, .vmdk, .vhdx, Proxmox's .conf"
-    source.add_argument("--from", dest="foreign", metavar="FILE", help=text)
+    source.add_argument(
+        "--from", dest="foreign", action=Once, metavar="FILE", help=text
+    )
     text = "with --from: copy the disks as they are, without virt-v2v"
     parser.add_argument("--no-convert", action="store_true", help=text)
     text = "with --from: where a disk, file or Proxmox storage is, or none; repeatable"
@@ -53,7 +57,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     _add_hardware(parser)
     text = "for cloud-init: public keys of the image's user; can be repeated"
     parser.add_argument("--ssh-key", metavar="FILE", action="append", help=text)
-    parser.add_argument("--user-data", metavar="FILE", help="for cloud-init: user data")
+    text = "for cloud-init: user data"
+    parser.add_argument("--user-data", action=Once, metavar="FILE", help=text)
     seed.add_address(parser)
     parser.add_argument("--description", metavar="TEXT", help="what the guest is for")
     text = "a class of the cluster file"
@@ -84,13 +89,13 @@ def _add_hardware(parser: argparse.ArgumentParser) -> None:
     text = "a bridge, a network of libvirt, or none; repeat it for more cards"
     parser.add_argument("--network", metavar="NAME", action="append", help=text)
     text = "chooses the hardware (default: windows for an ISO of Microsoft)"
-    parser.add_argument("--os", choices=("linux", "windows"), help=text)
+    parser.add_argument("--os", type=str.lower, choices=("linux", "windows"), help=text)
     text = "default: bios, for Windows secure-boot"
     parser.add_argument(
-        "--firmware", choices=("bios", "uefi", "secure-boot"), help=text
+        "--firmware", type=str.lower, choices=("bios", "uefi", "secure-boot"), help=text
     )
     text = "give it a TPM 2.0 (default: only for Windows)"
-    parser.add_argument("--tpm", choices=("yes", "no"), help=text)
+    parser.add_argument("--tpm", type=str.lower, choices=("yes", "no"), help=text)
 
 
 def _bytes(text: str) -> int:
@@ -105,6 +110,7 @@ def _place(text: str) -> tuple[str, str]:
 
 
 def _source(arguments: argparse.Namespace, context: Context) -> Source:
+    from vmha.heartbeat.guests.create import cloud_init
     from vmha.heartbeat.guests.create.media import Image, Installer
     from vmha.heartbeat.guests.foreign.source import Foreign
 
@@ -115,7 +121,7 @@ def _source(arguments: argparse.Namespace, context: Context) -> Source:
     system = arguments.os or ""
     user_data = arguments.user_data or ""
     if arguments.image is not None:
-        return Image(arguments.image, system, keys, user_data, network)
+        return Image(arguments.image, system, cloud_init.read(keys, user_data, network))
     if keys or user_data or network:
         raise BadUsage("--ssh-key, --user-data and --address need --image", "--image")
     if arguments.foreign is not None:

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.nodes.bridges import leads_out
 
 KEPT = "/var/lib/vmha/bridge"
 """The file ``before`` and ``after`` the change, and both devices' ``names``."""
@@ -28,7 +29,6 @@ for file in /etc/network/interfaces /etc/network/interfaces.d/* {KEPT}/*; do
 done
 """
 BYTES = "latin-1"  # whatever encoding a comment has, it stays as it is
-OF_GUESTS = ("vnet", "tap", "veth", "vif", "virbr")
 _STANZA = re.compile(r"iface|mapping|auto|rename|source.*|allow-.+|no-.+")
 _HOOK = re.compile(r"(pre-|post-)?(up|down)")
 _OF_ADDRESS = re.compile(
@@ -67,7 +67,7 @@ class Network(NamedTuple):
             name
             for name, device in self.devices.items()
             if device.kind in ("bridge", "openvswitch")
-            and any(not port.startswith(OF_GUESTS) for port in self.ports(name))
+            and any(map(leads_out, self.ports(name)))
         )
 
     def ports(self, bridge: str) -> list[str]:

@@ -291,22 +291,12 @@ def create(path: str, size_bytes: int) -> None:
 def measure(path: str, kind: str) -> tuple[int, int]:
     """Return the size of a foreign raw or qcow2 image, and the room for its copy.
 
-    Raises Refused if it is damaged, in use, or names another file. The header is read
-    here, because QEMU would open that file, and a copy would hand it to a guest.
+    Raises Refused if it is damaged, in use, or names another file.
     """
     if has_writer(path):
         raise Refused(f"{path} is in use: shut its guest down first")
     if kind == COPIED:
-        with open(path, "rb") as file:
-            head = file.read(struct.calcsize(EXTERNAL)).ljust(struct.calcsize(EXTERNAL))
-        version, backing, encryption, features = struct.unpack(EXTERNAL, head)
-        if backing or (version > 2 and features & DATA_FILE):
-            raise Refused(
-                f"{path} needs another file: if you trust it, make one image of both "
-                "with qemu-img convert -O qcow2"
-            )
-        if encryption:
-            raise Refused(f"{path} is encrypted: decrypt it with qemu-img convert")
+        require_self_contained(path, path)
     asked = ["--output=json", "-f", kind, path]
     size = json.loads(_ask(["info", *asked]))["virtual-size"]
     if kind == COPIED:  # what a download has cut off would be copied as zeros
@@ -318,6 +308,34 @@ def measure(path: str, kind: str) -> tuple[int, int]:
         if is_truncated(path, json.loads(_ask(["map", *asked], 10 * ANSWERS_S))):
             raise Refused(f"{path} is incomplete: copy it again")
     return size, json.loads(_ask(["measure", "-O", COPIED, *asked]))["required"]
+
+
+def require_self_contained(path: str, shown: str) -> None:
+    """Refuse a qcow2 image that names another file or needs a key.
+
+    The header is read here, because QEMU would open that file, and a copy would hand
+    it to a guest.
+    """
+    with open(path, "rb") as file:
+        header = file.read(struct.calcsize(EXTERNAL)).ljust(struct.calcsize(EXTERNAL))
+    version, backing, encryption, features = struct.unpack(EXTERNAL, header)
+    if backing or (version > 2 and features & DATA_FILE):
+        raise Refused(
+            f"{shown} needs another file: if you trust it, make one image of both "
+            "with qemu-img convert -O qcow2"
+        )
+    if encryption:
+        raise Refused(f"{shown} is encrypted: decrypt it with qemu-img convert")
+
+
+def head(path: str, kind: str, length: int) -> bytes:
+    """Return the first bytes that a guest reads from an image; raises Refused."""
+    import tempfile
+
+    with tempfile.NamedTemporaryFile() as part:
+        extent = (f"if={path}", f"of={part.name}", f"bs={length}", "count=1")
+        _ask(["dd", "-f", kind, "-O", "raw", *extent])
+        return part.read(length)
 
 
 def has_writer(path: str | Path) -> bool:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from ipaddress import ip_address, ip_interface
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -29,6 +30,19 @@ class Network(NamedTuple):
     address: str
     gateway: str = ""
     dns: tuple[str, ...] = ()
+
+    def remarks(self) -> list[str]:
+        """Return what may be a typing error; some hosters do have such gateways."""
+        if self.address == DHCP or not self.gateway:
+            return []
+        gateway = ip_address(self.gateway)
+        network = ip_interface(self.address).network
+        if gateway in network or gateway.is_link_local:
+            return []
+        return [
+            f"the gateway {gateway} is outside the network {network}, so the guest "
+            "may not reach it"
+        ]
 
 
 def host_name(guest: str) -> str:

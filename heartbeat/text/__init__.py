@@ -1,1 +1,1 @@
-"""How amounts and times are printed and read. It imports nothing else of vmha."""
+"""How amounts, times and keys are printed and read. It imports nothing else of vmha."""

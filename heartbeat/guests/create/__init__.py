@@ -3,6 +3,9 @@
 - ``machine``     what the new guest is, and where its files are; pure
 - ``source``      what fills its disks: the interface
 - ``media``       two sources: a cloud image, and an installer's ISO
+- ``cloud_init``  the keys and user data for an image
+- ``compression`` unpacks an image
+- ``partitions``  the firmware that a disk needs; pure
 - ``choices``     the administrator's options, and the evident storage and network; pure
 - ``hosts``       what the nodes have in common
 - ``definition``  its XML; pure

@@ -23,8 +23,6 @@ from vmha.heartbeat.text.sizes import size
 
 NO_NETWORK = "none"
 KINDS = ("bridge", "network")
-# These bridges of libvirt and of container engines end inside their node.
-_INNER = re.compile(r"bridge=((virbr|docker|podman|cni-podman|lx[cd]br)\d+|br-\w{12})")
 _NOT_IN_XML = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
@@ -57,6 +55,9 @@ def adjusted(offer: Offer, options: Options) -> Machine:
     description = options.description or machine.description
     if _NOT_IN_XML.search(description + options.storage + machine.iso):
         raise CannotDo("a path or the description has a character that XML forbids")
+    if re.search(r"[\t\n\r]", options.storage):
+        text = "the storage's path has a line break or a tab: Pacemaker cannot keep it"
+        raise CannotDo(text, "--storage")
     return machine._replace(
         cpu=options.cpu or machine.cpu,
         memory_mib=options.memory_mib or machine.memory_mib,
@@ -73,7 +74,7 @@ def _disks(offer: Offer, sizes: Sequence[int]) -> tuple[NewDisk, ...]:
     for number, size_bytes in enumerate(sizes):
         if number == len(disks):
             bus = "sata" if disks[0].bus == "ide" else disks[0].bus
-            disks.append(NewDisk(size_bytes, bus, boots=offer.is_blank))
+            disks.append(NewDisk(size_bytes, bus, boot_rank=1 if offer.is_blank else 0))
         if size_bytes < disks[number].size_bytes and not offer.is_blank:
             least = size(disks[number].size_bytes, exact=True)
             text = (
@@ -131,32 +132,64 @@ def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
     raise CannotDo(text, "--storage")
 
 
-def network(
-    wanted: str, by_node: Mapping[str, set[str]], known: Sequence[KnownDefinition]
-) -> str:
-    """Return KIND=NAME of a network that all nodes have.
+class Networks(NamedTuple):
+    """One node's networks as KIND=NAME; the ``inner`` bridges end inside it."""
 
-    Evident is the one that all guests use, else the only bridge, else the only network.
+    names: set[str]
+    inner: set[str]
+
+
+def connected(
+    cards: Sequence[Card],
+    named: int,
+    by_node: Mapping[str, Networks],
+    known: Sequence[KnownDefinition],
+) -> tuple[Card, ...]:
+    """Return the cards, each with KIND=NAME of a network that all nodes have.
+
+    The administrator has chosen the networks of the first ``named`` cards. No other
+    card joins one that it was apart from: they may be the two sides of a firewall.
     """
-    common = set.intersection(*by_node.values())
-    outer = {name for name in common if not _INNER.fullmatch(name)}
+    placed = [card._replace(network=_network(card, by_node, known)) for card in cards]
+    for number, card in enumerate(placed[named:], named + 1):
+        for other in placed:
+            if other.network == card.network and other.former != card.former:
+                raise CannotDo(
+                    f"card {number} would share {card.network} with a card that was "
+                    "on another network: give --network once for each card",
+                    "--network",
+                )
+    return tuple(placed)
+
+
+def _network(
+    card: Card, by_node: Mapping[str, Networks], known: Sequence[KnownDefinition]
+) -> str:
+    """Return the network that the card names, or else the evident one.
+
+    That is the one of its former name, else the one that all guests use, else the only
+    bridge, else the only network.
+    """
+    common = set.intersection(*(own.names for own in by_node.values()))
+    outer = common.difference(*(own.inner for own in by_node.values()))
     remedy = f"name one with --network (all nodes have: {listed(outer)})"
     if not outer:
         remedy = "make a bridge with vmha setup --bridge, or give --network none"
-    if wanted:
-        names = [wanted, *(f"{kind}={wanted}" for kind in KINDS)]
-        for name in names:
-            if name in common:
-                return name
-        lacking = [node for node, own in by_node.items() if own.isdisjoint(names)]
+    wanted = card.network or card.former
+    names = [wanted, *(f"{kind}={wanted}" for kind in KINDS)]
+    for name in names:
+        if name in common:
+            return name
+    if card.network:
+        lacking = [node for node, own in by_node.items() if own.names.isdisjoint(names)]
         text = f"there is no network {wanted} on {listed(lacking or by_node)}: {remedy}"
         raise CannotDo(text, "--network")
     used = {
-        f"{card.kind}={card.source(card.kind)}"
+        f"{other.kind}={other.source(other.kind)}"
         for guest in known
         if guest.resource
-        for card in Definition.of(guest.xml).interfaces
-        if card.kind in KINDS and card.source(card.kind)
+        for other in Definition.of(guest.xml).interfaces
+        if other.kind in KINDS and other.source(other.kind)
     }
     bridges = {name for name in outer if name.startswith("bridge=")}
     for candidates in (used, bridges, outer):

@@ -143,21 +143,24 @@ def _features(root: etree._Element, machine: Machine, has_hyperv: bool) -> None:
 def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
     """An empty disk does not boot, so the ISO comes last and needs no second start."""
     used: Counter[str] = Counter()
+    ranks = [(disk.boot_rank, n) for n, disk in enumerate(machine.disks)]
+    booted = [number for rank, number in sorted(ranks) if rank]
 
-    def drive(device: str, bus: str, boots: bool, **driver: str) -> etree._Element:
+    def drive(device: str, bus: str, order: int, **driver: str) -> etree._Element:
         element = _add(devices, "disk", type="file", device=device)
         prefix = _PREFIXES[bus]
         _add(element, "driver", name="qemu", **driver)
         _add(element, "target", dev=prefix + _letters(used[prefix]), bus=bus)
         used[prefix] += 1
-        if boots:
-            _add(element, "boot", order=len(devices.findall("*/boot")) + 1)
+        if order:
+            _add(element, "boot", order=order)
         return element
 
     form = files.form
     driver = {**form.driver, "error_policy": "stop", "rerror_policy": "stop"}
     for number, disk in enumerate(machine.disks):
-        element = drive("disk", disk.bus, disk.boots, **driver)
+        order = booted.index(number) + 1 if number in booted else 0
+        element = drive("disk", disk.bus, order, **driver)
         element.set("type", form.type)
         _add(element, "source", **{form.key: files.disk(number)})
         if (disk.bus, machine.scsi_model) == ("scsi", "vmpvscsi"):  # it has no LUN 1
@@ -165,7 +168,7 @@ def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
         if disk.serial:
             _add(element, "serial", disk.serial)
     has_ide = machine.chipset != Q35 and used["hd"] < 4
-    element = drive("cdrom", "ide" if has_ide else "sata", True, type="raw")
+    element = drive("cdrom", "ide" if has_ide else "sata", len(booted) + 1, type="raw")
     _add(element, "readonly")
     if machine.iso:  # optional: a deleted ISO must not prevent a failover
         _add(element, "source", file=machine.iso, startupPolicy="optional")

@@ -21,8 +21,10 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.guests.create.choices import Networks
 from vmha.heartbeat.guests.create.definition import MOST_CPU, Platform
 from vmha.heartbeat.guests.create.machine import BIOS, Q35, SECURE_BOOT, Machine
+from vmha.heartbeat.nodes import bridges
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.text.sizes import of_mib
 
@@ -30,6 +32,7 @@ _LOOK = r"""
 for bridge in /sys/class/net/*/bridge; do
     [ ! -e "$bridge" ] || echo "bridge=$(basename "${{bridge%/*}}")"
 done; printf '\0'
+for port in /sys/class/net/*/brif/*; do echo "$port"; done; printf '\0'
 [ ! -d {folder} ] || findmnt -fno TARGET -T {folder}; printf '\0'
 findmnt -fno TARGET -T {tpm} || :; printf '\0'
 command -v swtpm_setup || :; printf '\0'
@@ -41,11 +44,11 @@ _OWN_DISK = ("", "/", "/var")
 
 
 class Host(NamedTuple):
-    """One node. A mount is "" if its folder is missing; ``networks`` are KIND=NAME."""
+    """One node. A mount is "" if its folder is missing."""
 
     capabilities: etree._Element
     for_guests: etree._Element
-    networks: set[str]
+    networks: Networks
     storage_mount: str
     tpm_mount: str
     has_swtpm: bool
@@ -63,15 +66,26 @@ def ask(context: Context, nodes: Iterable[str], folder: str, iso: str) -> Hosts:
 
     def of_node(node: str) -> Host:
         parts = map(str.strip, inventory.run(context, node, script).split("\0"))
-        host, guests, networks, storage, tpm, swtpm, iso_size, *firmware = parts
+        host, guests, names, ports, storage, tpm, swtpm, iso_size, *firmware = parts
         try:
             documents = etree.fromstring(host), etree.fromstring(guests)
         except etree.XMLSyntaxError as error:
             raise Refused(f"libvirt's capabilities are not XML: {error}") from error
-        names = set(filter(None, networks.splitlines()))
-        return Host(*documents, names, storage, tpm, bool(swtpm), iso_size, firmware)
+        networks = _networks(names, ports)
+        return Host(*documents, networks, storage, tpm, bool(swtpm), iso_size, firmware)
 
     return inventory.of_each(context, nodes, of_node)
+
+
+def _networks(names: str, ports: str) -> Networks:
+    """``ports`` has a line .../BRIDGE/brif/PORT for each."""
+    own = set(filter(None, names.splitlines()))
+    inner = {name for name in own if name.startswith("bridge=")}
+    for path in ports.splitlines():
+        *_, bridge, _, port = path.split("/")
+        if bridges.leads_out(port):
+            inner.discard(f"bridge={bridge}")
+    return Networks(own, inner)
 
 
 def require_files(hosts: Hosts, own: str, machine: Machine, folder: str) -> None:

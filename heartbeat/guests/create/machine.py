@@ -17,22 +17,26 @@ Q35, PC = "q35", "pc"
 class NewDisk(NamedTuple):
     """A qcow2 image. ``bus`` is virtio, scsi, sata, or ide (only with the chipset pc).
 
-    The guest tries the disks that it ``boots`` from in their order, then its ISO.
+    The guest tries its disks by rising ``boot_rank``, except for 0, and then its ISO.
     """
 
     size_bytes: int
     bus: str = "virtio"
     serial: str = ""
-    boots: bool = True
+    boot_rank: int = 1
 
 
 class Card(NamedTuple):
-    """``network`` is bridge=NAME, network=NAME, either's NAME, or "" for the usual."""
+    """``network`` is bridge=NAME, network=NAME, either's NAME, or "" for the usual.
+
+    ``former`` is its network on the platform that it comes from.
+    """
 
     mac: str
     model: str = "virtio"
     network: str = ""
     is_connected: bool = True
+    former: str = ""
 
 
 class Machine(NamedTuple):

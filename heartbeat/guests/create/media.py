@@ -2,38 +2,37 @@
 
 from __future__ import annotations
 
-import json
 import os
-import re
+import tempfile
 import uuid
+from contextlib import suppress
 from typing import NamedTuple
 
-from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.files import read_text
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.guests.create import compression, partitions
+from vmha.heartbeat.guests.create.cloud_init import CloudInit
 from vmha.heartbeat.guests.create.machine import (
+    BIOS,
     SECURE_BOOT,
+    UEFI,
     Card,
     Files,
     Machine,
     NewDisk,
     mac,
 )
-from vmha.heartbeat.guests.create.source import Offer
+from vmha.heartbeat.guests.create.source import Offer, silent
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.storage import images, iso, seed
 from vmha.heartbeat.storage.progress import Say, Watch
-from vmha.heartbeat.text.sizes import GIB
+from vmha.heartbeat.text.sizes import GIB, MIB
 
 WINDOWS = "windows"
 # ECMA-119, primary volume descriptor. osinfo-db knows Windows by this publisher too.
 _PUBLISHER_AT = 33086
-_BOOT_MARK_AT, _HEAD_BYTES = 510, 34816
-_PUBLIC_KEY = re.compile(r"(^|\s)(ssh|ecdsa|sk)-\S+ AAAA\S+")
-# Debian's and Ubuntu's cloud images have no agent.
-_AGENT = {
-    "packages": ["qemu-guest-agent"],
-    "runcmd": ["systemctl start --no-block qemu-guest-agent || :"],
-}
+_HEAD_BYTES = 34816
+# qemu-img writes the tables and the first clusters of a qcow2 image at its start.
+_SAMPLE_BYTES = 16 * MIB
 
 
 def usual(name: str, is_windows: bool) -> Machine:
@@ -58,7 +57,7 @@ class Installer(NamedTuple):
     path: str
     system: str = ""
 
-    def offer(self, name: str) -> Offer:
+    def offer(self, name: str, say: Say = silent) -> Offer:
         """Return a machine that suits the ISO."""
         path = os.path.abspath(self.path)
         head = _head(self.path, "--iso")
@@ -77,97 +76,115 @@ class Installer(NamedTuple):
 
 
 class Image(NamedTuple):
-    """A disk image, and its cloud-init's data: ``keys`` and ``user_data`` are paths."""
+    """A disk image, which may be compressed, and the data for its cloud-init."""
 
     path: str
     system: str = ""
-    keys: tuple[str, ...] = ()
-    user_data: str = ""
-    network: seed.Network | None = None
+    cloud_init: CloudInit | None = None
 
-    def offer(self, name: str) -> Offer:
+    def offer(self, name: str, say: Say = silent) -> Offer:
         """Return a machine with this disk."""
         path = os.path.abspath(self.path)
-        kind = self._format()
-        size_bytes, needed_bytes = images.measure(path, kind)
+        _head(self.path, "--image")
+        if compression.program(path):
+            disk = self._compressed_disk(Watch(path, say))
+        else:
+            disk = self._disk(path)
+        given = self.cloud_init
         machine = usual(name, self.system == WINDOWS)
         machine = machine._replace(
-            disks=(machine.disks[0]._replace(size_bytes=size_bytes),),
-            has_seed=bool(self.keys or self.user_data or self.network),
+            disks=(machine.disks[0]._replace(size_bytes=disk.size_bytes),),
+            has_seed=given is not None,
         )
         remarks = []
-        if machine.has_seed:
-            self._seed(machine)
+        if machine.firmware == BIOS and partitions.needs_uefi(disk.head):
+            machine = machine._replace(firmware=UEFI)
+            remarks.append("the image has no boot code for a BIOS, so it needs UEFI")
+        elif disk.is_estimate and not partitions.has_boot_mark(disk.head):
+            remarks.append(
+                "the image's partitions are unknown until it is unpacked: give "
+                "--firmware uefi if it needs that"
+            )
+        if given:
             if not os.path.exists(seed.MAKES_ISO):
                 raise CannotDo(
                     "cloud-init's disk needs the package xorriso on this node"
                 )
-            remarks.append("cloud-init is asked to install qemu-guest-agent")
-        if not (self.keys or self.user_data):
+            remarks += given.remarks
+        if not (given and (given.keys or given.user_data)):
             remarks.append("without --ssh-key nobody can log in to a cloud image")
-        return Offer(machine, f"the image {path}", needed_bytes, tuple(remarks))
+        return Offer(machine, f"the image {path}", disk.needed_bytes, tuple(remarks))
 
     def fill(self, machine: Machine, files: Files, say: Say) -> Machine:
         """Copy the image, and write the seed."""
         path = os.path.abspath(self.path)
-        kind = self._format()
-        images.measure(path, kind)  # it may have been replaced since the plan
-        if machine.has_seed:
-            with images.written(files.seed):
-                seed.write_seed(self._seed(machine), files.seed)
-        images.copy(path, kind, files.disk(0), Watch(path, say, files.folder))
+        watch = Watch(path, say, files.folder)
+        with tempfile.TemporaryDirectory(dir=files.folder) as work:
+            plain = path
+            if compression.program(path):
+                plain = os.path.join(work, os.path.basename(path))
+                compression.unpack(path, plain, watch)
+            kind = self._format(plain)
+            # It may have been replaced since the plan.
+            if images.measure(plain, kind)[0] > machine.disks[0].size_bytes:
+                raise CannotDo(f"{path} has grown since the plan: try again")
+            if self.cloud_init:
+                with images.written(files.seed):
+                    seed.write_seed(self.cloud_init.files(machine), files.seed)
+            images.copy(plain, kind, files.disk(0), watch)
         return machine
 
-    def _format(self) -> str:
+    def _disk(self, path: str) -> _ImageFacts:
+        kind = self._format(path)
+        size_bytes, needed_bytes = images.measure(path, kind)
+        head = images.head(path, kind, partitions.HEAD_BYTES)
+        return _ImageFacts(size_bytes, needed_bytes, head)
+
+    def _compressed_disk(self, watch: Watch) -> _ImageFacts:
+        """Only a raw disk is read to its end: nothing else tells its size."""
+        path = os.path.abspath(self.path)
+        head = b""
+        with tempfile.TemporaryDirectory() as work:
+            sample = os.path.join(work, os.path.basename(path))
+            compression.unpack(path, sample, watch, _SAMPLE_BYTES)
+            kind = self._format(sample)
+            if kind == "raw":
+                size_bytes = sum(map(len, compression.blocks(path, watch)))
+                size_bytes += -size_bytes % images.SECTOR
+            else:
+                images.require_self_contained(sample, path)
+                size_bytes = images.size_bytes(sample)
+            with suppress(Refused):  # a table lies beyond the sample
+                head = images.head(sample, kind, partitions.HEAD_BYTES)
+        # Room for the unpacked file and its copy; the copying watches the real need.
+        needed_bytes = 2 * os.path.getsize(path)
+        return _ImageFacts(size_bytes, needed_bytes, head, is_estimate=True)
+
+    def _format(self, plain: str) -> str:
         """QEMU would take any file for raw, also an archive or an error page."""
-        head = _head(self.path, "--image")
+        head = _head(plain, "--image")
         if head.startswith(images.MAGIC):
             return "qcow2"
         if head.startswith(b"CD001", iso.SIGNATURE_AT):
-            raise CannotDo(f"{self.path} is an ISO: give it with --iso", "--image")
-        if not head.startswith(b"\x55\xaa", _BOOT_MARK_AT):
+            first = "unpack it, and " if compression.program(self.path) else ""
+            text = f"{self.path} is an ISO: {first}give it with --iso"
+            raise CannotDo(text, "--image")
+        if not partitions.has_boot_mark(head):
             raise CannotDo(
                 f"{self.path} is neither a qcow2 image nor a raw disk that can boot: "
-                "unpack an archive first, and give other formats with --from",
+                "unpack a tar or zip archive first, and give other formats with --from",
                 "--image",
             )
         return "raw"
 
-    def _seed(self, machine: Machine) -> dict[str, str]:
-        meta = {
-            "instance-id": machine.uuid,
-            "local-hostname": seed.host_name(machine.name),
-            "public-keys": [key for path in self.keys for key in _keys(path)],
-        }
-        user = _text(self.user_data) if self.user_data else "#cloud-config\n{}\n"
-        if (
-            not user.lstrip()
-            .lower()
-            .startswith(("#", "content-type:", "mime-version:"))
-        ):
-            text = (
-                f"cloud-init would ignore {self.user_data}: begin it with #cloud-config"
-            )
-            raise CannotDo(text, "--user-data")
-        files = {"meta-data": json.dumps(meta), "user-data": user}
-        files["vendor-data"] = f"#cloud-config\n{json.dumps(_AGENT)}\n"
-        if machine.cards:
-            network = self.network or seed.Network(seed.DHCP)
-            files["network-config"] = seed.network_config(machine.cards[0].mac, network)
-        return files
 
+class _ImageFacts(NamedTuple):
+    """``head`` is the start of the disk as a guest sees it."""
 
-def _keys(path: str) -> list[str]:
-    lines = map(str.strip, _text(path).splitlines())
-    keys = [line for line in lines if line and not line.startswith("#")]
-    if not keys or not all(map(_PUBLIC_KEY.search, keys)):
-        text = f"{path} is not a public SSH key: give a file such as id_ed25519.pub"
-        raise CannotDo(text, "--ssh-key")
-    return keys
-
-
-def _text(path: str) -> str:
-    return read_text(os.path.abspath(path), Deadline(images.ANSWERS_S))
+    size_bytes: int
+    needed_bytes: int
+    head: bytes
+    is_estimate: bool = False
 
 
 def _head(path: str, option: str) -> bytes:

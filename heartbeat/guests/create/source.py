@@ -29,11 +29,15 @@ class Offer(NamedTuple):
     unconfirmed: Mapping[str, str] = {}
 
 
+def silent(_: str) -> None:
+    """Show no progress."""
+
+
 class Source(Protocol):
     """Both methods raise CannotDo, AgentError or OSError."""
 
-    def offer(self, name: str) -> Offer:
-        """Look at the source, and write nothing."""
+    def offer(self, name: str, say: Say = silent) -> Offer:
+        """Look at the source, and write nothing to the storage."""
 
     def fill(self, machine: Machine, files: Files, say: Say) -> Machine:
         """Write the disks, and the seed or UEFI variables; return the final machine.

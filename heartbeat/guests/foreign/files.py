@@ -11,6 +11,7 @@ import os
 import re
 import shlex
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from vmha.heartbeat.operation.errors import CannotDo
@@ -19,6 +20,15 @@ from vmha.heartbeat.text.sizes import MIB, size
 
 LONGEST_TEXT_BYTES = 8 * MIB
 _PROXMOX_VOLUME = re.compile(r"(images/[0-9]+/|[0-9]+/(vm|base)-[0-9]+-)[^/]+")
+_ENCODING = re.compile(rb'(?im)^\.?encoding *= *"?([a-z0-9_-]{1,40})')
+# VMware writes the code pages of Windows, which extend the standards of these names.
+_CODE_PAGES = {
+    "shift_jis": "cp932",
+    "windows-31j": "cp932",
+    "big5": "cp950",
+    "windows-949-2000": "cp949",
+    "windows-936-2000": "gbk",
+}
 
 
 class Finder:
@@ -96,14 +106,36 @@ def require_short(name: str, size_bytes: int) -> None:
         raise CannotDo(f"{name} has {size(size_bytes)}, too much for a description")
 
 
-def text(path: Path) -> str:
-    """Return a configuration; old VMware products write Windows' code page."""
+def description(path: Path) -> bytes:
+    """Return the bytes of a text file."""
     require_short(path.name, path.stat().st_size)
-    content = path.read_bytes()
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return content.decode("cp1252", errors="replace")
+    return path.read_bytes()
+
+
+def declared_encoding(content: bytes) -> str:
+    """Return the encoding that a text file of VMware names, "" for none."""
+    match = _ENCODING.search(content)
+    return match[1].decode() if match else ""
+
+
+def text(path: Path) -> str:
+    """Return a configuration; VMware on Windows writes that system's code page."""
+    content = description(path)
+    declared = declared_encoding(content).lower()
+    if content.isascii() or content.startswith(b"\xef\xbb\xbf"):
+        codecs = ["utf-8-sig"]
+    elif declared in ("", "utf-8"):
+        codecs = ["utf-8", "cp1252"]
+    elif declared.startswith(("windows-125", "iso-8859")):
+        codecs = ["utf-8", declared]  # these would also decode what an editor has saved
+    else:
+        codecs = [_CODE_PAGES.get(declared, declared), "utf-8"]
+    for codec in codecs:
+        with suppress(UnicodeError, LookupError):
+            return content.decode(codec)
+    raise CannotDo(
+        f"{path.name} cannot be read as {declared or 'text'}: save it as UTF-8"
+    )
 
 
 def require_unused(path: Path) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
@@ -11,7 +11,7 @@ from uuid import uuid4
 
 from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.heartbeat.guests.create.machine import Card, Machine, NewDisk, mac
-from vmha.heartbeat.guests.foreign.images import Image
+from vmha.heartbeat.guests.foreign.images import Image, apparent_format
 from vmha.heartbeat.guests.foreign.package import Package
 
 LEAVE_OUT = "none"  # as the path of --map
@@ -57,15 +57,21 @@ class ForeignGuest:
         return guest
 
     def add_disk(
-        self, volume: Image | PackedDisk, bus: str, boots: bool = True, serial: str = ""
+        self, volume: Image | PackedDisk, bus: str, boot_rank: int = 1, serial: str = ""
     ) -> None:
         """Add the next disk."""
         if isinstance(volume, Image):
             if volume.path in self.parts:
                 raise BadValue(f"has two disks in {volume.path}: name each with --map")
             self.parts += volume.parts
+            if volume.format == "raw" and apparent_format(volume.path) != "raw":
+                self.remarks.append(
+                    f"{volume.path} is copied as a raw disk, but begins like an image "
+                    f"in the format {apparent_format(volume.path)}: if it is one, give "
+                    "its name that format's ending"
+                )
         self.volumes.append(volume)
-        disk = NewDisk(volume.size_bytes, bus, serial, boots)
+        disk = NewDisk(volume.size_bytes, bus, serial, boot_rank)
         self.machine = self.machine._replace(disks=(*self.machine.disks, disk))
 
     def add_card(self, card: Card) -> None:
@@ -80,9 +86,16 @@ class ForeignGuest:
             )
         if not re.fullmatch(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", address):
             raise BadValue(f"has {card.mac!r}, which is no MAC address of a card")
-        if not card.network.isprintable():
-            raise BadValue(f"has {card.network[:60]!r}, which is no name of a network")
+        if not card.former.isprintable():
+            raise BadValue(f"has {card.former[:60]!r}, which is no name of a network")
         self.machine = self.machine._replace(cards=(*cards, card._replace(mac=address)))
+
+
+def boot_rank(disk: str, order: Sequence[str]) -> int:
+    """Return a disk's place in a boot order; without an order, all disks can boot."""
+    if not order:
+        return 1
+    return order.index(disk) + 1 if disk in order else 0
 
 
 def count(text: str, what: str) -> int:

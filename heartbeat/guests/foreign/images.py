@@ -13,7 +13,6 @@ import os
 import re
 import shlex
 import struct
-import tempfile
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -24,7 +23,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.guests.foreign import files
 from vmha.heartbeat.guests.foreign.files import Finder
 from vmha.heartbeat.operation.errors import CannotDo
-from vmha.heartbeat.storage.images import is_truncated
+from vmha.heartbeat.storage import images as copies
 from vmha.heartbeat.text.sizes import MIB
 
 FORMATS = {".vmdk": "vmdk", ".vhdx": "vhdx", ".vhd": "vpc", ".qcow2": "qcow2"}
@@ -34,6 +33,13 @@ LOOKS_S = 1800.0  # all tables of a large image, over a network
 USABLE = (0, 3, 63)  # qemu-img check: whole, only leaks, a format without checks
 _SPARSE_VMDK = b"KDMV"
 _QCOW2_V3 = b"QFI\xfb\0\0\0\3"
+_MARKS = {
+    copies.MAGIC: "qcow2",
+    _SPARSE_VMDK: "vmdk",
+    b"# Disk DescriptorFile": "vmdk",
+    b"vhdxfile": "vhdx",
+    b"conectix": "vpc",
+}
 _HAS_DATA_FILE = 4
 _OTHER_FORMATS = (".vdi", ".qed", ".qcow", ".hdd", ".hds")  # none of them is raw
 _WHOLE_VHD = (b"\0\0\0\2", b"\0\0\0\3")  # the disk types fixed and dynamic
@@ -61,8 +67,14 @@ class Image(NamedTuple):
     parts: tuple[Path, ...]
 
 
-def checked(path: Path, finder: Finder, storage: Path | None = None) -> Image:
-    """Return an image whose parts the ``finder`` allows, and are whole and unused."""
+def checked(
+    path: Path, finder: Finder, storage: Path | None = None, stated: str = "raw"
+) -> Image:
+    """Return an image whose parts the ``finder`` allows, and are whole and unused.
+
+    ``stated`` is its format according to the guest's description. That counts if the
+    file's name gives none, unless the file has been converted since.
+    """
     if not (path.is_file() or path.is_block_device()):
         raise CannotDo(f"there is no file or block device {path}")
     if path.suffix.lower() in (".avhd", ".avhdx"):
@@ -72,7 +84,10 @@ def checked(path: Path, finder: Finder, storage: Path | None = None) -> Image:
             f"{path.name} has an unsupported format: merge its snapshots, and convert "
             "it with qemu-img convert -O qcow2"
         )
-    form = FORMATS.get(path.suffix.lower(), "raw")
+    if path.suffix.lower() in (*FORMATS, ".raw"):
+        form = FORMATS.get(path.suffix.lower(), "raw")
+    else:
+        form = stated if apparent_format(path) == stated else "raw"
     parts = tuple(_chain(path, form, partial(finder.file, storage=storage)))
     size_bytes = _ask("info", path, form)["virtual-size"]
     used_bytes = _ask("measure", path, form, "-O", "qcow2")["required"]
@@ -81,10 +96,13 @@ def checked(path: Path, finder: Finder, storage: Path | None = None) -> Image:
 
 def head(image: Image, length: int) -> bytes:
     """Return the first bytes that a guest reads from an image."""
-    with tempfile.NamedTemporaryFile() as copy:
-        part = (f"if={image.path}", f"of={copy.name}", f"bs={length}", "count=1")
-        _qemu_img(image.path, "dd", "-f", image.format, "-O", "raw", *part)
-        return copy.read(length)
+    return copies.head(str(image.path), image.format, length)
+
+
+def apparent_format(path: Path) -> str:
+    """Return the format that a file's first bytes suggest; a guest can fake them."""
+    start = files.head(path, 32)
+    return next((f for mark, f in _MARKS.items() if start.startswith(mark)), "raw")
 
 
 def _chain(path: Path, form: str, find: _Find, *children: Path) -> Iterator[Path]:
@@ -109,7 +127,7 @@ def _chain(path: Path, form: str, find: _Find, *children: Path) -> Iterator[Path
         _require_full_size(path, info["virtual-size"])
     _ask("check", path, form)
     has_clusters = form == "qcow2" or (form == "vmdk" and _is_sparse(path))
-    if has_clusters and is_truncated(path, _ask("map", path, form)):
+    if has_clusters and copies.is_truncated(path, _ask("map", path, form)):
         raise CannotDo(f"{path.name} is truncated: copy it again")
 
 
@@ -172,13 +190,19 @@ def _extents(path: Path, form: str, find: _Find) -> Iterator[Path]:
             f"{path.name} is no VMDK disk: of X.vmdk and X-flat.vmdk, name the first"
         )
     # A descriptor that was rewritten shorter keeps old bytes after its closing NUL.
-    descriptor = files.text(path).partition("\0")[0]
+    content = files.description(path).partition(b"\0")[0]
+    descriptor = content.decode("utf-8-sig", errors="surrogateescape")
     for line in map(str.strip, descriptor.split("\n")):
         if _SETTING.fullmatch(line):
             continue
         match = _EXTENT.fullmatch(line)
-        # QEMU would leave such an extent out, or read its name in another encoding.
-        if not match or line.encode() not in path.read_bytes():
+        if re.search("[\udc80-\udcff]", line):  # QEMU ignores the declared encoding
+            encoding = files.declared_encoding(content) or "another encoding"
+            raise CannotDo(
+                f"{path.name} names its files in {encoding}: save this text file as "
+                "UTF-8"
+            )
+        if not match:  # QEMU would leave such an extent out
             raise CannotDo(f"{path.name} has the unsupported line {line[:80]!r}")
         sectors, kind, name, offset = match.groups("0")
         extent = find(name, path)

@@ -1,14 +1,16 @@
 """Reads a guest from the descriptor of an OVF package.
 
 Sources: DMTF DSP0243, and CIM_ResourceAllocationSettingData for the types of items.
-Namespaces are ignored: they differ between OVF 1 and 2, and between products.
+VirtualBox and oVirt keep some settings in elements of their own (vbox:Machine; oVirt's
+OvfWriter.java). Namespaces are ignored: they differ between OVF 1 and 2, and between
+products.
 """
 
 from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from lxml import etree
@@ -20,6 +22,7 @@ from vmha.heartbeat.guests.foreign.guest import (
     BadValue,
     ForeignGuest,
     PackedDisk,
+    boot_rank,
     count,
     natural,
     printable,
@@ -36,9 +39,13 @@ DISKS = ("17", "31")
 REPLACED = (PROCESSOR, MEMORY, IDE, CARD, *DISKS, "6", "20", "23", "24")
 TPM = "vmware.vtpm"
 LARGEST_DISK_BYTES = 64 * TIB  # VMware allows 62 TB
+OVIRT_FIRMWARE = {"0": "bios", "1": "bios", "2": "efi", "3": "efi"}
+OVIRT_SECURE_BOOT = "3"
+_SECURE_BOOT_KEYS = ("bootOptions.efiSecureBootEnabled", "uefi.secureBoot.enabled")
 _UNITS = {"byte": 1, "kilobyte": KIB, "megabyte": MIB, "gigabyte": GIB}
 
 Item = dict[str, str]
+_KEY = "#"  # of the entry that has an item's own key
 
 
 def read(path: Path, finder: Finder) -> ForeignGuest:
@@ -58,15 +65,16 @@ def read(path: Path, finder: Finder) -> ForeignGuest:
     guest = _guest(root, hardware, items)
     if option:
         guest.remarks.append(f"the appliance gets its default size, {option!r}")
-    vmware.add_cards(guest, [_card(item) for item in _of_type(items, CARD)])
+    vmware.add_cards(guest, _cards(root, _of_type(items, CARD)))
     disks = sorted(_of_type(items, *DISKS), key=lambda disk: _position(disk, items))
-    first = _text(root, ".//BootOrderSection[@type='disk']/@instanceId")
+    order = _boot_order(root, items, disks)
     for disk in disks:
-        boots = items.get(first) is disk or items.get(first) not in disks
+        rank = boot_rank(disk[_KEY], order)
         bus = _bus(items.get(disk.get("Parent", ""), {}))
-        guest.add_disk(_packed(guest, package, root, disk), bus, boots)
+        guest.add_disk(_packed(guest, package, root, disk), bus, rank)
     vmware.use_plain_buses(guest)
     guest.left_behind += _lost(root, items)
+    vmware.leave_settings(guest, _unused_keys(hardware))
     return guest
 
 
@@ -99,7 +107,7 @@ def _items(hardware: etree._Element, option: str) -> dict[str, Item]:
             key = item.get("InstanceID", f"#{len(items)}")
             if key in items and not option:  # a repeated ID must not hide a disk
                 key = f"#{len(items)}"
-            items.setdefault(key, {}).update(item)
+            items.setdefault(key, {_KEY: key}).update(item)
     return items
 
 
@@ -128,13 +136,20 @@ def _guest(
     notes = printable(_text(root, ".//AnnotationSection/Annotation"))
     guest.machine = guest.machine._replace(description=notes)
     of_virtualbox = _text(root, ".//Machine/Hardware/Firmware/@type")
+    of_ovirt = _text(root, ".//VirtualSystem/BiosType")
+    if "EFI" in of_virtualbox:
+        firmware = "efi"
+    elif of_ovirt:
+        firmware = OVIRT_FIRMWARE.get(of_ovirt, of_ovirt)
+    else:
+        firmware = setting("firmware") or "bios"
+    tpm = _text(root, ".//Machine/Hardware/TrustedPlatformModule/@type")
+    if tpm not in ("", "None"):
+        guest.left_behind.append("the TPM (BitLocker needs its recovery key)")
     vmware.set_firmware(
         guest,
-        setting("firmware") or ("efi" if "EFI" in of_virtualbox else "bios"),
-        "true"
-        in map(
-            setting, ("bootOptions.efiSecureBootEnabled", "uefi.secureBoot.enabled")
-        ),
+        firmware,
+        of_ovirt == OVIRT_SECURE_BOOT or "true" in map(setting, _SECURE_BOOT_KEYS),
         any(item.get("ResourceSubType") == TPM for item in items.values()),
     )
     return guest
@@ -154,13 +169,43 @@ def _unit(text: str) -> int:
     return unit
 
 
-def _card(item: Item) -> Card:
-    return Card(
-        item.get("Address", ""),
-        item.get("ResourceSubType", ""),
-        item.get("Connection") or "unnamed",
-        item.get("AutomaticAllocation") not in ("false", "0"),
+def _cards(root: etree._Element, items: Sequence[Item]) -> list[Card]:
+    cards = [
+        Card(
+            item.get("Address") or item.get("MACAddress", ""),
+            item.get("ResourceSubType", ""),
+            item.get("Connection") or f"unnamed {number}",
+            item.get("AutomaticAllocation", item.get("Linked")) not in ("false", "0"),
+        )
+        for number, item in enumerate(items, 1)
+    ]
+    adapters = root.findall(".//Machine/Hardware/Network/Adapter[@enabled='true']")
+    if len(adapters) != len(cards):
+        return cards
+    return list(map(_of_virtualbox, cards, adapters))
+
+
+def _of_virtualbox(card: Card, adapter: etree._Element) -> Card:
+    """The item has no address, and only the kind of network, such as "Bridged"."""
+    address = ":".join(re.findall("..?", adapter.get("MACAddress", "")))
+    name = _text(adapter, "*[name() != 'DisabledModes']/@name")
+    return card._replace(
+        mac=card.mac or address,
+        network=f"{card.network} {name}".strip(),
+        is_connected=card.is_connected and adapter.get("cable") != "false",
     )
+
+
+def _boot_order(
+    root: etree._Element, items: Mapping[str, Item], disks: Sequence[Item]
+) -> list[str]:
+    """Return the keys of the disks that VMware or oVirt boots from."""
+    sections = root.iterfind(".//BootOrderSection[@type='disk']")
+    keys = [section.get("instanceId", "") for section in sections]
+    if order := [key for key in keys if items.get(key) in disks]:
+        return order
+    ranked = [d for d in disks if re.fullmatch("[1-9][0-9]?", d.get("BootOrder", ""))]
+    return [disk[_KEY] for disk in sorted(ranked, key=lambda d: int(d["BootOrder"]))]
 
 
 def _bus(controller: Item) -> str:
@@ -180,6 +225,10 @@ def _packed(
     guest: ForeignGuest, package: Package, root: etree._Element, item: Item
 ) -> PackedDisk:
     key = item.get("HostResource", "").rpartition("/")[2]
+    if not key and item.get("VirtualQuantity"):  # only a size: the importer makes it
+        return _empty(
+            package, _capacity(item["VirtualQuantity"], item.get("AllocationUnits"))
+        )
     disk = next((d for d in root.iter("Disk") if d.get("diskId") == key), None)
     if disk is None:
         raise package.damaged(f"it does not describe its disk {key!r}")
@@ -188,12 +237,9 @@ def _packed(
     capacity = disk.get("capacity", "")
     if capacity.startswith("${"):
         capacity = _text(root, ".//Property[@key=$key]/@value", capacity[2:-1])
-    unit = _unit(disk.get("capacityAllocationUnits", "byte"))
-    size_bytes = count(capacity, "a disk's capacity") * unit
-    if size_bytes > LARGEST_DISK_BYTES:
-        raise BadValue(f"has a disk of more than {size(LARGEST_DISK_BYTES)}")
+    size_bytes = _capacity(capacity, disk.get("capacityAllocationUnits"))
     if not (file := disk.get("fileRef")):
-        return PackedDisk(package, "", "empty.qcow2", size_bytes, 0)
+        return _empty(package, size_bytes)
     href = _text(root, "References/File[@id=$key]/@href", file)
     members = package.members(href)
     if not all(map(package.has_checksum, members)):
@@ -205,6 +251,17 @@ def _packed(
     return PackedDisk(package, href, name, size_bytes, packed_bytes + data_bytes)
 
 
+def _capacity(amount: str, unit: str | None) -> int:
+    size_bytes = count(amount, "a disk's capacity") * _unit(unit or "byte")
+    if size_bytes > LARGEST_DISK_BYTES:
+        raise BadValue(f"has a disk of more than {size(LARGEST_DISK_BYTES)}")
+    return size_bytes
+
+
+def _empty(package: Package, size_bytes: int) -> PackedDisk:
+    return PackedDisk(package, "", "empty.qcow2", size_bytes, 0)
+
+
 def _file_name(href: str, specification: str) -> str:
     """Return a name that ends as the disk's format demands."""
     name = printable(posixpath.basename(href)).removesuffix(".gz")
@@ -214,6 +271,15 @@ def _file_name(href: str, specification: str) -> str:
         if word in specification:
             return f"disk{ending}"
     raise BadValue(f"has the disk {href!r} in an unknown format")
+
+
+def _unused_keys(hardware: etree._Element) -> Iterator[str]:
+    """Yield VMware's settings that are on, and that ``_guest`` does not read."""
+    used = ("uuid", "firmware", *_SECURE_BOOT_KEYS)
+    for setting in hardware.iterfind("*[@key]"):
+        key = setting.get("key", "")
+        if key not in used and setting.get("value", "").lower() not in ("", "false"):
+            yield key
 
 
 def _lost(root: etree._Element, items: Mapping[str, Item]) -> Iterator[str]:

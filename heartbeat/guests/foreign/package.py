@@ -11,6 +11,7 @@ import hashlib
 import itertools
 import posixpath
 import re
+import shlex
 import tarfile
 import zlib
 from collections.abc import Callable, Iterator
@@ -18,6 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from vmha.heartbeat.guests.create import compression
 from vmha.heartbeat.guests.foreign import files
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.sizes import MIB
@@ -117,6 +119,7 @@ class Package:
             with tarfile.open(self.path, "r:") as archive:
                 entries = list(itertools.islice(archive, MOST_MEMBERS + 1))
         except (tarfile.TarError, ValueError, OverflowError, MemoryError):
+            self._require_uncompressed()
             raise self.damaged("it is truncated, or no plain tar archive") from None
         if len(entries) > MOST_MEMBERS:
             raise self.damaged(f"it has more than {MOST_MEMBERS} files")
@@ -132,6 +135,17 @@ class Package:
                 raise self.damaged(f"it has {name!r} twice")
             listed[name] = entry
         return listed
+
+    def _require_uncompressed(self) -> None:
+        name = self.path.name
+        if program := compression.program(self.path):
+            unpack = f"{program} -dc <{shlex.quote(str(self.path))} >NEW.ova"
+            raise CannotDo(f"{name} is compressed: bring in the result of {unpack}")
+        if files.head(self.path, 4) == b"PK\3\4":
+            raise CannotDo(
+                f"{name} is compressed with zip: unpack it into a folder, and name "
+                "the .ovf file"
+            )
 
     def _require_inside(self, name: str) -> None:
         if re.match(r"/|\w+:", name) or ".." in re.split(r"[/\\]", name):

@@ -13,6 +13,7 @@ import struct
 from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import unquote
+from uuid import UUID
 
 from vmha.heartbeat.guests.create.machine import PC, Q35, SECURE_BOOT, UEFI, Card
 from vmha.heartbeat.guests.foreign import files, images
@@ -20,6 +21,7 @@ from vmha.heartbeat.guests.foreign.guest import (
     LEAVE_OUT,
     BadValue,
     ForeignGuest,
+    boot_rank,
     checked_uuid,
     count,
     natural,
@@ -38,6 +40,8 @@ SCSI_MODELS = {
 SMBIOS_STRINGS = ("manufacturer", "product", "version", "serial", "sku", "family")
 UEFI_VARIABLES_BYTES = 540_672  # of OVMF's 4 MiB build; a volume is padded
 TPM_VOLUME_BYTES = 4 * sizes.MIB
+# A variable's vendor and name follow each other. With this one, Secure Boot is on.
+_PLATFORM_KEY = UUID("8be4df61-93ca-11d2-aa0d-00e098032b8c").bytes_le + b"P\0K\0\0\0"
 # Proxmox's own bookkeeping, and what each guest here has anyway.
 _WITHOUT_EFFECT = ("name", "meta", "digest", "parent", "agent", "tablet", "hotplug")
 _DRIVE = re.compile(r"(ide|sata|scsi|virtio)\d+")
@@ -187,8 +191,9 @@ class _Volumes:
     def image(self, key: str, drive: Settings) -> images.Image:
         volume = drive.pop("file", "")
         mapped = self._finder.mapped
+        stated = drive.get("format") or images.FORMATS.get(Path(volume).suffix, "raw")
         if key in mapped:
-            return images.checked(Path(mapped[key]), self._finder)
+            return images.checked(Path(mapped[key]), self._finder, stated=stated)
         storage, _, name = ("" if volume.startswith("/") else volume).partition(":")
         folder = Path(mapped.get(storage, self._config.parent))
         # A linked clone's name begins with that of its template.
@@ -204,7 +209,7 @@ class _Volumes:
                 f"--map {key}=PATH"
             )
         path = self._finder.file(existing[0], folder / self._config.name, folder, key)
-        return images.checked(path, self._finder, folder)
+        return images.checked(path, self._finder, folder, stated)
 
 
 def _add_disks(
@@ -215,9 +220,13 @@ def _add_disks(
 ) -> None:
     keys = list(filter(_DRIVE.fullmatch, drives))
     boot = _properties(config.pop("boot", ""), "legacy")
-    order = boot.get("order", config.pop("bootdisk", "")).split(";")
-    order = [key for key in order if key in keys] or keys
-    for number, key in enumerate(keys):
+    devices = boot.get("order", config.pop("bootdisk", "")).split(";")
+    order = [key for key in devices if key in keys]
+    before_disks = devices[: devices.index(order[0])] if order else devices
+    is_legacy_network = "n" in boot.get("legacy", "").partition("c")[0]
+    if is_legacy_network or any(key.startswith("net") for key in before_disks):
+        guest.left_behind.append("the boot from the network")
+    for key in keys:
         drive = drives[key]
         bus = natural(key)[0]
         image = volumes.image(key, drive)
@@ -232,20 +241,15 @@ def _add_disks(
             bus = "sata"  # as on Proxmox: this chipset has no IDE
         # This serial number keeps a SCSI disk's name in /dev/disk/by-id.
         serial = unquote(drive.pop("serial", f"drive-{key}" if bus == "scsi" else ""))
-        boots = key in order and number >= keys.index(order[0])
         if not _SERIAL.fullmatch(serial):
             guest.left_behind.append(f"the serial number {serial[:60]!r} of {key}")
             serial = ""
-        guest.add_disk(image, bus, boots, serial)
+        guest.add_disk(image, bus, boot_rank(key, order), serial)
         _leave(guest, key, drive, "format", "media", "discard")
 
 
 def _add_uefi(guest: ForeignGuest, drive: Settings, volumes: _Volumes) -> None:
-    is_secure = drive.get("pre-enrolled-keys") in _ON
-    if is_secure and guest.machine.chipset != Q35:
-        guest.left_behind.append("Secure Boot (it needs the machine type q35)")
-        is_secure = False
-    guest.machine = guest.machine._replace(firmware=SECURE_BOOT if is_secure else UEFI)
+    guest.machine = guest.machine._replace(firmware=UEFI)
     if drive.get("efitype") != "4m":
         guest.left_behind.append("the UEFI variables (only those of efitype=4m fit)")
         return
@@ -256,6 +260,12 @@ def _add_uefi(guest: ForeignGuest, drive: Settings, volumes: _Volumes) -> None:
         raise BadValue(f"needs UEFI variables as efidisk0, and {image.path} has none")
     guest.parts += image.parts
     guest.uefi_variables = variables
+    # The option only chooses the first variables; the guest may have its own keys.
+    if drive.get("pre-enrolled-keys") in _ON or _PLATFORM_KEY in variables:
+        if guest.machine.chipset == Q35:
+            guest.machine = guest.machine._replace(firmware=SECURE_BOOT)
+        else:
+            guest.left_behind.append("Secure Boot (it needs the machine type q35)")
 
 
 def _add_tpm(guest: ForeignGuest, drive: Settings, volumes: _Volumes) -> None:
@@ -287,9 +297,8 @@ def _add_card(guest: ForeignGuest, key: str, card: Settings) -> None:
     network = f"{bridge}v{tag}" if tag else bridge
     address = card.pop(model, card.pop("macaddr", ""))
     is_connected = card.pop("link_down", "0") not in _ON
-    guest.add_card(
-        Card(address, model, "" if network == "vmbr0" else network, is_connected)
-    )
+    wanted = "" if network == "vmbr0" else network
+    guest.add_card(Card(address, model, wanted, is_connected, former=network))
     vlan = f" in VLAN {tag}: its new network must add that tag" if tag else ""
     guest.remarks.append(
         f"card {len(guest.machine.cards)} ({key}) was on {bridge}{vlan}"

@@ -9,11 +9,11 @@ import tempfile
 from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
-from uuid import UUID
 
+from vmha.heartbeat.guests.create import partitions
 from vmha.heartbeat.guests.create.machine import BIOS, UEFI, Card, Files, Machine
 from vmha.heartbeat.guests.create.media import WINDOWS
-from vmha.heartbeat.guests.create.source import Offer
+from vmha.heartbeat.guests.create.source import Offer, silent
 from vmha.heartbeat.guests.foreign import conversion, images, ovf, proxmox, vmx
 from vmha.heartbeat.guests.foreign.files import Finder, require_unused, stamps
 from vmha.heartbeat.guests.foreign.guest import (
@@ -27,9 +27,8 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.storage import images as copies
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Say, Watch
-from vmha.heartbeat.text.sizes import KIB, MIB, size
+from vmha.heartbeat.text.sizes import MIB, size
 
-EFI_PARTITION = UUID("c12a7328-f81f-11d2-ba4b-00a0c93ec93b").bytes_le
 DISK_CPU, DISK_MEMORY_MIB = 2, 2048  # a bare disk says nothing about them
 
 
@@ -62,7 +61,7 @@ class Foreign:
             guest.machine = guest.machine._replace(is_windows=is_windows, clock=clock)
         return guest, stamps(guest.parts)
 
-    def offer(self, name: str) -> Offer:
+    def offer(self, name: str, say: Say = silent) -> Offer:
         """Read and check the source; a package's checksums are left to ``fill``."""
         guest, _ = self._read
         remarks = list(guest.remarks)
@@ -188,7 +187,7 @@ def _of_disk(path: Path, finder: Finder) -> ForeignGuest:
     guest = ForeignGuest.of("", DISK_CPU, DISK_MEMORY_MIB)
     guest.add_disk(image, "sata")
     guest.add_card(Card("", "e1000e"))
-    if EFI_PARTITION in images.head(image, 32 * KIB):  # the partition table
+    if partitions.has_efi_partition(images.head(image, partitions.HEAD_BYTES)):
         guest.machine = guest.machine._replace(firmware=UEFI)
     return guest
 

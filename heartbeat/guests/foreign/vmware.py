@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from collections.abc import Iterable, Sequence
 from uuid import UUID
 
 from vmha.heartbeat.guests.create.machine import BIOS, PC, SECURE_BOOT, UEFI, Card
@@ -10,6 +11,19 @@ from vmha.heartbeat.guests.foreign.guest import BadValue, ForeignGuest, checked_
 
 SMBIOS_2_7_SINCE = 13  # VMware's hardware version
 IDE_DRIVES = 4
+# Keys of a VMX file or an OVF that mean nothing to a guest here: bookkeeping, the
+# desktop's window, VMware Tools, power buttons, and the layout of the virtual board.
+_IRRELEVANT = re.compile(
+    r"(\.encoding|config|virtualhw|displayname|nvram|extendedconfigfile|uuid|vc|vm"
+    r"|vmxstats|migrate|vmotion|cleanshutdown|softpoweroff|checkpoint|snapshot|sched"
+    r"|numa\.autosize|monitor\.phys_bits_used|guestinfo|guestos|tools|toolscripts"
+    r"|toolsinstallmanager|powertype|poweropinfo|gui|mks|unity|isolation|remotedisplay"
+    r"|svga|log|logging|replay|cbtmotion|ctkenabled|disk\.enableuuid|vcpu\.hotadd"
+    r"|mem\.hotadd|cpuhot(add|remove)enabled|memoryhotaddenabled|hpet0|vmci0"
+    r"|pcibridge\d+|ehci|usb|usb_xhci|acpi|bios\.bootdelay|viv|filesearchpath"
+    r"|ft|hbr_filter|vmware\.tools|cpuid\.corespersocket\.cookie"
+    r"|bootoptions\.(bootdelay|bootretry\w+|networkbootprotocol))([.:].*)?"
+)
 
 
 def new_guest(
@@ -55,8 +69,15 @@ def add_cards(guest: ForeignGuest, cards: Sequence[Card]) -> None:
     for number, card in enumerate(cards, 1):
         model = "e1000e" if card.model.lower() in ("e1000e", "vmxnet3") else "e1000"
         network = card.network if are_separate else ""
-        guest.add_card(card._replace(model=model, network=network))
+        guest.add_card(card._replace(model=model, network=network, former=card.network))
         guest.remarks.append(f"card {number} was on the network {card.network!r}")
+
+
+def leave_settings(guest: ForeignGuest, keys: Iterable[str]) -> None:
+    """Name the keys that no reader has used. A value may be a password."""
+    lost = [key for key in keys if not _IRRELEVANT.fullmatch(key.lower())]
+    if lost:
+        guest.left_behind.append(f"the settings {', '.join(lost)}")
 
 
 def use_plain_buses(guest: ForeignGuest) -> None:

@@ -7,7 +7,7 @@ virt-v2v's input/parse_domain_from_vmx.ml.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from uuid import UUID
 
@@ -17,6 +17,7 @@ from vmha.heartbeat.guests.foreign.guest import (
     LEAVE_OUT,
     BadValue,
     ForeignGuest,
+    boot_rank,
     count,
     natural,
     printable,
@@ -26,6 +27,19 @@ BUSES = ("scsi", "sata", "nvme", "ide")
 # Devices that are carried over, or of which each guest here has its own.
 _REPLACED = re.compile(
     r"(scsi|sata|nvme|ide|ethernet|pcibridge|vmci|hpet|svga|vtpm|ehci|usb(_xhci)?)[\d:]*"
+)
+# The keys that ``read`` uses, beside those of devices.
+_READ = re.compile(
+    r"numvcpus|memsize|annotation|firmware|uefi\.secureboot\.enabled|bios\.hddorder"
+    r"|encryption\..*|vtpm\..*"
+)
+# Those of a disk, a controller or a card that are used, or mean nothing here.
+_OF_DEVICE = re.compile(
+    r"present|filename|devicetype|virtualdev|pcislotnumber|redo|mode|sharing|sharedbus"
+    r"|saswwid|subnqnuuid|ctkenabled|writethrough|startconnected|allowguestconnection.*"
+    r"|address(type)?|generatedaddress.*|networkname|vnet|connectiontype|pvnid|dvs\..*"
+    r"|opaquenetwork\..*|externalid|displayname|bsdname|wakeonpcktrcv|uptcompatibility"
+    r"|linkstatepropagation\..*|shares|features|checkmacaddress"
 )
 
 
@@ -54,20 +68,24 @@ def read(path: Path, finder: files.Finder) -> ForeignGuest:
     vmware.add_cards(guest, cards)
     drives = [d for bus in BUSES for d in devices if re.fullmatch(rf"{bus}\d+:\d+", d)]
     finder.expect(drives)
-    first = vmx.get("bios.hddorder", "").lower().split(",")[0]
+    listed = map(str.strip, vmx.get("bios.hddorder", "").lower().split(","))
+    order = [drive for drive in listed if drive in drives]
+    disks = []
     for drive in drives:
         name = vmx.get(f"{drive}.filename", "")
         if finder.mapped.get(drive) == LEAVE_OUT or not name.lower().endswith(".vmdk"):
             guest.left_behind.append(f"{drive} ({name or 'empty'})")
             continue
-        if vmx.get(f"{drive}.sharing") == "multi-writer":
+        if _is_shared(vmx, drive):
             guest.left_behind.append(f"the sharing of {drive} with other guests")
         file = Path(finder.mapped.get(drive) or finder.file(name, path, drive=drive))
-        boots = first == drive or first not in drives
-        guest.add_disk(images.checked(file, finder), natural(drive)[0], boots)
+        image = images.checked(file, finder, stated="vmdk")
+        guest.add_disk(image, natural(drive)[0], boot_rank(drive, order))
+        disks.append(drive)
     vmware.use_plain_buses(guest)
     guest.left_behind += [name for name in devices if not _REPLACED.fullmatch(name)]
     guest.left_behind += _lost_settings(vmx)
+    vmware.leave_settings(guest, _unused_keys(vmx, devices, disks))
     return guest
 
 
@@ -117,12 +135,43 @@ def _card(vmx: Mapping[str, str], name: str) -> Card:
         return next(filter(None, (vmx.get(f"{name}.{key}") for key in keys)), "")
 
     static = first("address") if first("addresstype").lower() == "static" else ""
+    kind = first("connectiontype").lower()
+    network = first("opaquenetwork.id", "dvs.portgroupid", "networkname")
+    if kind == "pvn":  # a LAN segment of Workstation
+        network = f"pvn {first('pvnid') or name}"
+    elif not network and kind in ("nat", "hostonly"):  # vnet is left from an older type
+        network = kind
+    elif not network:
+        network = first("vnet", "connectiontype") or "bridged"
     return Card(
         static or first("generatedaddress", "address"),
         first("virtualdev"),
-        first("dvs.portgroupid", "networkname", "vnet", "connectiontype") or "bridged",
+        network,
         _is_on(vmx, f"{name}.startconnected", True),
     )
+
+
+def _is_shared(vmx: Mapping[str, str], drive: str) -> bool:
+    controller = drive.partition(":")[0]
+    if vmx.get(f"{controller}.sharedbus", "none").lower() != "none":
+        return True
+    return vmx.get(f"{drive}.sharing", "").lower() == "multi-writer"
+
+
+def _unused_keys(
+    vmx: Mapping[str, str], devices: Sequence[str], disks: Sequence[str]
+) -> Iterator[str]:
+    """Yield those that are set, except of devices that are absent or named already."""
+    for key, value in vmx.items():
+        device, _, setting = key.partition(".")
+        if value.lower() in ("", "false") or _READ.fullmatch(key):
+            continue
+        is_card_or_controller = re.fullmatch(r"(ethernet|scsi|sata|nvme)\d+", device)
+        if device in disks or (is_card_or_controller and device in devices):
+            if not _OF_DEVICE.fullmatch(setting):
+                yield key
+        elif device not in devices and not re.fullmatch(r"[a-z]+\d+(:\d+)?", device):
+            yield key
 
 
 def _lost_settings(vmx: Mapping[str, str]) -> Iterator[str]:
@@ -130,6 +179,7 @@ def _lost_settings(vmx: Mapping[str, str]) -> Iterator[str]:
     for pattern, what in (
         (r"filename=.*-\d{6}\.vmdk$", "the snapshots"),
         (r"^sched\.(cpu|mem)\.(min|max)=[1-9]", "reservations and limits"),
+        (r"^sched\.cpu\.affinity=\d", "the pinning to processors"),
         (r"^usb.*\.autoconnect\.\w+=.", "USB devices of the host"),
         (r"\.mode=independent-nonpersistent", "the reset of nonpersistent disks"),
         (r"^guestinfo\.(ovfenv|metadata|userdata)=.", "the guestinfo settings"),

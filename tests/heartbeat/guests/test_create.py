@@ -48,7 +48,8 @@ def refusal(site, *words):
 
 def test_the_guest_has_its_image_its_keys_and_an_entry_in_the_file(site):
     (site.folder / "vmha.yaml").write_text(FILE.replace("db:", "old:"))
-    shell(site, "echo ssh-ed25519 AAAAC3Nz me >key; sed -i s/10.0/9.2/ n2/capabilities")
+    shell(site, "ssh-keygen -q -t ed25519 -N '' -C me -f id; mv id.pub key")
+    shell(site, "sed -i s/10.0/9.2/ n2/capabilities")
     site.cib.find("configuration/crm_config").clear()
     more = [
         "--disk",
@@ -65,7 +66,8 @@ def test_the_guest_has_its_image_its_keys_and_an_entry_in_the_file(site):
     assert sorted(made["files"]) == [str(site.storage / name) for name in site.files()]
     shell(site, "qemu-img compare image.raw storage/db-disk0.qcow2")
     assert "1 GiB" in shell(site, "qemu-img info storage/db-disk0.qcow2")
-    assert b"AAAAC3Nz me" in (site.storage / "db-seed.iso").read_bytes()
+    key = (site.folder / "key").read_bytes().strip()
+    assert key in (site.storage / "db-seed.iso").read_bytes()
     assert {p.stat().st_mode & 0o77 for p in site.storage.glob("db-*")} == {0}
     xml = etree.parse(site.storage / "db.xml")
     assert xml.xpath("//@machine | //@bridge") == ["pc-q35-7.2", "br0"]
@@ -95,7 +97,14 @@ def test_the_guest_has_its_image_its_keys_and_an_entry_in_the_file(site):
         (f"echo '{domain('db')}' >n2/domains/1", "", "on n2 has that name"),
         ("echo / >n2/mount", "", "on n2 the folder"),
         ("rm -r n2/net/br0", "--network br0", "no network br0 on n2"),
-        ("mkdir -p n1/net/br1/bridge n2/net/br1/bridge", "", "--network"),
+        ("for n in n1 n2; do cp -r $n/net/br0 $n/net/br1; done", "", "--network"),
+        (":", "--user-data a --user-data b", "only once"),
+        (":", "--address 192.0.2.7/24 --address 2001:db8::7/64", "only once"),
+        (":", "--address 192.0.2.0/24", "belong to no host"),
+        (":", "--address 192.0.2.255/24", "belong to no host"),
+        (":", "--address 2001:db8::7/64 --gateway 192.0.2.1", "an IPv6 gateway"),
+        (":", "--address 192.0.2.7/24 --gateway 192.0.2.7", "own address"),
+        (":", "--address dhcp --dns 192.0.2.53/24", "without a prefix"),
         ("sed -i s/kvm/qemu/ n2/domcapabilities", "", "no KVM on n2"),
         (":", "--firmware uefi", "ovmf"),
         (":", "--os windows", "a failover would empty the guest's TPM"),
@@ -123,6 +132,27 @@ def test_storage_and_network_are_those_of_the_other_guests(site):
     plan = answer(site, *words)
     assert plan["files"] == [str(site.storage / name) for name in MADE]
     assert plan["cards"][0]["network"] == "bridge=br1"
+
+
+@pytest.mark.parametrize(
+    ("ports", "network"),
+    [
+        ("incusbr0/brif/veth5a1c", "network=default"),
+        ("br0/brif/vnet1", "network=default"),
+        ("docker0/brif/veth1 docker0/brif/bond0", "bridge=docker0"),
+    ],
+)
+def test_a_bridge_is_evident_only_if_a_port_leads_out(site, ports, network):
+    folders = f"{ports} {ports.partition('/')[0]}/bridge"
+    shell(site, f"for n in n1 n2; do (cd $n/net; rm -r br0; mkdir -p {folders}); done")
+
+    assert answer(site, *site.words(), "--dry-run")["cards"][0]["network"] == network
+
+
+def test_a_storage_with_a_line_break_is_refused(site):
+    (folder := site.folder / "a\nb").mkdir()
+
+    assert "line break" in refusal(site, *site.words(), "--storage", str(folder))
 
 
 def test_an_iso_must_be_on_every_node_and_that_of_windows_is_recognized(

@@ -64,7 +64,7 @@ def test_a_vmware_guest_keeps_its_data_and_identity(image, old, make):
         512,
     )
     assert machine.system["serial"].startswith("VMware-42 1f 22 33 44 55 66 77-88 99")
-    assert machine.cards == (Card(foreign.VMWARE_MAC, "e1000e"),)
+    assert machine.cards == (Card(foreign.VMWARE_MAC, "e1000e", former="VM Network"),)
     assert (machine.firmware, machine.disks[0].bus) == ("bios", "sata")
 
 
@@ -194,8 +194,8 @@ scsi1: local:100/gone.raw
     )
     assert (machine.genid[:8], machine.description) == ("7a550d6a", "Mail ä")
     assert machine.disks == (NewDisk(MIB, "scsi", "drive-scsi0"),)
-    tagged = Card("bc:24:11:00:00:02", "e1000", "vmbr0v20", False)
-    assert machine.cards == (Card(foreign.PROXMOX_MAC), tagged)
+    tagged = Card("bc:24:11:00:00:02", "e1000", "vmbr0v20", False, "vmbr0v20")
+    assert machine.cards == (Card(foreign.PROXMOX_MAC, former="vmbr0"), tagged)
     plan = str(Foreign(Context({}), str(path), {"sata1": "none"}).offer("a").remarks)
     for lost in ("hostpci0", "sata1", "of-tomorrow", "snapshot before", "firewall=1"):
         assert lost in plan
@@ -226,7 +226,7 @@ def test_a_linked_clone_is_read_from_a_mapped_storage(image, old, tmp_path):
 
     machine, _ = brought(old / "1.conf", image, nas=tmp_path / "nas", virtio10=image)
 
-    assert [disk.boots for disk in machine.disks] == [False, True]
+    assert [disk.boot_rank for disk in machine.disks] == [2, 1]
 
 
 def test_windows_from_proxmox_keeps_its_variables_and_serial_number(image, old):

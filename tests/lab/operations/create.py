@@ -83,6 +83,7 @@ class Site:
         for node in NODES:
             for name in ("domains", "locks", "net/br0/bridge", "net/virbr0/bridge"):
                 (folder / node / name).mkdir(parents=True)
+            (folder / node / "net/br0/brif/eno1").mkdir(parents=True)
             for name, text in FILES.items():
                 (folder / node / name).write_text(text)
                 (folder / node / name).chmod(0o755)

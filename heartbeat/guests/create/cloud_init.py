@@ -1,0 +1,192 @@
+"""Reads what the administrator gives cloud-init, and refuses what it would ignore.
+
+Each file is read once: it may be a pipe. No message quotes a file, which may hold a
+password. Sources: cloud-init's handlers/__init__.py, user_data.py and
+distros/ug_util.py.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+import yaml
+
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.files import STDIN, read_input
+from vmha.heartbeat.guests.create.machine import Machine
+from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.storage import images, seed
+from vmha.heartbeat.text import ssh_keys
+
+CONFIG = "#cloud-config"
+# The other first lines that cloud-init knows; #ps1 is that of cloudbase-init.
+_OTHER_KINDS = (
+    "#cloud-config-archive",
+    "#cloud-config-jsonp",
+    "#cloud-boothook",
+    "#include",
+    "#part-handler",
+    "#!",
+    "## template: jinja",
+    "#ps1",
+)
+_MIME_WITHIN = 4096
+AGENT = "qemu-guest-agent"
+# Debian's and Ubuntu's cloud images have no agent.
+_VENDOR_DATA = {
+    "packages": [AGENT],
+    "runcmd": [f"systemctl start --no-block {AGENT} || :"],
+}
+
+
+class CloudInit(NamedTuple):
+    """``keys`` are lines of authorized_keys; ``remarks`` are for the plan."""
+
+    keys: tuple[str, ...]
+    user_data: str
+    network: seed.Network | None
+    remarks: tuple[str, ...]
+
+    def files(self, machine: Machine) -> dict[str, str]:
+        """Return the texts of the seed by their names."""
+        meta = {
+            "instance-id": machine.uuid,
+            "local-hostname": seed.host_name(machine.name),
+            "public-keys": list(self.keys),
+        }
+        files = {
+            # Not JSON: YAML does not join the halves in which that writes an emoji.
+            "meta-data": yaml.safe_dump(meta, default_style='"', width=sys.maxsize),
+            "user-data": self.user_data or f"{CONFIG}\n{{}}\n",
+            "vendor-data": f"{CONFIG}\n{json.dumps(_VENDOR_DATA)}\n",
+        }
+        if machine.cards:
+            network = self.network or seed.Network(seed.DHCP)
+            files["network-config"] = seed.network_config(machine.cards[0].mac, network)
+        return files
+
+
+def read(
+    key_files: Sequence[str], user_data_file: str, network: seed.Network | None
+) -> CloudInit | None:
+    """Return None if nothing is given; raises CannotDo or AgentError."""
+    if not (key_files or user_data_file or network):
+        return None
+    keys = tuple(key for path in key_files for key in _keys(path))
+    user_data = ""
+    config: Mapping[object, object] = {}
+    remarks: list[str] = []
+    if user_data_file:
+        user_data = _text(user_data_file, "--user-data")
+        if _is_config(user_data, user_data_file):
+            config = _config(user_data, user_data_file)
+            remarks += _repeated(user_data, user_data_file)
+    if keys and not _makes_default_user(config):
+        remarks.append(
+            f"users in {user_data_file} lacks the entry default, so the image's user "
+            "is not made, and --ssh-key opens no account"
+        )
+    if "packages" not in config:
+        remarks.append(f"cloud-init is asked to install {AGENT}")
+    elif AGENT not in user_data:
+        remarks.append(f"{AGENT} is not installed: add it to your packages")
+    if network:
+        remarks += network.remarks()
+    return CloudInit(keys, user_data, network, tuple(remarks))
+
+
+def _text(path: str, option: str) -> str:
+    source = path if path in STDIN else os.path.abspath(path)
+    text = read_input(source, Deadline(images.ANSWERS_S)).text
+    if not text.strip():
+        raise CannotDo(f"{path} is empty", option)
+    return text
+
+
+def _keys(path: str) -> list[str]:
+    keys = []
+    lines = ssh_keys.as_lines(_text(path, "--ssh-key")).split("\n")
+    for number, line in enumerate(map(str.strip, lines), 1):
+        if not line or line.startswith("#"):
+            continue
+        candidates = ssh_keys.in_line(line)
+        if not candidates:
+            raise _no_key(path)
+        if not any(ssh_keys.is_whole(*candidate) for candidate in candidates):
+            text = f"{path}, line {number}: the key is cut off or damaged"
+            raise CannotDo(f"{text}; copy it again, as one line", "--ssh-key")
+        keys.append(line)
+    if not keys:
+        raise _no_key(path)
+    return keys
+
+
+def _no_key(path: str) -> CannotDo:
+    text = f"{path} is not a public SSH key: give a file such as id_ed25519.pub"
+    return CannotDo(text, "--ssh-key")
+
+
+def _is_config(user_data: str, path: str) -> bool:
+    """Return whether it is a #cloud-config; raises CannotDo if it is of no kind."""
+    start = user_data.lstrip().lower()
+    if start.startswith(_OTHER_KINDS):
+        return False
+    if start.startswith(CONFIG):
+        return True
+    if "mime-version:" in user_data[:_MIME_WITHIN].lower():
+        return False
+    text = f"cloud-init would ignore {path}: its first line must be exactly {CONFIG}"
+    raise CannotDo(f"{text}, or begin a script with #!", "--user-data")
+
+
+def _config(user_data: str, path: str) -> Mapping[object, object]:
+    ignored = f"cloud-init would ignore {path}"
+    try:
+        config = yaml.safe_load(user_data)
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        mark = getattr(error, "problem_mark", None)
+        where = f"line {mark.line + 1}" if mark else "it"
+        text = f"{ignored}: {where} is not valid YAML; check indents, tabs and quotes"
+        raise CannotDo(text, "--user-data") from None
+    if config is None:
+        return {}
+    if not isinstance(config, dict):
+        raise CannotDo(f"{ignored}: it has no lines KEY: VALUE", "--user-data")
+    return config
+
+
+def _repeated(user_data: str, path: str) -> Iterator[str]:
+    root = yaml.compose(user_data, yaml.SafeLoader)
+    if not isinstance(root, yaml.MappingNode):
+        return
+    seen: dict[str, int] = {}
+    for key, _ in root.value:
+        line = key.start_mark.line + 1
+        if key.value in seen and key.value != "<<":
+            yield (
+                f"{path}, line {line} repeats the key of line {seen[key.value]}, and "
+                "cloud-init ignores the earlier one"
+            )
+        seen[key.value] = line
+
+
+def _makes_default_user(config: Mapping[object, object]) -> bool:
+    if "users" not in config or config.get("user"):
+        return True
+    users = config["users"]
+    if isinstance(users, dict):
+        return bool(users.get("default"))
+    entries = users if isinstance(users, list) else [users]
+    return any(map(_is_default_user, entries))
+
+
+def _is_default_user(entry: object) -> bool:
+    if isinstance(entry, dict):
+        return bool(entry.get("name", "default") == "default")
+    if isinstance(entry, list):
+        return "default" in entry
+    return "default" in map(str.strip, str(entry).split(","))
