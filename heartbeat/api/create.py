@@ -131,8 +131,7 @@ class Create(Operation[CreatePlan, Created]):
         design = self._designed(context, view, machine, offer, None)
         of_place = design.place.plan(machine, design.platform, offer.needed_bytes)
         remarks = (*offer.remarks, *_remarks(context, design, of_place))
-        if self.options.address and not machine.cards:
-            remarks += ("--address has no effect: the guest has no network card",)
+        remarks += tuple(self._card_remarks(machine, design))
         change = before_definition(self._change(context, design).plan(context), name)
         refusals = [*_refusals(view, name), *change.refusals]
         facts = {**change.facts, **described(design), "origin": offer.origin}
@@ -173,6 +172,13 @@ class Create(Operation[CreatePlan, Created]):
             unknown = f"its {place.storage.noun} is unknown: {error}"
             return Created(design, seen, risk or unknown)
 
+    def _card_remarks(self, wanted: Machine, design: Design) -> Iterator[str]:
+        if self.options.address and not wanted.cards:
+            yield "--address has no effect: the guest has no network card"
+        for before, card in zip(wanted.cards, design.machine.cards):
+            if card.mac != before.mac:
+                yield f"another guest has {before.mac}, so that card gets {card.mac}"
+
     def _place(
         self,
         context: Context,
@@ -199,6 +205,7 @@ class Create(Operation[CreatePlan, Created]):
         if context.nodes.own not in nodes:
             raise Refused("this node has not joined the cluster: try again later")
         known = inventory.take(context, view.cib, nodes)
+        machine = choices.with_free_macs(machine, known)
         choices.require_new(machine, known)
         owners.require_none(offer.unconfirmed, view.cib, known)
         place = place or self._place(context, view, known)
@@ -325,7 +332,7 @@ def _remarks(context: Context, design: Design, of_place: list[str]) -> Iterator[
     machine = design.machine
     if design.platform.virtualization != "kvm":
         yield "no node has KVM: the guest is emulated, which is very slow"
-    if any(card.network == "network=default" for card in machine.cards):
+    if any(card.network == choices.LIBVIRT_DEFAULT for card in machine.cards):
         yield "on libvirt's network default only its own node can reach the guest"
     yield from of_place
     for share in disks.of_definition(

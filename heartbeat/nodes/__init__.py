@@ -7,7 +7,6 @@
 - ``power``        hosts that are not needed are switched off, and on again in time
 - ``shutdown``     the whole cluster stops and starts again, also for a UPS
 - ``unblock``      the cluster goes on without nodes that are off for certain
-- ``bridges``      which ports lead out of a node; pure
 
 One rule for all: propose, ask the forecast, act, read back.
 """

@@ -19,7 +19,12 @@ _FIELDS = {
     "sk-ssh-ed25519@openssh.com": 3,
     "sk-ecdsa-sha2-nistp256@openssh.com": 4,
 }
-_KEY = re.compile(r"(?<!\S)((?:ssh|ecdsa|sk)-\S+)\s+(AAAA\S*)")
+_FIRST_OPTION = (
+    r"(?i:no-|permit|restrict|command=|environment=|expiry-time=|from=|principals="
+    r"|tunnel=|cert-authority|verify-required|pty|user-rc|(?:agent|port|x11)-forward)"
+)
+_OPTIONS = rf'{_FIRST_OPTION}(?:[^\s"]|"(?:\\.|[^"\\])*")*'
+_KEY = re.compile(rf"(?:{_OPTIONS}\s+)?((?:ssh|ecdsa|sk)-\S+)\s+(AAAA\S*)")
 _BLOCK = re.compile(
     r"(?ms)^---- BEGIN SSH2 PUBLIC KEY ----\s*$(.*?)^---- END SSH2 PUBLIC KEY ----"
 )
@@ -34,9 +39,10 @@ def is_whole(kind: str, encoded: str) -> bool:
     return len(fields) == _FIELDS.get(kind, len(fields))
 
 
-def in_line(line: str) -> list[tuple[str, str]]:
-    """Return type and data of what looks like a key in a line of authorized_keys."""
-    return _KEY.findall(line)
+def in_line(line: str) -> tuple[str, str] | None:
+    """Return the key's type and data, None if it is no line of authorized_keys."""
+    match = _KEY.match(line)
+    return (match[1], match[2]) if match else None
 
 
 def as_lines(text: str) -> str:

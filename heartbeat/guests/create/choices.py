@@ -22,6 +22,7 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.text.sizes import size
 
 NO_NETWORK = "none"
+LIBVIRT_DEFAULT = "network=default"
 KINDS = ("bridge", "network")
 _NOT_IN_XML = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
@@ -95,6 +96,16 @@ def _cards(machine: Machine, networks: Sequence[str]) -> tuple[Card, ...]:
             cards.append(Card(mac(machine.uuid, number), model))
         cards[number] = cards[number]._replace(network=network)
     return tuple(cards)
+
+
+def with_free_macs(machine: Machine, known: Sequence[KnownDefinition]) -> Machine:
+    """Give a new address to each card that may change its own, if a guest has that."""
+    taken = {c.mac for other in known for c in Definition.of(other.xml).interfaces}
+    cards = list(machine.cards)
+    for number, card in enumerate(cards):
+        if card.may_change_mac and card.mac in taken:
+            cards[number] = card._replace(mac=mac(machine.uuid, number))
+    return machine._replace(cards=tuple(cards))
 
 
 def require_new(machine: Machine, known: Sequence[KnownDefinition]) -> None:
@@ -177,8 +188,10 @@ def _network(
         remedy = "make a bridge with vmha setup --bridge, or give --network none"
     wanted = card.network or card.former
     names = [wanted, *(f"{kind}={wanted}" for kind in KINDS)]
+    # A former name never chooses a network that ends inside a node.
+    allowed = common if card.network else outer - {LIBVIRT_DEFAULT}
     for name in names:
-        if name in common:
+        if name in allowed:
             return name
     if card.network:
         lacking = [node for node, own in by_node.items() if own.names.isdisjoint(names)]

@@ -31,10 +31,20 @@ _OTHER_KINDS = (
     "#include",
     "#part-handler",
     "#!",
-    "## template: jinja",
     "#ps1",
 )
+_TEMPLATE = "## template: jinja"
 _MIME_WITHIN = 4096
+# PyYAML lets the errors of its conversions through, as for "!!bool maybe".
+_NOT_YAML = (
+    yaml.YAMLError,
+    ValueError,
+    LookupError,
+    AttributeError,
+    OverflowError,
+    RecursionError,
+    TypeError,
+)
 AGENT = "qemu-guest-agent"
 # Debian's and Ubuntu's cloud images have no agent.
 _VENDOR_DATA = {
@@ -78,25 +88,35 @@ def read(
         return None
     keys = tuple(key for path in key_files for key in _keys(path))
     user_data = ""
-    config: Mapping[object, object] = {}
+    config: Mapping[object, object] | None = {}
     remarks: list[str] = []
     if user_data_file:
         user_data = _text(user_data_file, "--user-data")
+        config = None
         if _is_config(user_data, user_data_file):
             config = _config(user_data, user_data_file)
             remarks += _repeated(user_data, user_data_file)
-    if keys and not _makes_default_user(config):
+    if keys and config and not _makes_default_user(config):
         remarks.append(
             f"users in {user_data_file} lacks the entry default, so the image's user "
-            "is not made, and --ssh-key opens no account"
+            "is not made, and --ssh-key does not open its account"
         )
-    if "packages" not in config:
-        remarks.append(f"cloud-init is asked to install {AGENT}")
-    elif AGENT not in user_data:
-        remarks.append(f"{AGENT} is not installed: add it to your packages")
+    remarks.append(_of_agent(config))
     if network:
         remarks += network.remarks()
     return CloudInit(keys, user_data, network, tuple(remarks))
+
+
+def _of_agent(config: Mapping[object, object] | None) -> str:
+    """A key of the user data replaces that of ours; ``config`` is None if unknown."""
+    asked = f"cloud-init is asked to install {AGENT}"
+    if config is None:
+        return f"{asked}, unless your user data set packages"
+    if "packages" in config and AGENT not in str(config["packages"]):
+        return f"{AGENT} is not installed: add it to your packages"
+    if "runcmd" in config and AGENT not in str(config["runcmd"]):
+        return f"{asked}, but your runcmd replaces its first start: start it there"
+    return asked
 
 
 def _text(path: str, option: str) -> str:
@@ -113,10 +133,9 @@ def _keys(path: str) -> list[str]:
     for number, line in enumerate(map(str.strip, lines), 1):
         if not line or line.startswith("#"):
             continue
-        candidates = ssh_keys.in_line(line)
-        if not candidates:
-            raise _no_key(path)
-        if not any(ssh_keys.is_whole(*candidate) for candidate in candidates):
+        if not (key := ssh_keys.in_line(line)):
+            raise _no_key(f"{path}, line {number},")
+        if not ssh_keys.is_whole(*key):
             text = f"{path}, line {number}: the key is cut off or damaged"
             raise CannotDo(f"{text}; copy it again, as one line", "--ssh-key")
         keys.append(line)
@@ -133,13 +152,20 @@ def _no_key(path: str) -> CannotDo:
 def _is_config(user_data: str, path: str) -> bool:
     """Return whether it is a #cloud-config; raises CannotDo if it is of no kind."""
     start = user_data.lstrip().lower()
+    if start.startswith(_TEMPLATE):
+        rest = start.partition("\n")[2].lstrip()
+        if rest.startswith((CONFIG, *_OTHER_KINDS, "{")):  # a tag may write the line
+            return False
+        text = f"cloud-init would ignore {path}: its second line must be {CONFIG}"
+        raise CannotDo(f"{text}, or begin a script with #!", "--user-data")
     if start.startswith(_OTHER_KINDS):
         return False
     if start.startswith(CONFIG):
         return True
     if "mime-version:" in user_data[:_MIME_WITHIN].lower():
         return False
-    text = f"cloud-init would ignore {path}: its first line must be exactly {CONFIG}"
+    header = _TEMPLATE if "jinja" in start.partition("\n")[0] else CONFIG
+    text = f"cloud-init would ignore {path}: its first line must be exactly {header}"
     raise CannotDo(f"{text}, or begin a script with #!", "--user-data")
 
 
@@ -147,7 +173,7 @@ def _config(user_data: str, path: str) -> Mapping[object, object]:
     ignored = f"cloud-init would ignore {path}"
     try:
         config = yaml.safe_load(user_data)
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+    except _NOT_YAML as error:
         mark = getattr(error, "problem_mark", None)
         where = f"line {mark.line + 1}" if mark else "it"
         text = f"{ignored}: {where} is not valid YAML; check indents, tabs and quotes"

@@ -19,12 +19,12 @@ from lxml import etree
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import bridges
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create.choices import Networks
 from vmha.heartbeat.guests.create.definition import MOST_CPU, Platform
 from vmha.heartbeat.guests.create.machine import BIOS, Q35, SECURE_BOOT, Machine
-from vmha.heartbeat.nodes import bridges
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.text.sizes import of_mib
 

@@ -29,7 +29,8 @@ class NewDisk(NamedTuple):
 class Card(NamedTuple):
     """``network`` is bridge=NAME, network=NAME, either's NAME, or "" for the usual.
 
-    ``former`` is its network on the platform that it comes from.
+    ``former`` is its network on the platform that it comes from. It
+    ``may_change_mac`` if its source is often a template for several guests.
     """
 
     mac: str
@@ -37,6 +38,7 @@ class Card(NamedTuple):
     network: str = ""
     is_connected: bool = True
     former: str = ""
+    may_change_mac: bool = False
 
 
 class Machine(NamedTuple):

@@ -122,20 +122,28 @@ def text(path: Path) -> str:
     """Return a configuration; VMware on Windows writes that system's code page."""
     content = description(path)
     declared = declared_encoding(content).lower()
-    if content.isascii() or content.startswith(b"\xef\xbb\xbf"):
-        codecs = ["utf-8-sig"]
-    elif declared in ("", "utf-8"):
-        codecs = ["utf-8", "cp1252"]
-    elif declared.startswith(("windows-125", "iso-8859")):
-        codecs = ["utf-8", declared]  # these would also decode what an editor has saved
-    else:
-        codecs = [_CODE_PAGES.get(declared, declared), "utf-8"]
-    for codec in codecs:
-        with suppress(UnicodeError, LookupError):
-            return content.decode(codec)
-    raise CannotDo(
-        f"{path.name} cannot be read as {declared or 'text'}: save it as UTF-8"
-    )
+    # An editor that saves it as UTF-8 leaves the declaration as it is.
+    as_utf_8 = None
+    with suppress(UnicodeError):
+        as_utf_8 = content.decode("utf-8-sig")
+    if as_utf_8 is not None and not _may_be_chance(as_utf_8, declared):
+        return as_utf_8
+    if declared in ("", "utf-8", "windows-1252"):
+        return content.decode("cp1252", errors="replace")
+    with suppress(UnicodeError, LookupError):
+        return content.decode(_CODE_PAGES.get(declared, declared))
+    if as_utf_8 is None:
+        raise CannotDo(f"{path.name} cannot be read as {declared}: save it as UTF-8")
+    return as_utf_8
+
+
+def _may_be_chance(as_utf_8: str, declared: str) -> bool:
+    """Two bytes of an Asian code page can be a Greek or Cyrillic letter in UTF-8.
+
+    Asian letters have three bytes in UTF-8, which hardly ever arise by chance.
+    """
+    is_asian = declared in _CODE_PAGES or declared.startswith(("gb", "euc"))
+    return is_asian and max(as_utf_8, default="") < "\u0800"
 
 
 def require_unused(path: Path) -> None:

@@ -41,6 +41,7 @@ TPM = "vmware.vtpm"
 LARGEST_DISK_BYTES = 64 * TIB  # VMware allows 62 TB
 OVIRT_FIRMWARE = {"0": "bios", "1": "bios", "2": "efi", "3": "efi"}
 OVIRT_SECURE_BOOT = "3"
+OVIRT_TPM = "tpm"
 _SECURE_BOOT_KEYS = ("bootOptions.efiSecureBootEnabled", "uefi.secureBoot.enabled")
 _UNITS = {"byte": 1, "kilobyte": KIB, "megabyte": MIB, "gigabyte": GIB}
 
@@ -74,7 +75,9 @@ def read(path: Path, finder: Finder) -> ForeignGuest:
         guest.add_disk(_packed(guest, package, root, disk), bus, rank)
     vmware.use_plain_buses(guest)
     guest.left_behind += _lost(root, items)
-    vmware.leave_settings(guest, _unused_keys(hardware))
+    settings = _unused_settings(hardware)
+    guest.left_behind += vmware.lost_features(settings)
+    vmware.leave_settings(guest, settings)
     return guest
 
 
@@ -150,7 +153,7 @@ def _guest(
         guest,
         firmware,
         of_ovirt == OVIRT_SECURE_BOOT or "true" in map(setting, _SECURE_BOOT_KEYS),
-        any(item.get("ResourceSubType") == TPM for item in items.values()),
+        any(map(_is_tpm, items.values())),
     )
     return guest
 
@@ -170,19 +173,24 @@ def _unit(text: str) -> int:
 
 
 def _cards(root: etree._Element, items: Sequence[Item]) -> list[Card]:
-    cards = [
-        Card(
-            item.get("Address") or item.get("MACAddress", ""),
-            item.get("ResourceSubType", ""),
-            item.get("Connection") or f"unnamed {number}",
-            item.get("AutomaticAllocation", item.get("Linked")) not in ("false", "0"),
-        )
-        for number, item in enumerate(items, 1)
-    ]
+    cards = [_card(item, number) for number, item in enumerate(items, 1)]
     adapters = root.findall(".//Machine/Hardware/Network/Adapter[@enabled='true']")
     if len(adapters) != len(cards):
         return cards
     return list(map(_of_virtualbox, cards, adapters))
+
+
+def _card(item: Item, number: int) -> Card:
+    address = item.get("Address", "")
+    is_of_ovirt = "MACAddress" in item or address.startswith("{")  # a PCI address
+    switches = map(item.get, ("AutomaticAllocation", "Linked", "IsPlugged"))
+    return Card(
+        item.get("MACAddress", "") if is_of_ovirt else address,
+        item.get("ResourceSubType", ""),
+        item.get("Connection") or f"unnamed {number}",
+        {"false", "0"}.isdisjoint(switches),
+        may_change_mac=is_of_ovirt,
+    )
 
 
 def _of_virtualbox(card: Card, adapter: etree._Element) -> Card:
@@ -191,6 +199,7 @@ def _of_virtualbox(card: Card, adapter: etree._Element) -> Card:
     name = _text(adapter, "*[name() != 'DisabledModes']/@name")
     return card._replace(
         mac=card.mac or address,
+        may_change_mac=not card.mac,
         network=f"{card.network} {name}".strip(),
         is_connected=card.is_connected and adapter.get("cable") != "false",
     )
@@ -225,10 +234,10 @@ def _packed(
     guest: ForeignGuest, package: Package, root: etree._Element, item: Item
 ) -> PackedDisk:
     key = item.get("HostResource", "").rpartition("/")[2]
-    if not key and item.get("VirtualQuantity"):  # only a size: the importer makes it
-        return _empty(
-            package, _capacity(item["VirtualQuantity"], item.get("AllocationUnits"))
-        )
+    if not key and (size_bytes := _only_size(item)):  # the importer makes such a disk
+        _require_all_attached(package, root)
+        guest.remarks.append(f"the source asks for an empty disk of {size(size_bytes)}")
+        return _empty(package, size_bytes)
     disk = next((d for d in root.iter("Disk") if d.get("diskId") == key), None)
     if disk is None:
         raise package.damaged(f"it does not describe its disk {key!r}")
@@ -249,6 +258,21 @@ def _packed(
     data_bytes = max(packed_bytes, int(populated[0]) if populated else 0)
     name = _file_name(href, disk.get("format", ""))
     return PackedDisk(package, href, name, size_bytes, packed_bytes + data_bytes)
+
+
+def _only_size(item: Item) -> int:
+    unit = item.get("VirtualQuantityUnits") or item.get("AllocationUnits")
+    amount = item.get("VirtualQuantity")
+    return _capacity(amount, unit) if amount and unit else 0
+
+
+def _require_all_attached(package: Package, root: etree._Element) -> None:
+    """An empty disk must not stand in for one whose item has lost its reference."""
+    resources = root.iter("HostResource")
+    attached = {(e.text or "").strip().rpartition("/")[2] for e in resources}
+    for disk in root.iter("Disk"):
+        if disk.get("fileRef") and disk.get("diskId") not in attached:
+            raise package.damaged(f"no drive has its disk {disk.get('diskId')!r}")
 
 
 def _capacity(amount: str, unit: str | None) -> int:
@@ -273,20 +297,24 @@ def _file_name(href: str, specification: str) -> str:
     raise BadValue(f"has the disk {href!r} in an unknown format")
 
 
-def _unused_keys(hardware: etree._Element) -> Iterator[str]:
-    """Yield VMware's settings that are on, and that ``_guest`` does not read."""
+def _unused_settings(hardware: etree._Element) -> dict[str, str]:
+    """Return VMware's settings that are set, and that ``_guest`` does not read."""
     used = ("uuid", "firmware", *_SECURE_BOOT_KEYS)
-    for setting in hardware.iterfind("*[@key]"):
-        key = setting.get("key", "")
-        if key not in used and setting.get("value", "").lower() not in ("", "false"):
-            yield key
+    settings = hardware.iterfind("*[@key]")
+    pairs = [(setting.get("key", ""), setting.get("value", "")) for setting in settings]
+    return {k: v for k, v in pairs if k not in used and not vmware.is_default(k, v)}
+
+
+def _is_tpm(item: Item) -> bool:
+    return item.get("ResourceSubType") == TPM or item.get("Device") == OVIRT_TPM
 
 
 def _lost(root: etree._Element, items: Mapping[str, Item]) -> Iterator[str]:
     for item in items.values():
         kind, subtype = item.get("ResourceType"), item.get("ResourceSubType")
-        if kind not in REPLACED and subtype not in (TPM, "vmware.vmci"):
-            yield item.get("ElementName") or subtype or f"a device of type {kind}"
+        if kind not in REPLACED and subtype != "vmware.vmci" and not _is_tpm(item):
+            name = item.get("ElementName") or item.get("Device") or subtype
+            yield name or f"a device of type {kind}"
         elif any(re.match("[1-9]", item.get(k, "")) for k in ("Reservation", "Limit")):
             yield "reservations and limits"
     if root.find(".//ProductSection/Property") is not None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from uuid import UUID
 
 from vmha.heartbeat.guests.create.machine import BIOS, PC, SECURE_BOOT, UEFI, Card
@@ -16,13 +16,25 @@ IDE_DRIVES = 4
 _IRRELEVANT = re.compile(
     r"(\.encoding|config|virtualhw|displayname|nvram|extendedconfigfile|uuid|vc|vm"
     r"|vmxstats|migrate|vmotion|cleanshutdown|softpoweroff|checkpoint|snapshot|sched"
-    r"|numa\.autosize|monitor\.phys_bits_used|guestinfo|guestos|tools|toolscripts"
+    r"|numa\.autosize|monitor\.phys_bits_used|guestos|tools|toolscripts"
     r"|toolsinstallmanager|powertype|poweropinfo|gui|mks|unity|isolation|remotedisplay"
-    r"|svga|log|logging|replay|cbtmotion|ctkenabled|disk\.enableuuid|vcpu\.hotadd"
+    r"|svga|log|logging|replay|cbtmotion|ctkenabled|vcpu\.hotadd"
     r"|mem\.hotadd|cpuhot(add|remove)enabled|memoryhotaddenabled|hpet0|vmci0"
     r"|pcibridge\d+|ehci|usb|usb_xhci|acpi|bios\.bootdelay|viv|filesearchpath"
-    r"|ft|hbr_filter|vmware\.tools|cpuid\.corespersocket\.cookie"
+    r"|guestinfo\.(detailed|vmtools|vmware|appinfo|driver|gc|toolsinstallerrcode)"
+    r"|chipset\.motherboardlayout|hgfs|sharedfolder\.maxnum|msg|answer"
+    r"|ft|ftcpt|hbr_filter|vmware\.tools|cpuid\.corespersocket\.cookie"
     r"|bootoptions\.(bootdelay|bootretry\w+|networkbootprotocol))([.:].*)?"
+)
+# Those of a disk, a controller or a card that are used, or mean nothing here.
+_OF_DEVICE = re.compile(
+    r"(ethernet|scsi|sata|nvme|ide)[\d:]+\."
+    r"(present|filename|devicetype|virtualdev|pcislotnumber|redo|mode|sharing"
+    r"|sharedbus|saswwid|subnqnuuid|ctkenabled|writethrough|startconnected"
+    r"|allowguestconnection.*"
+    r"|address(type)?|generatedaddress.*|networkname|vnet|connectiontype|pvnid|dvs\..*"
+    r"|opaquenetwork\..*|externalid|displayname|bsdname|wakeonpcktrcv|uptcompatibility"
+    r"|linkstatepropagation\..*|shares|features|checkmacaddress)"
 )
 
 
@@ -73,9 +85,35 @@ def add_cards(guest: ForeignGuest, cards: Sequence[Card]) -> None:
         guest.remarks.append(f"card {number} was on the network {card.network!r}")
 
 
+def is_default(key: str, value: str) -> bool:
+    """Return whether a setting changes nothing."""
+    if key.lower() == "cpuid.corespersocket":
+        return value == "1"
+    return value.lower() in ("", "false")
+
+
+def lost_features(settings: Mapping[str, str]) -> Iterator[str]:
+    """Yield what matters among the keys that are otherwise irrelevant."""
+    lines = "".join(f"{key.lower()}={value}\n" for key, value in settings.items())
+    for pattern, what in (
+        (r"filename=.*-\d{6}\.vmdk$", "the snapshots"),
+        (r"^sched\.(cpu|mem)\.(min|max)=[1-9]", "reservations and limits"),
+        (r"^sched\.cpu\.affinity=\d", "the pinning to processors"),
+        (r"^usb.*\.autoconnect\.\w+=.", "USB devices of the host"),
+        (r"\.mode=independent-nonpersistent", "the reset of nonpersistent disks"),
+        (r"^sched\..*\.(throughput|bandwidth)cap=[1-9]", "the limits of disks"),
+    ):
+        if re.search(pattern, lines, re.MULTILINE):
+            yield what
+
+
 def leave_settings(guest: ForeignGuest, keys: Iterable[str]) -> None:
     """Name the keys that no reader has used. A value may be a password."""
-    lost = [key for key in keys if not _IRRELEVANT.fullmatch(key.lower())]
+    lost = [
+        key
+        for key in keys
+        if not (_IRRELEVANT.fullmatch(key.lower()) or _OF_DEVICE.fullmatch(key.lower()))
+    ]
     if lost:
         guest.left_behind.append(f"the settings {', '.join(lost)}")
 

@@ -33,14 +33,6 @@ _READ = re.compile(
     r"numvcpus|memsize|annotation|firmware|uefi\.secureboot\.enabled|bios\.hddorder"
     r"|encryption\..*|vtpm\..*"
 )
-# Those of a disk, a controller or a card that are used, or mean nothing here.
-_OF_DEVICE = re.compile(
-    r"present|filename|devicetype|virtualdev|pcislotnumber|redo|mode|sharing|sharedbus"
-    r"|saswwid|subnqnuuid|ctkenabled|writethrough|startconnected|allowguestconnection.*"
-    r"|address(type)?|generatedaddress.*|networkname|vnet|connectiontype|pvnid|dvs\..*"
-    r"|opaquenetwork\..*|externalid|displayname|bsdname|wakeonpcktrcv|uptcompatibility"
-    r"|linkstatepropagation\..*|shares|features|checkmacaddress"
-)
 
 
 def read(path: Path, finder: files.Finder) -> ForeignGuest:
@@ -84,7 +76,7 @@ def read(path: Path, finder: files.Finder) -> ForeignGuest:
         disks.append(drive)
     vmware.use_plain_buses(guest)
     guest.left_behind += [name for name in devices if not _REPLACED.fullmatch(name)]
-    guest.left_behind += _lost_settings(vmx)
+    guest.left_behind += vmware.lost_features(vmx)
     vmware.leave_settings(guest, _unused_keys(vmx, devices, disks))
     return guest
 
@@ -163,26 +155,11 @@ def _unused_keys(
 ) -> Iterator[str]:
     """Yield those that are set, except of devices that are absent or named already."""
     for key, value in vmx.items():
-        device, _, setting = key.partition(".")
-        if value.lower() in ("", "false") or _READ.fullmatch(key):
+        device = key.partition(".")[0]
+        if vmware.is_default(key, value) or _READ.fullmatch(key):
             continue
         is_card_or_controller = re.fullmatch(r"(ethernet|scsi|sata|nvme)\d+", device)
-        if device in disks or (is_card_or_controller and device in devices):
-            if not _OF_DEVICE.fullmatch(setting):
-                yield key
-        elif device not in devices and not re.fullmatch(r"[a-z]+\d+(:\d+)?", device):
+        is_used = device in disks or (is_card_or_controller and device in devices)
+        is_device = device in devices or re.fullmatch(r"[a-z]+\d+(:\d+)?", device)
+        if is_used or not is_device:
             yield key
-
-
-def _lost_settings(vmx: Mapping[str, str]) -> Iterator[str]:
-    lines = "".join(f"{key}={value}\n" for key, value in vmx.items())
-    for pattern, what in (
-        (r"filename=.*-\d{6}\.vmdk$", "the snapshots"),
-        (r"^sched\.(cpu|mem)\.(min|max)=[1-9]", "reservations and limits"),
-        (r"^sched\.cpu\.affinity=\d", "the pinning to processors"),
-        (r"^usb.*\.autoconnect\.\w+=.", "USB devices of the host"),
-        (r"\.mode=independent-nonpersistent", "the reset of nonpersistent disks"),
-        (r"^guestinfo\.(ovfenv|metadata|userdata)=.", "the guestinfo settings"),
-    ):
-        if re.search(pattern, lines, re.MULTILINE):
-            yield what

@@ -45,8 +45,9 @@ back. An FSD that lasts longer is obeyed: that primary will switch the UPS off."
 # upsmon 2.8.1 never forgets a calibration, and takes each later silence for a failure.
 FORGET_CALIBRATION = ["systemctl", "--no-block", "try-restart", "nut-monitor"]
 # A quotation mark counts only at the start of a word. "=" is a word of its own.
+# An open quotation ends with its line here: no UPS after it must be missed.
 _TOKEN = re.compile(
-    r'(?P<end>\n)|#[^\n]*|\\\n|"(?P<quoted>(?:\\.|[^"\\])*)"?'
+    r'(?P<end>\n)|#[^\n]*|\\\n|"(?P<quoted>(?:\\.|[^"\\\n])*)"?'
     r"|(?P<plain>=|(?:\\.|[^\s#=\\])+)",
     re.DOTALL,
 )

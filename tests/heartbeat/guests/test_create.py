@@ -138,7 +138,7 @@ def test_storage_and_network_are_those_of_the_other_guests(site):
     ("ports", "network"),
     [
         ("incusbr0/brif/veth5a1c", "network=default"),
-        ("br0/brif/vnet1", "network=default"),
+        ("lxdbr0/brif/lxdbr0-mtu", "network=default"),
         ("docker0/brif/veth1 docker0/brif/bond0", "bridge=docker0"),
     ],
 )

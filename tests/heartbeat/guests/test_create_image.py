@@ -146,6 +146,14 @@ def test_a_key_that_is_cut_off_is_refused(tmp_path, key, missing):
         arriving(tmp_path / "keys")
 
 
+@pytest.mark.parametrize("before", ["my key:", "node1,192.0.2.1"])
+def test_a_key_after_other_text_is_refused(tmp_path, key, before):
+    (tmp_path / "keys").write_text(f"{before} {key}\n")
+
+    with pytest.raises(CannotDo, match="not a public SSH key"):
+        arriving(tmp_path / "keys")
+
+
 def test_a_key_from_a_pipe_reaches_the_guest(site, key):
     with subprocess.Popen(["cat", "id.pub"], stdout=subprocess.PIPE) as cat:
         os.set_inheritable(cat.stdout.fileno(), True)
@@ -171,6 +179,10 @@ def with_user_data(folder, text):
         ("#cloud-config\npackages:\n\t- secret\n", "line 3"),
         ("#cloud-config\na: 1\n b: secret\n", "line 3"),
         ("#cloud-config\na: 2026-13-45\n", "not valid YAML"),
+        ("#cloud-config\na: !!bool maybe\n", "not valid YAML"),
+        ('#cloud-config\na: "C:\\Udeadbeef"\n', "not valid YAML"),
+        ("## template: jinja\npackages: []\n", "second line"),
+        ("## template:jinja\n#cloud-config\n", "exactly ## template: jinja"),
         ("#cloud-config\n- secret\n", "KEY: VALUE"),
         ("\n", "empty"),
     ],
@@ -185,17 +197,18 @@ def test_user_data_that_cloud_init_would_ignore(tmp_path, key, text, expected):
 @pytest.mark.parametrize(
     ("text", "remark"),
     [
-        ("#!/bin/sh\n\t: [\n", ""),
-        ("## template: jinja\n#cloud-config\na: {{ b }} c\n", ""),
-        ("#cloud-config-archive\n- a\n", ""),
-        ("Content-Type: multipart/mixed\nMIME-Version: 1.0\n", ""),
+        ("#!/bin/sh\n\t: [\n", "unless"),
+        ("## template: jinja\n#cloud-config\na: {{ b }} c\n", "unless"),
+        ("#cloud-config-archive\n- a\n", "unless"),
+        ("Content-Type: multipart/mixed\nMIME-Version: 1.0\n", "unless"),
         ("#cloud-config\n", ""),
         ("#cloud-config\nusers: [default, {name: a}]\n", ""),
         ("#cloud-config\nusers: a, default\n", ""),
         ("#cloud-config\nusers: [{name: a}]\nuser: {name: b}\n", ""),
         ("#cloud-config\nusers: [{name: a}]\n", "lacks the entry default"),
-        ("#cloud-config\nruncmd: [a]\nruncmd: [b]\n", "repeats the key of line 2"),
-        ("#cloud-config\npackages: [nginx]\n", "is not installed"),
+        ("#cloud-config\nbootcmd: []\nbootcmd: []\n", "repeats the key of line 2"),
+        ("#cloud-config\nruncmd: [a]\n", "replaces its first start"),
+        ("#cloud-config\npackages: [nginx] # qemu-guest-agent\n", "is not installed"),
     ],
 )
 def test_user_data_arrive_unchanged_with_a_remark_on_what_is_lost(
@@ -204,5 +217,5 @@ def test_user_data_arrive_unchanged_with_a_remark_on_what_is_lost(
     given = with_user_data(tmp_path, text)
 
     assert given.files(usual("db", False))["user-data"] == text
-    remarks = [one for one in given.remarks if "is asked to install" not in one]
+    remarks = [one for one in given.remarks if not one.endswith(cloud_init.AGENT)]
     assert [remark in one for one in remarks] == ([True] if remark else [])

@@ -154,6 +154,8 @@ def test_secure_boot_follows_the_variables(image, old, options, name, firmware):
         ('tools.syncTime="TRUE"\nscsi0.pciSlotNumber=16\nsound.autodetect=FALSE', []),
         ('scsi1:0.fileName = "absent.vmdk"\nscsi0.sharedBus = "none"', []),
         ('scsi0.sharedBus = "virtual"', ["the sharing of scsi0:0 with other guests"]),
+        ('guestinfo.talos.config = "a"', ["the settings guestinfo.talos.config"]),
+        ('cpuid.coresPerSocket = "1"\nguestInfo.detailed.data = "a"', []),
         ('vhv.enable = "TRUE"', ["the settings vhv.enable"]),
         ('scsi0:0.tomorrow = "secret"', ["the settings scsi0:0.tomorrow"]),
     ],
@@ -167,6 +169,7 @@ def test_a_vmx_setting_is_irrelevant_or_named(image, old, lines, left_behind):
     [
         ("GBK", "gbk", "位"),  # these bytes are also UTF-8, of another letter
         ("Shift_JIS", "cp932", "サーバ①"),
+        ("GBK", "utf-8", "测试"),
         ("windows-1251", "cp1251", "почта"),
         ("windows-1252", "utf-8", "Büro"),
     ],
@@ -218,21 +221,58 @@ def test_the_cards_of_virtualbox_keep_their_addresses_and_networks(image, old):
 def test_a_guest_of_ovirt_keeps_its_firmware_and_address(image, old, kind, firmware):
     text = OVF.replace("<Name>", f"<BiosType>{kind}</BiosType><Name>")
     text = text.replace("rasd:Address>", "rasd:MACAddress>")
+    own = "<rasd:Address>{type=pci}</rasd:Address><IsPlugged>false</IsPlugged>"
+    text = text.replace("<rasd:MACAddress>", f"{own}<rasd:MACAddress>")
+    text = text.replace(END, item(6, 0, Device="tpm") + END)
 
     machine = read(foreign.ovf(image, old, text), {}).machine
 
     assert (machine.firmware, machine.cards[0].mac) == (firmware, foreign.VMWARE_MAC)
+    assert (machine.has_tpm, machine.cards[0].is_connected) == (True, False)
+
+
+def test_an_appliance_that_is_brought_in_again_gets_a_new_address(site, image, old):
+    card = f"<interface type='bridge'><mac address='{foreign.VMWARE_MAC}'/></interface>"
+    site.adopt("first", card)
+    path = foreign.ovf(image, old, OVF.replace("rasd:Address>", "rasd:MACAddress>"))
+
+    answer = plan(site, path, "--no-convert")
+
+    assert answer["cards"][0]["mac"] != foreign.VMWARE_MAC
+    assert f"another guest has {foreign.VMWARE_MAC}" in str(answer["remarks"])
+
+
+def test_an_empty_disk_does_not_stand_in_for_one_with_data(image, old):
+    sized = item(4, 17, AllocationUnits="byte", VirtualQuantity=MIB)
+    whole = item(4, 17, AddressOnParent=0, HostResource="ovf:/disk/vmdisk1", Parent=3)
+
+    with pytest.raises(CannotDo, match="no drive has its disk"):
+        read(foreign.ovf(image, old, OVF.replace(whole, sized)), {})
+
+
+def test_a_former_name_chooses_no_bridge_that_ends_inside_a_node(site, image, old):
+    for node in NODES:
+        (site.folder / node / "net/vmbr0/bridge").mkdir(parents=True)
+
+    assert (
+        plan(site, foreign.proxmox(image, old))["cards"][0]["network"] == "bridge=br0"
+    )
 
 
 def test_an_ovf_has_a_disk_with_only_a_size_and_a_setting_that_is_lost(image, old):
     more = item(6, 17, AllocationUnits="byte * 2^20", VirtualQuantity=16)
     more += '<vmw:Config vmw:key="nestedHVEnabled" vmw:value="true"/>'
     more += '<vmw:Config vmw:key="tools.afterPowerOn" vmw:value="true"/>'
+    more += '<vmw:ExtraConfig vmw:key="sched.cpu.affinity" vmw:value="1"/>'
+    more += '<vmw:ExtraConfig vmw:key="ethernet0.pciSlotNumber" vmw:value="1"/>'
 
     guest = read(foreign.ovf(image, old, OVF.replace(END, more + END)), {})
 
     assert guest.machine.disks[1].size_bytes == 16 * MIB
-    assert guest.left_behind == ["the settings nestedHVEnabled"]
+    assert guest.left_behind == [
+        "the pinning to processors",
+        "the settings nestedHVEnabled",
+    ]
 
 
 def test_a_compressed_ova_gets_the_command_that_unpacks_it(image, old):

@@ -304,7 +304,7 @@ def test_two_devices_count_as_in_upsmon(tmp_path, monkeypatch, a, b, needed, sup
 
 
 @pytest.mark.parametrize(
-    "password", ['exa"mple', '"a\\"b"', "a=b", "a\\#b", '""', "a#b\\", '"a"b']
+    "password", ['exa"mple', '"a\\"b"', "a=b", "a\\#b", '""', "a#b\\", '"a"b', '"a']
 )
 def test_a_password_hides_no_device(tmp_path, monkeypatch, password):
     conf = tmp_path / "upsmon.conf"
