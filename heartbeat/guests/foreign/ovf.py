@@ -77,6 +77,10 @@ def read(path: Path, finder: Finder) -> ForeignGuest:
     guest.left_behind += _lost(root, items)
     settings = _unused_settings(hardware)
     guest.left_behind += vmware.lost_features(settings)
+    for key, value in settings.items():
+        if key.lower().endswith((".sharedbus", ".sharing")) and value.lower() != "none":
+            device = key.partition(".")[0]
+            guest.left_behind.append(f"the sharing of {device} with other guests")
     vmware.leave_settings(guest, settings)
     return guest
 

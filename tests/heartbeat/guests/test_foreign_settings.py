@@ -284,3 +284,12 @@ def test_a_compressed_ova_gets_the_command_that_unpacks_it(image, old):
     remedy = str(raised.value).partition("the result of ")[2]
     run(["sh", "-ec", f"cd {old}; {remedy}"], 60)
     assert read(old / "NEW.ova", {}).volumes
+
+
+def test_the_plan_names_a_shared_bus_of_an_ovf(image, old):
+    more = '<vmw:ExtraConfig vmw:key="scsi0.sharedBus" vmw:value="none"/>'
+    more += '<vmw:ExtraConfig vmw:key="scsi1.sharedBus" vmw:value="physical"/>'
+
+    guest = read(foreign.ovf(image, old, OVF.replace(END, more + END)), {})
+
+    assert guest.left_behind == ["the sharing of scsi1 with other guests"]
