@@ -328,13 +328,13 @@ def require_self_contained(path: str, shown: str) -> None:
         raise Refused(f"{shown} is encrypted: decrypt it with qemu-img convert")
 
 
-def head(path: str, kind: str, length: int) -> bytes:
+def head(path: str, kind: str, length: int, timeout_s: float = ANSWERS_S) -> bytes:
     """Return the first bytes that a guest reads from an image; raises Refused."""
     import tempfile
 
     with tempfile.NamedTemporaryFile() as part:
         extent = (f"if={path}", f"of={part.name}", f"bs={length}", "count=1")
-        _ask(["dd", "-f", kind, "-O", "raw", *extent])
+        _ask(["dd", "-f", kind, "-O", "raw", *extent], timeout_s)
         return part.read(length)
 
 

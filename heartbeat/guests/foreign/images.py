@@ -96,7 +96,7 @@ def checked(
 
 def head(image: Image, length: int) -> bytes:
     """Return the first bytes that a guest reads from an image."""
-    return copies.head(str(image.path), image.format, length)
+    return copies.head(str(image.path), image.format, length, LOOKS_S)
 
 
 def apparent_format(path: Path) -> str:
