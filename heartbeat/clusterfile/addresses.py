@@ -35,15 +35,12 @@ def without_port(text: str) -> str:
     return (match[1] or match[2] or "") if match else text
 
 
-def accepted_with_port(text: str) -> str:
-    """Return what is accepted if ``text`` is no host with an optional port, else ""."""
-    host = without_port(text)
-    if advice := accepted(host):
-        return advice
+def has_impossible_port(text: str) -> bool:
+    """Return whether a host is followed by a number that is no port."""
     port = text.rpartition(":")[2]
-    if host != text and port.isdigit() and not 0 < int(port[:10]) < 65536:
-        return "give a port from 1 to 65535"
-    return ""
+    if without_port(text) == text or not port.isdecimal():
+        return False
+    return not 0 < int(port[:10]) < 65536
 
 
 def problems(root: Section) -> Iterator[Problem]:

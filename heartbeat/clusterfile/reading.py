@@ -132,6 +132,7 @@ def _file(
         *former.warnings(root),
         *quantities.warnings(root),
         *parameters.warnings(root),
+        *sites.warnings(file),
     )
     return replace(file, warnings=warnings)
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from vmha.heartbeat.clusterfile import addresses
 from vmha.heartbeat.clusterfile.controllers import Switch, owners, switches
-from vmha.heartbeat.clusterfile.document import Path, Section
+from vmha.heartbeat.clusterfile.document import Path, Section, path_text
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.exclusions import written_options
 from vmha.heartbeat.clusterfile.guesses import listed
@@ -66,8 +66,27 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
         yield root.problem(path, why)
 
 
-def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:
+def warnings(file: ClusterFile) -> Iterator[str]:
+    """Yield the mistakes that a release has accepted: its files must still open."""
     nodes = owners(file)
+    for name, site in file.sites.items():
+        for host, given in site.controllers.items():
+            own = switches(given["agent"], given)
+            for node in sorted({nodes[switch] for switch in own if switch in nodes}):
+                yield (
+                    f"{path_text((SECTION, name, 'controllers', host))} is the "
+                    f"controller of this cluster's node {node}, so it cannot prove "
+                    f"that {host} is off: give that of {host}."
+                )
+        for at, host in enumerate(site.hosts):
+            if addresses.has_impossible_port(host):
+                yield (
+                    f"{path_text((SECTION, name, 'hosts', at))} cannot be reached: "
+                    "give a port from 1 to 65535."
+                )
+
+
+def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:
     for name, site in file.sites.items():
         if name == file.name:
             why = "this cluster has that name: give the name of the other cluster"
@@ -75,17 +94,11 @@ def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:
         hosts: dict[Switch, str] = {}
         for host, given in site.controllers.items():
             own = switches(given["agent"], given)
-            for node in sorted({nodes[switch] for switch in own if switch in nodes}):
-                why = (
-                    f"this is the controller of this cluster's node {node}, so it "
-                    f"cannot prove that {host} is off: give that of {host}"
-                )
-                yield (SECTION, name, "controllers", host), why
             for other in sorted({hosts.setdefault(s, host) for s in own} - {host}):
                 why = f"this is the controller of {other}: give each host its own"
                 yield (SECTION, name, "controllers", host), why
         for at, host in enumerate(site.hosts):
-            if advice := addresses.accepted_with_port(host):
+            if advice := addresses.accepted(addresses.without_port(host)):
                 why = f"{host!r} is not accepted: {advice}"
                 yield (SECTION, name, "hosts", at), why
 

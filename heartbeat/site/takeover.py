@@ -16,6 +16,7 @@ from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import fence_agent, ownership
 from vmha.heartbeat.cluster.ownership import PEER_STATUS, Holding, Ownership, PeerStatus
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.clusterfile.controllers import switches
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import replica
@@ -183,6 +184,8 @@ def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
         return "it has never reported its hosts"
     if missing := sorted({*hosts} - {*given}):
         return f"sites.{site}.controllers lacks {', '.join(missing)}"
+    if mistaken := ", ".join(_with_own_controller(cib, given)):
+        return f"{mistaken}: sites.{site}.controllers names a controller of this site"
 
     def status(host: str) -> int:
         options = dict(given[host])
@@ -195,6 +198,23 @@ def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
         return f"{', '.join(powered)}: the power is on"
     unread = ", ".join(h for h in sorted(codes) if codes[h] != fence_agent.IS_OFF)
     return unread and f"{unread}: the controller cannot be read"
+
+
+def _with_own_controller(
+    cib: Configuration, controllers: Mapping[str, Mapping[str, str]]
+) -> list[str]:
+    """Return the hosts that would count as off while one of this cluster's nodes is."""
+    own = {
+        switch
+        for name in cib.primitives
+        if cib.agent(name)[0] == "stonith"
+        for switch in switches(cib.agent(name)[2], cib.parameters(name) or {})
+    }
+    return [
+        host
+        for host, given in sorted(controllers.items())
+        if not own.isdisjoint(switches(given.get("agent", ""), given))
+    ]
 
 
 @contextmanager

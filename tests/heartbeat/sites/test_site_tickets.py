@@ -9,8 +9,9 @@ from lab.commands import run
 from lxml import etree
 
 from vmha.agents.cib import excerpt
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.agents.vm import ownership as agent
+from vmha.heartbeat.cluster import fence_agent
 from vmha.heartbeat.cluster.ownership import Holding, Ownership
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.domain.downtime import Downtime
@@ -171,6 +172,22 @@ def test_controllers_are_imported_and_checked(vmha):
         vmha.file.write_text(FILE.replace(line, wrong))
         assert vmha.on_file("render") == 2
         assert why in vmha.said
+
+
+@pytest.mark.parametrize(("ip", "is_proof"), [("10.0.9.4", True), ("10.0.9.3", False)])
+def test_an_own_node_that_is_off_proves_nothing_about_the_other_site(
+    vmha, monkeypatch, tmp_path, ip, is_proof
+):
+    vmha.edit('"fd00::1", options: {ipport: 624}', ip)
+    assert vmha.on_file("apply", "--yes") == 0, vmha.said
+    vmha.owners.note_hosts(("s1",))
+    is_off = fence_agent.FenceResult(fence_agent.IS_OFF, "", 0.0)
+    monkeypatch.setattr(fence_agent, "call", lambda *_: is_off)
+    paired = Pairing("south", "north", str(tmp_path))
+
+    proofs = takeover.of_silence(vmha.context, paired, ["db1"], Unreachable("silent"))
+
+    assert proofs["db1"].is_proven == is_proof
 
 
 @pytest.fixture

@@ -64,7 +64,6 @@ def test_apply_removes_what_the_file_no_longer_has():
         ("10min", "1min", "classes.gold.replica"),
         ("name: north", "name: south", "sites.south"),
         ("s2,", "192.0.2.300,", "sites.south.hosts[0]"),
-        ("s2,", "'s2:99999',", "sites.south.hosts[0]"),
         ("br1", "'a,b'", "sites.south.networks.br0"),
         ("db: {", "db: {hypervisor: 'lxc:///', ", "guests.db.class"),
         ("web: {", "web: {ha: false, ", "guests.web.replica"),
@@ -80,7 +79,15 @@ def test_an_own_nodes_controller_proves_nothing_about_the_other_site():
     device = "{agent: fence_vmha_ipmi, ip: 10.0.9.%d, username: a, password_file: /b}"
     text = TEXT.replace("n1: {", f"n1: {{fencing: [[{device % 1}]], ")
     text = text.replace("networks:", f"controllers: {{s1: {device}}}, networks:")
-    assert reading.parse(text % 2, "f").sites["south"].controllers
-    with pytest.raises(BadClusterFile) as refused:
-        reading.parse(text % 1, "f")
-    assert [p.path for p in refused.value.problems] == ["sites.south.controllers.s1"]
+    assert warned_of(text % 2) == []
+    assert warned_of(text % 1) == ["sites.south.controllers.s1"]
+
+
+def test_a_stored_file_with_an_impossible_port_opens_with_a_warning():
+    assert warned_of(TEXT.replace("s2,", "'s2:65535',")) == []
+    assert warned_of(TEXT.replace("s2,", "'s2:65536',")) == ["sites.south.hosts[0]"]
+
+
+def warned_of(text):
+    warnings = reading.parse(text, "f").warnings
+    return [warning.split()[0] for warning in warnings if warning.startswith("sites.")]
