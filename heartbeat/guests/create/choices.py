@@ -179,7 +179,7 @@ def _network(
     """Return the network that the card names, or else the evident one.
 
     That is the one of its former name, else the one that all guests use, else the only
-    bridge, else the only network.
+    bridge with a port to the outside, else the only network of any kind.
     """
     common = set.intersection(*(own.names for own in by_node.values()))
     outer = common.difference(*(own.inner for own in by_node.values()))
@@ -205,7 +205,12 @@ def _network(
         if other.kind in KINDS and other.source(other.kind)
     }
     bridges = {name for name in outer if name.startswith("bridge=")}
-    for candidates in (used, bridges, outer):
+    for candidates in (used, bridges):
         if len(candidates) == 1 and candidates <= common:
             return min(candidates)
+    if inner := common - outer:
+        # A routed bridge has no port to the outside either, and may be the one meant.
+        remedy += f"; no port leads out of {listed(inner)}"
+    elif len(outer) == 1:
+        return min(outer)
     raise CannotDo(f"the guest needs a network: {remedy}", "--network")

@@ -137,8 +137,8 @@ def test_storage_and_network_are_those_of_the_other_guests(site):
 @pytest.mark.parametrize(
     ("ports", "network"),
     [
-        ("incusbr0/brif/veth5a1c", "network=default"),
-        ("lxdbr0/brif/lxdbr0-mtu", "network=default"),
+        ("incusbr0/brif/veth5a1c", None),
+        ("lxdbr0/brif/lxdbr0-mtu", None),
         ("docker0/brif/veth1 docker0/brif/bond0", "bridge=docker0"),
     ],
 )
@@ -146,7 +146,13 @@ def test_a_bridge_is_evident_only_if_a_port_leads_out(site, ports, network):
     folders = f"{ports} {ports.partition('/')[0]}/bridge"
     shell(site, f"for n in n1 n2; do (cd $n/net; rm -r br0; mkdir -p {folders}); done")
 
-    assert answer(site, *site.words(), "--dry-run")["cards"][0]["network"] == network
+    words = [*site.words(), "--dry-run"]
+    if network is None:
+        bridge = ports.partition("/")[0]
+        assert f"no port leads out of bridge={bridge}" in refusal(site, *words)
+        words += ["--network", bridge]
+        network = f"bridge={bridge}"
+    assert answer(site, *words)["cards"][0]["network"] == network
 
 
 def test_a_storage_with_a_line_break_is_refused(site):
