@@ -139,7 +139,8 @@ class Package:
     def _require_uncompressed(self) -> None:
         name = self.path.name
         if program := compression.program(self.path):
-            unpack = f"{program} -dc <{shlex.quote(str(self.path))} >NEW.ova"
+            # With -C the shell overwrites no file.
+            unpack = f"(set -C; {program} -dc <{shlex.quote(str(self.path))} >NEW.ova)"
             raise CannotDo(f"{name} is compressed: bring in the result of {unpack}")
         if files.head(self.path, 4) == b"PK\3\4":
             raise CannotDo(

@@ -285,6 +285,10 @@ def test_a_compressed_ova_gets_the_command_that_unpacks_it(image, old):
     run(["sh", "-ec", f"cd {old}; {remedy}"], 60)
     assert read(old / "NEW.ova", {}).volumes
 
+    (old / "NEW.ova").write_text("another guest")
+    run(["sh", "-ec", f"cd {old}; ! {remedy}"], 60)
+    assert (old / "NEW.ova").read_text() == "another guest"
+
 
 def test_the_plan_names_a_shared_bus_of_an_ovf(image, old):
     more = '<vmw:ExtraConfig vmw:key="scsi0.sharedBus" vmw:value="none"/>'
