@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from collections.abc import Generator
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from typing import IO
 
 from vmha.agents.protocol.process import PATH
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.storage.progress import Watch
+from vmha.heartbeat.storage.work import Failed, Work
 from vmha.heartbeat.text.sizes import MIB
 
 BLOCK_BYTES = MIB
@@ -32,45 +33,81 @@ def program(path: str | os.PathLike[str]) -> str:
     return next((p for magic, p in _PROGRAMS.items() if head.startswith(magic)), "")
 
 
-def blocks(path: str, watch: Watch) -> Generator[bytes, None, None]:
-    """Yield the content; at its end, raise CannotDo if the file is damaged."""
+def size_bytes(path: str, watch: Watch) -> int:
+    """Return the length of the content; raises CannotDo or Refused."""
+    lengths = []
+
+    def count(blocks: Iterator[bytes]) -> None:
+        lengths.append(sum(map(len, blocks)))
+
+    _read(path, count, watch)
+    return lengths[0]
+
+
+def unpack(path: str, target: str, watch: Watch, most_bytes: int | None = None) -> None:
+    """Write the content, or only its start, to a new file; zeros take no room.
+
+    Raises CannotDo, Refused or OSError.
+    """
+
+    def write(blocks: Iterator[bytes]) -> None:
+        with open(target, "xb") as file:
+            for block in blocks:
+                if block == bytes(len(block)):
+                    file.seek(len(block), os.SEEK_CUR)
+                else:
+                    file.write(block)
+                if most_bytes is not None and file.tell() >= most_bytes:
+                    break
+            file.truncate()
+
+    _read(path, write, watch)
+
+
+def _read(path: str, take: Callable[[Iterator[bytes]], None], watch: Watch) -> None:
+    """Hand the content to ``take``, and give up if it stalls or is damaged."""
     name = program(path)
     executable = shutil.which(name, path=PATH)
     if not executable:
         package = _PACKAGES.get(name, name)
         raise CannotDo(f"{path} needs {name} on this node: install {package}")
-    with (
-        open(path, "rb", buffering=0) as packed,
-        subprocess.Popen(
-            [executable, "-dc"],
-            stdin=packed,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            env={},
-        ) as child,
-    ):
-        packed_bytes = os.fstat(packed.fileno()).st_size
-        done_bytes = 0
-        try:
-            while child.stdout and (block := child.stdout.read(BLOCK_BYTES)):
-                done_bytes += len(block)
-                watch(packed.tell() / packed_bytes, done_bytes, "unpacking")
-                yield block
-            code = child.wait()
-        finally:
+    children: list[subprocess.Popen[bytes]] = []
+
+    def blocks(work: Work, packed: IO[bytes]) -> Iterator[bytes]:
+        child = children[0]
+        while child.stdout and (block := child.stdout.read(BLOCK_BYTES)):
+            work.advance(packed.tell() - work.done_bytes)
+            yield block
+        code = child.wait()
+        if code != 0 and (name, code) != ("gzip", _TRAILING_BYTES):
+            raise Failed(f"{path} is damaged or incomplete: see {name} -t", code)
+
+    def task(work: Work) -> None:
+        with (
+            open(path, "rb", buffering=0) as packed,
+            _started(executable, packed) as child,
+        ):
+            children.append(child)
+            work.begin("unpacking", os.fstat(packed.fileno()).st_size)
+            try:
+                take(blocks(work, packed))
+            finally:
+                child.kill()
+
+    try:
+        Work(task).wait(watch)
+    except Failed as error:
+        raise CannotDo(str(error)) from error
+    finally:
+        for child in children:
             child.kill()
-    if code != 0 and (name, code) != ("gzip", _TRAILING_BYTES):
-        raise CannotDo(f"{path} is damaged or incomplete: see {name} -t")
 
 
-def unpack(path: str, target: str, watch: Watch, most_bytes: int | None = None) -> None:
-    """Write the content, or only its start, to a new file; zeros take no room."""
-    with open(target, "xb") as file, closing(blocks(path, watch)) as content:
-        for block in content:
-            if block == bytes(len(block)):
-                file.seek(len(block), os.SEEK_CUR)
-            else:
-                file.write(block)
-            if most_bytes is not None and file.tell() >= most_bytes:
-                break
-        file.truncate()
+def _started(executable: str, packed: IO[bytes]) -> subprocess.Popen[bytes]:
+    return subprocess.Popen(
+        [executable, "-dc"],
+        stdin=packed,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        env={},
+    )

@@ -149,7 +149,7 @@ class Image(NamedTuple):
             compression.unpack(path, sample, watch, _SAMPLE_BYTES)
             kind = self._format(sample)
             if kind == "raw":
-                size_bytes = sum(map(len, compression.blocks(path, watch)))
+                size_bytes = compression.size_bytes(path, watch)
                 size_bytes += -size_bytes % images.SECTOR
             else:
                 images.require_self_contained(sample, path)

@@ -1,5 +1,6 @@
 """What ``create --image`` makes of compressed images, keys, user data and addresses."""
 
+import itertools
 import json
 import os
 import subprocess
@@ -9,9 +10,11 @@ import yaml
 from lab.commands import run
 from lab.operations.create import Site
 
-from vmha.heartbeat.guests.create import cloud_init
+from vmha.heartbeat.guests.create import cloud_init, compression
 from vmha.heartbeat.guests.create.media import usual
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.storage.progress import Watch
+from vmha.heartbeat.storage.work import Stalled
 
 MIB = 2**20
 EFI_ONLY = "truncate -s 0 image.raw; truncate -s 8M image.raw; "
@@ -39,6 +42,7 @@ def create(site, image, *more):
     [
         f"{TO_QCOW2}; xz -0 <disk >packed",
         f"{TO_QCOW2}; zstd -q <disk >packed",
+        "bzip2 <image.raw >packed",
         "(gzip <image.raw; echo a signature) >packed",
     ],
 )
@@ -76,6 +80,25 @@ def test_a_bad_compressed_image_leaves_nothing(site, script, expected):
 
     assert (code, site.files(), site.guests()) == (2, [], [])
     assert expected in said
+
+
+def test_unpacking_that_stalls_is_ended(tmp_path, monkeypatch):
+    shell(tmp_path, "echo disk | gzip >packed")
+    script = f"#!/bin/sh\nexec 3>{tmp_path}/lock; flock 3; exec sleep 600\n"
+    (tmp_path / "gzip").write_text(script)
+    (tmp_path / "gzip").chmod(0o755)
+    monkeypatch.setattr(compression, "PATH", str(tmp_path))
+
+    def clock():
+        """Stands still until the program runs."""
+        return next(hours_s) if (tmp_path / "lock").exists() else 0
+
+    hours_s = itertools.count(0, 3600)
+    watch = Watch("packed", lambda _: None, clock=clock)
+    with pytest.raises(Stalled):
+        compression.unpack(str(tmp_path / "packed"), str(tmp_path / "plain"), watch)
+
+    shell(tmp_path, "flock -w 30 lock true")  # the program is gone
 
 
 @pytest.mark.parametrize("pack", ["cp image.raw a", f"{TO_QCOW2}; gzip <disk >a"])

@@ -157,6 +157,7 @@ TIERS = (
             "openssl",
             "python3-cryptography",
             *WEB,
+            "bzip2",
             "fdisk",
             "iputils-ping",
             "qemu-system-common",
