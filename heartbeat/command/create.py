@@ -85,7 +85,7 @@ def _add_hardware(parser: argparse.ArgumentParser) -> None:
         "--disk", type=_bytes, metavar="SIZE", action="append", help=text
     )
     text = "the shared folder for its files (default: that of the other guests)"
-    parser.add_argument("--storage", metavar="FOLDER", help=text)
+    parser.add_argument("--storage", "--disks", metavar="FOLDER", help=text)
     text = "a bridge, a network of libvirt, or none; repeat it for more cards"
     parser.add_argument("--network", metavar="NAME", action="append", help=text)
     text = "chooses the hardware (default: windows for an ISO of Microsoft)"

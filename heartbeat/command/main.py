@@ -39,7 +39,7 @@ vmha plans, configures and checks Pacemaker clusters of virtual machines. It wor
 a cluster file (vmha.yaml), or with the running cluster."""
 CLOSING = """\
 "vmha SUBCOMMAND --help" explains each. Exit codes: 0 success, 1 problems were found or
-the command refused, 2 bad input or usage."""
+the command refused, 2 bad input or usage. Some subcommands also refuse with 2."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -193,7 +193,7 @@ def _run_subcommand(
         return detach(rest, arguments, streams)
     code: int = module.run(arguments, streams)
     streams.end_progress()
-    if command not in (*table.INTERNAL, *table.INSTALLATION):
+    if command not in table.INTERNAL and command.name not in table.BEFORE_FENCING:
         _warn_of_unproven(streams)
     return code
 

@@ -15,12 +15,14 @@ HARMLESS = (
 LEAST_SIMILARITY = 0.7
 
 ELSEWHERE = {
+    "config": "to read or change the cluster file: vmha edit",
     "delete": "to take a guest out of the cluster: vmha remove GUEST",
     "drbd": "to see the mirrored disks: vmha mirror",
     "failover": "to read how the second site takes over: vmha site failover --help",
     "migrate": "to move a guest: vmha move GUEST NODE",
     "replica": "to see the replicas at a second site: vmha site",
     "restore": "to read how a backup is restored: vmha backup restore --help",
+    "template": "to copy a guest: vmha clone GUEST NAME",
 }
 """Daily tasks that have another name here."""
 

@@ -44,6 +44,8 @@ LONG = (
     *("shutdown", "startup", "mirror", "site"),
 )
 """These take DETACH. The task's process is ``vmha --task ID``."""
+BEFORE_FENCING = ("setup", "install-agents")
+"""These run before fencing can be proven, so they do not warn that it is not."""
 
 
 class Subcommand(NamedTuple):
@@ -67,46 +69,40 @@ class Subcommand(NamedTuple):
 
 GUESTS: tuple[Subcommand, ...] = (
     Subcommand("list", "the guests: state, node, size, address, backup", "listing"),
-    Subcommand("create", "make a guest from a cloud image or an ISO"),
+    Subcommand("create", "make a guest from an image or an ISO, or bring one in"),
+    Subcommand("clone", "make a new guest from a backup of another one"),
+    Subcommand("add", "add a guest that already has a libvirt definition"),
+    Subcommand("remove", "remove a guest from the cluster"),
     Subcommand("start", "start a guest where Pacemaker places it"),
     Subcommand("stop", "shut a guest down, and keep it stopped"),
-    Subcommand("restart", "stop and start a guest, with its present definition"),
+    Subcommand("reboot", "reboot the operating system; QEMU keeps running"),
+    Subcommand("restart", "stop and start QEMU; applies a changed definition"),
     Subcommand("move", "move a guest live to another node"),
     Subcommand("console", "open a guest's serial console or its screen"),
-)
-
-PLANNING: tuple[Subcommand, ...] = (
-    Subcommand("plan", "what each failure does to the guests, and what still fits"),
-    Subcommand("whatif", "the same for one change: kill, standby, add, remove, resize"),
-)
-
-CONFIGURATION: tuple[Subcommand, ...] = (
-    Subcommand("render", "write the configuration for Corosync, pcs, crm or as CIB"),
-    Subcommand("edit", "edit the cluster's own file and apply it, or print it"),
-    Subcommand("diff", "what vmha apply would change, and what Pacemaker would do"),
-    Subcommand("apply", "configure the cluster as the file says"),
-    Subcommand("undo", "revert the last apply"),
-    Subcommand("add", "add a guest, after a check on every node"),
-    Subcommand("remove", "remove a guest from the cluster"),
-    Subcommand("switch", "switch running resources to vmha's agents, without a stop"),
-    Subcommand("import", "write a file from an existing cluster", "importing"),
-)
-
-OBSERVATION: tuple[Subcommand, ...] = (
-    Subcommand("status", "whether the cluster is healthy, its problems, its nodes"),
-    Subcommand("watch", "the verdict and what each node's loss does, on every change"),
-    Subcommand("check", "find faults, and what to do about them"),
-    Subcommand("explain", "why a guest is down, or on its node"),
-    Subcommand("timing", "how fast the loss of a node can safely be detected"),
-)
-
-OPERATION: tuple[Subcommand, ...] = (
-    Subcommand("maintain", "work on one node at a time; the guests keep running"),
-    Subcommand("reboot", "restart a guest in place"),
-    Subcommand("balance", "move guests off overloaded nodes"),
     Subcommand("resize", "give a running guest other processors, memory, disks, cards"),
     Subcommand("address", "give a running guest another IP address, on trial"),
     Subcommand("limit", "limit what running guests use, by class"),
+)
+
+DIAGNOSIS: tuple[Subcommand, ...] = (
+    Subcommand("status", "whether the cluster is healthy, its problems, its nodes"),
+    Subcommand("check", "find faults, and what to do about them"),
+    Subcommand("explain", "why a guest is down, or on its node"),
+    Subcommand("history", "what happened to nodes and guests, how long, and why"),
+    Subcommand("watch", "the verdict and what each node's loss does, on every change"),
+)
+
+FORECASTS: tuple[Subcommand, ...] = (
+    Subcommand("plan", "what each failure does to the guests, and what still fits"),
+    Subcommand("whatif", "the same for one change: kill, standby, add, remove, resize"),
+    Subcommand("drill", "cause a failure on purpose, and compare it with the forecast"),
+    Subcommand("timing", "how fast the loss of a node can safely be detected"),
+)
+
+NODES: tuple[Subcommand, ...] = (
+    Subcommand("setup", "make a cluster of bare Debian nodes, and prove its fencing"),
+    Subcommand("maintain", "work on one node at a time; the guests keep running"),
+    Subcommand("balance", "move guests off overloaded nodes"),
     Subcommand("power", "switch idle nodes off, and on again when needed"),
     Subcommand("shutdown", "stop all guests in order, and switch the nodes off"),
     Subcommand("startup", "start the cluster again as it was"),
@@ -115,25 +111,31 @@ OPERATION: tuple[Subcommand, ...] = (
     Subcommand("tasks", "list, follow or cancel operations that run with --detach"),
 )
 
-FAILURES: tuple[Subcommand, ...] = (
-    Subcommand("drill", "cause a failure on purpose, and compare it with the forecast"),
-    Subcommand("history", "what happened to nodes and guests, how long, and why"),
+DATA: tuple[Subcommand, ...] = (
+    Subcommand("snapshot", "keep a guest's disks before an update, and revert to them"),
+    Subcommand("backup", "back up running guests; verify and restore the backups"),
+    Subcommand("mirror", "mirrored disks: their state; repair and verify them"),
+    Subcommand("site", "replicas at a second site: lag, move, failover, drill"),
+)
+
+CONFIGURATION: tuple[Subcommand, ...] = (
+    Subcommand("edit", "edit the cluster's own file and apply it, or print it"),
+    Subcommand("diff", "what vmha apply would change, and what Pacemaker would do"),
+    Subcommand("apply", "configure the cluster as the file says"),
+    Subcommand("undo", "revert the last apply"),
+    Subcommand("render", "write the configuration for Corosync, pcs, crm or as CIB"),
+    Subcommand("import", "write the file of an existing cluster", "importing"),
+)
+
+REPORTS: tuple[Subcommand, ...] = (
     Subcommand("sla", "how long each guest was down, and the downtime still allowed"),
-    Subcommand("alerts", "who gets messages about failures; send a test message"),
     Subcommand("report", "an HTML page for management"),
+    Subcommand("alerts", "who gets messages about failures; send a test message"),
     Subcommand("metrics", "metrics for Prometheus"),
 )
 
-PROTECTION: tuple[Subcommand, ...] = (
-    Subcommand("backup", "back up running guests; verify and restore the backups"),
-    Subcommand("snapshot", "keep a guest's disks before an update, and revert to them"),
-    Subcommand("mirror", "mirrored disks: their state; repair and verify them"),
-    Subcommand("site", "replicas at a second site: lag, move, failover, drill"),
-    Subcommand("clone", "make a new guest from a backup of another one"),
-)
-
 INSTALLATION: tuple[Subcommand, ...] = (
-    Subcommand("setup", "make a cluster of bare Debian nodes, and prove its fencing"),
+    Subcommand("switch", "switch running resources to vmha's agents, without a stop"),
     Subcommand("install-agents", "install the agents after an installation with pip"),
 )
 
@@ -162,11 +164,11 @@ INTERNAL: tuple[Subcommand, ...] = (
 
 GROUPS = {
     "Guests": GUESTS,
-    "Plan": PLANNING,
-    "Configure": CONFIGURATION,
-    "Observe": OBSERVATION,
-    "Operate": OPERATION,
-    "Test and report": FAILURES,
-    "Protect": PROTECTION,
-    "Install": INSTALLATION,
+    "Diagnosis": DIAGNOSIS,
+    "Forecasts and drills": FORECASTS,
+    "Nodes and cluster": NODES,
+    "Data": DATA,
+    "Cluster file": CONFIGURATION,
+    "Reports": REPORTS,
+    "Installation": INSTALLATION,
 }

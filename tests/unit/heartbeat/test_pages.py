@@ -81,7 +81,9 @@ def test_a_line_that_needs_files_alone_answers(folder: Path, line: str) -> None:
     assert answer or "-o" in line
 
 
-@pytest.mark.parametrize("name", [one.name for one in table.CONFIGURATION])
+@pytest.mark.parametrize(
+    "name", [*(one.name for one in table.CONFIGURATION), "add", "remove", "switch"]
+)
 def test_every_subcommand_explains_itself(name: str) -> None:
     out = io.StringIO()
     # argparse prints its help to the process's own output.

@@ -198,3 +198,18 @@ def test_an_unknown_subcommand_leads_to_one_for_people() -> None:
     said = Ran("restore", "db1").err.getvalue()
     assert "backup restore" in said
     assert not [one for one in table.INTERNAL if one.name in said]
+
+
+@pytest.mark.parametrize("flag", ["--storage", "--disks"])
+@pytest.mark.parametrize(
+    ("line", "key"),
+    [
+        ("create a --image b", "storage"),
+        ("clone a b", "disks"),
+        ("backup restore a --as b", "disks"),
+    ],
+)
+def test_the_folder_for_new_disks_has_both_names_everywhere(flag, line, key):
+    name, *words = line.split()
+    parser = main.parser_of(table.Subcommand(name, ""))
+    assert vars(parser.parse_args([*words, flag, "/srv/a"]))[key] == "/srv/a"

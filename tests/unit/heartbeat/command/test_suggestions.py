@@ -22,6 +22,8 @@ def answer(word):
     [
         ("migrate", "vmha move GUEST NODE"),
         ("delete", "vmha remove GUEST"),
+        ("config", "vmha edit"),
+        ("template", "vmha clone GUEST NAME"),
         ("lst", "did you mean list?"),
         ("staus", "did you mean status?"),
     ],
