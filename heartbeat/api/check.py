@@ -46,6 +46,7 @@ def own_file(context: Context, cib: Cib) -> OwnFile:
     from vmha.heartbeat.apply.cluster_file import NAME
     from vmha.heartbeat.apply.difference import changes
     from vmha.heartbeat.apply.proposal import applied
+    from vmha.heartbeat.clusterfile import sites
     from vmha.heartbeat.clusterfile.reading import parse
 
     try:
@@ -56,4 +57,9 @@ def own_file(context: Context, cib: Cib) -> OwnFile:
     subjects = {change.subject for change in changes(cib.root, target.cib)}
     subjects |= {conflict.subject for conflict in target.conflicts}
     differing = listed(sorted(subjects)) if subjects else ""
-    return OwnFile(store.holders(cib.root), file.policy.tolerate, differing=differing)
+    return OwnFile(
+        store.holders(cib.root),
+        file.policy.tolerate,
+        differing=differing,
+        of_sites=tuple(sites.warnings(file)),
+    )

@@ -23,7 +23,7 @@ from vmha.heartbeat.apply import (
 from vmha.heartbeat.apply.cluster_file import NAME, Draft, Overtaken
 from vmha.heartbeat.apply.difference import changes
 from vmha.heartbeat.apply.proposal import Proposal, applied, as_it_is, propose
-from vmha.heartbeat.clusterfile import comments
+from vmha.heartbeat.clusterfile import comments, sites
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.revisions import Superseded, named
@@ -54,6 +54,8 @@ def compared(
     """Return what a draft would do to the cluster and its file; raises Overtaken."""
     if draft.revision not in (None, named(live)):
         raise Overtaken
+    for warning in sites.warnings(draft.file):
+        context.notice(f"warning: {warning}")
     proposal = _configured(context, live, draft, scope, deadline)
     if (revision := cluster_file.basis(context, draft)) is None:
         return proposal

@@ -69,17 +69,6 @@ def _each(addresses: list[str], selectors: list[str]) -> frozenset[Switch]:
     return frozenset((address.lower(), *selectors) for address in addresses)
 
 
-def owners(file: ClusterFile) -> dict[Switch, str]:
-    """Return the node that each switch belongs to."""
-    return {
-        switch: node.name
-        for node in file.nodes
-        for level in node.fencing
-        for device in level
-        for switch in switches(device.agent, device.options, device.plug)
-    }
-
-
 def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
     """Find each device that switches a node other than the one it stands under."""
     owners: dict[Switch, str] = {}

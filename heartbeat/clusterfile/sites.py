@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, fields
+from itertools import chain
 from typing import Any
 
-from vmha.heartbeat.clusterfile import addresses
-from vmha.heartbeat.clusterfile.controllers import Switch, owners, switches
+from vmha.heartbeat.clusterfile import addresses, endpoints
+from vmha.heartbeat.clusterfile.controllers import Switch, switches
 from vmha.heartbeat.clusterfile.document import Path, Section, path_text
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.exclusions import written_options
@@ -68,22 +69,31 @@ def problems(root: Section, file: ClusterFile) -> Iterator[Problem]:
 
 def warnings(file: ClusterFile) -> Iterator[str]:
     """Yield the mistakes that a release has accepted: its files must still open."""
-    nodes = owners(file)
     for name, site in file.sites.items():
         for host, given in site.controllers.items():
-            own = switches(given["agent"], given)
-            for node in sorted({nodes[switch] for switch in own if switch in nodes}):
+            if node := _own_node(file, given):
                 yield (
-                    f"{path_text((SECTION, name, 'controllers', host))} is the "
-                    f"controller of this cluster's node {node}, so it cannot prove "
-                    f"that {host} is off: give that of {host}."
+                    f"{path_text((SECTION, name, 'controllers', host))} is a "
+                    f"controller that fences this cluster's node {node}, so it cannot "
+                    f"prove that {host} is off: give that of {host}."
                 )
         for at, host in enumerate(site.hosts):
             if addresses.has_impossible_port(host):
                 yield (
-                    f"{path_text((SECTION, name, 'hosts', at))} cannot be reached: "
-                    "give a port from 1 to 65535."
+                    f"{path_text((SECTION, name, 'hosts', at))} cannot be reached, "
+                    "nor be seen to be down: give a port from 1 to 65535."
                 )
+
+
+def _own_node(file: ClusterFile, controller: Mapping[str, str]) -> str:
+    """Return a node whose fence device may use a controller, "" for none."""
+    given = endpoints.of_parameters(controller)
+    for node in file.nodes:
+        for device in chain.from_iterable(node.fencing):
+            own = endpoints.of_parameters({"plug": device.plug, **device.options})
+            if endpoints.overlap(given, own):
+                return node.name
+    return ""
 
 
 def _of_sites(file: ClusterFile) -> Iterator[tuple[Path, str]]:

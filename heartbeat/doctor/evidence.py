@@ -121,6 +121,7 @@ class OwnFile:
     tolerate: int = 0
     unusable: str = ""
     differing: str = ""
+    of_sites: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import fence_agent, ownership
 from vmha.heartbeat.cluster.ownership import PEER_STATUS, Holding, Ownership, PeerStatus
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.clusterfile.controllers import switches
+from vmha.heartbeat.clusterfile import endpoints
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.replicas import Pairing
 from vmha.heartbeat.render import replica
@@ -184,8 +184,9 @@ def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
         return "it has never reported its hosts"
     if missing := sorted({*hosts} - {*given}):
         return f"sites.{site}.controllers lacks {', '.join(missing)}"
-    if mistaken := ", ".join(_with_own_controller(cib, given)):
-        return f"{mistaken}: sites.{site}.controllers names a controller of this site"
+    for host, controller in sorted(given.items()):
+        if device := _own_device(cib, controller):
+            return f"{host}: its controller is that of this cluster's device {device}"
 
     def status(host: str) -> int:
         options = dict(given[host])
@@ -200,21 +201,15 @@ def _against_power_off(context: Context, cib: Configuration, site: str) -> str:
     return unread and f"{unread}: the controller cannot be read"
 
 
-def _with_own_controller(
-    cib: Configuration, controllers: Mapping[str, Mapping[str, str]]
-) -> list[str]:
-    """Return the hosts that would count as off while one of this cluster's nodes is."""
-    own = {
-        switch
-        for name in cib.primitives
-        if cib.agent(name)[0] == "stonith"
-        for switch in switches(cib.agent(name)[2], cib.parameters(name) or {})
-    }
-    return [
-        host
-        for host, given in sorted(controllers.items())
-        if not own.isdisjoint(switches(given.get("agent", ""), given))
-    ]
+def _own_device(cib: Configuration, controller: Mapping[str, str]) -> str:
+    """Return a fence device of this cluster that may use a controller, "" for none."""
+    given = endpoints.of_parameters(controller)
+    for name in cib.primitives:
+        if cib.agent(name)[0] == "stonith":
+            own = endpoints.of_values(partial(cib.every_value, name))
+            if endpoints.overlap(given, own):
+                return name
+    return ""
 
 
 @contextmanager

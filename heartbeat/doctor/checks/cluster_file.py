@@ -38,6 +38,9 @@ def file_copies(evidence: Evidence) -> Iterator[CheckResult]:
         yield Unknown("the cluster", "no node was asked for the cluster's file")
     if own.unusable:
         yield Finding("the cluster", f"its file cannot be used: {own.unusable}")
+    if evidence.file is None:  # else file-warnings has them
+        for warning in own.of_sites:
+            yield Finding("the cluster", f"in its file, {warning}")
     if evidence.file is None and own.tolerate > evidence.wanted:
         way = f"vmha plan --tolerate {own.tolerate}"
         text = f"one failure was checked, but its file asks for more: see {way}"

@@ -174,12 +174,21 @@ def test_controllers_are_imported_and_checked(vmha):
         assert why in vmha.said
 
 
-@pytest.mark.parametrize(("ip", "is_proof"), [("10.0.9.4", True), ("10.0.9.3", False)])
+@pytest.mark.parametrize(
+    ("own", "ip", "is_proof"),
+    [
+        ("ip: 10.0.9.3", "10.0.9.4", True),
+        ("ip: 10.0.9.3", "10.0.9.3", False),
+        ("plug: 10.0.9.3, options: {port_as_ip: 1}", "10.0.9.3", False),
+    ],
+)
 def test_an_own_node_that_is_off_proves_nothing_about_the_other_site(
-    vmha, monkeypatch, tmp_path, ip, is_proof
+    vmha, monkeypatch, tmp_path, own, ip, is_proof
 ):
+    vmha.edit("ip: 10.0.9.3", own)
     vmha.edit('"fd00::1", options: {ipport: 624}', ip)
     assert vmha.on_file("apply", "--yes") == 0, vmha.said
+    assert ("sites.south.controllers.s1 is" in vmha.said) != is_proof
     vmha.owners.note_hosts(("s1",))
     is_off = fence_agent.FenceResult(fence_agent.IS_OFF, "", 0.0)
     monkeypatch.setattr(fence_agent, "call", lambda *_: is_off)
