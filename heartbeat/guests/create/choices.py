@@ -23,6 +23,7 @@ from vmha.heartbeat.text.sizes import size
 
 NO_NETWORK = "none"
 LIBVIRT_DEFAULT = "network=default"
+_OF_LIBVIRT = "bridge=virbr"  # each of its networks has such a bridge
 KINDS = ("bridge", "network")
 _NOT_IN_XML = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
@@ -208,7 +209,7 @@ def _network(
     for candidates in (used, bridges):
         if len(candidates) == 1 and candidates <= common:
             return min(candidates)
-    if inner := common - outer:
+    if inner := {name for name in common - outer if not name.startswith(_OF_LIBVIRT)}:
         # A routed bridge has no port to the outside either, and may be the one meant.
         remedy += f"; no port leads out of {listed(inner)}"
     elif len(outer) == 1:

@@ -94,13 +94,15 @@ def _read(path: str, take: Callable[[Iterator[bytes]], None], watch: Watch) -> N
             finally:
                 child.kill()
 
+    work = Work(task)
     try:
-        Work(task).wait(watch)
+        work.wait(watch)
     except Failed as error:
         raise CannotDo(str(error)) from error
     finally:
         for child in children:
             child.kill()
+        work.end()  # lets the task close its file, before the caller deletes that
 
 
 def _started(executable: str, packed: IO[bytes]) -> subprocess.Popen[bytes]:

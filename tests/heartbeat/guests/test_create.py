@@ -137,6 +137,7 @@ def test_storage_and_network_are_those_of_the_other_guests(site):
 @pytest.mark.parametrize(
     ("ports", "network"),
     [
+        ("virbr0/brif/vnet0", "network=default"),
         ("incusbr0/brif/veth5a1c", None),
         ("lxdbr0/brif/lxdbr0-mtu", None),
         ("docker0/brif/veth1 docker0/brif/bond0", "bridge=docker0"),
