@@ -374,3 +374,14 @@ def test_a_clone_is_entered_and_a_private_copy_leaves_it_alone(site):
     site.by_hand(deleted)
     assert "Nothing to change" in site.vmha("apply mine.yaml")
     assert site.text == FILE
+
+
+def test_a_plain_check_names_a_mistake_of_a_site_in_the_stored_file(bare):
+    bare.copy.write_text(FILE + "sites: {south: {hosts: ['s1:65536']}}\n")
+    assert "sites.south.hosts[0]" in bare.vmha("apply mine.yaml --yes")
+
+    cib = Cib(bare.live)
+    own = own_file(bare.context, cib)
+    evidence = SimpleNamespace(cib=cib, own_file=own, file=None, wanted=1)
+
+    assert "sites.south.hosts[0]" in str(list(file_copies.look(evidence)))
