@@ -1,13 +1,15 @@
 """Which guests of this node are to be copied, read again or tried out now.
 
 Pure. Called on every node by vmha-backup.timer. The node where a guest runs copies it,
-so the schedule moves with the guests, and no node depends on another one. Only the time
-since the last copy counts: neither a change to summer time nor a node that was off
-leaves a copy out.
+so the schedule moves with the guests, and no node depends on another one. A copy is due
+while the last one is too old, not only at one moment: neither a change to summer time
+nor a node that was off leaves a copy out.
 """
 
 from __future__ import annotations
 
+import datetime
+from itertools import islice
 from typing import NamedTuple
 
 from vmha.heartbeat.records.copies import AHEAD_S, newest_verified
@@ -15,7 +17,7 @@ from vmha.heartbeat.records.trials import FAILED, last
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from vmha.heartbeat.records.attempts import Attempt
     from vmha.heartbeat.records.copies import Copy
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
 
 SLACK_S = 300.0
 """The timer's interval: a copy may be so much early, or its time would drift."""
+DAY_H = 24
 TRIAL_S = 30 * 86400.0
 AGAIN_S = 86400.0
 REREAD_S = 7 * 86400.0
@@ -53,9 +56,35 @@ def due(
         newest = newest_verified(copies.get(guest, ()), now_s)
         age_s = now_s - newest.at_s if newest else now_s
         is_tried = guest in failed and not failed[guest].is_over(now_s)
-        if age_s >= 3600 * backup.every_h - SLACK_S and not is_tried:
+        if not is_tried and _is_outdated(backup, newest, now_s):
             found.append(Due(age_s / backup.allowed_age_s, guest))
     return [one.guest for one in sorted(found, key=lambda d: (-d.lateness, d.guest))]
+
+
+def _is_outdated(backup: Backup, newest: Copy | None, now_s: float) -> bool:
+    if newest is None:
+        return True
+    if not backup.at:
+        return now_s - newest.at_s >= 3600 * backup.every_h - SLACK_S
+    # Rounded down to whole days, so that no interval is longer than every_h.
+    days = max(1, backup.every_h // DAY_H)
+    past = (at_s for at_s in _times_backwards(backup, now_s) if at_s <= now_s)
+    return newest.at_s < next(islice(past, days - 1, None))
+
+
+def _times_backwards(backup: Backup, now_s: float) -> Iterator[float]:
+    """Yield each day's time of ``at``, and its repetitions within 24 hours.
+
+    The latest comes first. A time that the change to summer time skips is an hour
+    later, and one that exists twice counts the first time (PEP 495).
+    """
+    hour, minute = map(int, backup.at.split(":"))
+    today = datetime.date.fromtimestamp(now_s)
+    first = datetime.datetime.combine(today, datetime.time(hour, minute))
+    while True:
+        for hours in reversed(range(0, DAY_H, backup.every_h)):
+            yield (first + datetime.timedelta(hours=hours)).timestamp()
+        first -= datetime.timedelta(days=1)
 
 
 def is_due_for_reading(copy: Copy, runs_here: bool, now_s: float) -> bool:

@@ -332,10 +332,10 @@ def _settings(backup: Backup) -> str:
     )
     keeps = " + ".join(f"{count} {name}" for count, name in counts if count)
     rpo = duration(backup.allowed_age_s, exact=True)
-    return (
-        f"every {duration(backup.every_h * HOUR, exact=True)}, keep "
-        f"{keeps or 'the last'}, RPO {rpo}"
-    )
+    when = f"every {duration(backup.every_h * HOUR, exact=True)}"
+    if backup.at:
+        when += f" from {backup.at}"
+    return f"{when}, keep {keeps or 'the last'}, RPO {rpo}"
 
 
 def _content(copy: Copy) -> str:

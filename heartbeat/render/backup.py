@@ -8,6 +8,7 @@ them, and the schedule goes on wherever the guest runs. ``pcs resource meta`` an
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import fields
 
@@ -17,6 +18,7 @@ from vmha.heartbeat.render.model import Backup
 
 FOLDER = f"{PREFIX}backup-folder"
 COMPRESSIONS = ("none", "zstd")
+_TIME_OF_DAY = r"([01]?[0-9]|2[0-3]):[0-5][0-9]"
 
 
 def attributes(backup: Backup | None) -> dict[str, str]:
@@ -46,7 +48,7 @@ def configured(meta: Mapping[str, str]) -> Backup | None:
         if isinstance(one.default, int):
             if _is_number(one.name, text):
                 found[one.name] = number(text)
-        elif text and (one.name != "compression" or text in COMPRESSIONS):
+        elif text and _is_text(one.name, text):
             found[one.name] = text
     return Backup(**found)  # type: ignore[arg-type]
 
@@ -54,6 +56,14 @@ def configured(meta: Mapping[str, str]) -> Backup | None:
 def _is_number(field: str, text: str) -> bool:
     may_be_0 = field.startswith("keep") and field != "keep_last"
     return text.isdecimal() and number(text) >= (0 if may_be_0 else 1)
+
+
+def _is_text(field: str, text: str) -> bool:
+    if field == "compression":
+        return text in COMPRESSIONS
+    if field == "at":
+        return re.fullmatch(_TIME_OF_DAY, text) is not None
+    return True
 
 
 def invalid(meta: Mapping[str, str]) -> tuple[str, ...]:
@@ -65,12 +75,15 @@ def invalid(meta: Mapping[str, str]) -> tuple[str, ...]:
     numbers = {
         _name(f.name): f.name for f in fields(Backup) if isinstance(f.default, int)
     }
+    texts = {
+        _name(f.name): f.name for f in fields(Backup) if isinstance(f.default, str)
+    }
     found = []
     for name, text in sorted(meta.items()):
         if name in numbers:
             is_valid = text in ("", "0") or _is_number(numbers[name], text)
-        elif name == _name("compression"):
-            is_valid = text in ("", *COMPRESSIONS)
+        elif name in texts:
+            is_valid = not text or _is_text(texts[name], text)
         else:
             is_valid = not name.startswith(_name("keep"))
         if not is_valid:

@@ -77,7 +77,7 @@ class Backup:
     ``folder`` is the same storage on every node. ``rpo_h`` is the greatest age that the
     newest verified copy may have (recovery point objective). ``offsite_file`` has
     restic's settings; without it no copy leaves the site. ``compression`` is "none" or
-    "zstd".
+    "zstd". ``at`` is a local time of day as HH:MM, from which the intervals count.
     """
 
     folder: str
@@ -89,6 +89,7 @@ class Backup:
     rpo_h: int = 0
     offsite_file: str = ""
     compression: str = "none"
+    at: str = ""
 
     @property
     def allowed_age_s(self) -> float:

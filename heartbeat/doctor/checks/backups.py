@@ -173,8 +173,8 @@ def backup_frozen(evidence: Evidence) -> Iterator[Finding]:
     Severity.WARNING,
     "vmha cannot know which backups to keep, so it deletes none of this guest, "
     "here or off site. The backup folder fills up.",
-    "Correct or remove the meta attribute with pcs resource meta. Its value is a whole "
-    "number without a unit; docs/backup.md has the names.",
+    "Correct or remove the meta attribute with pcs resource meta. Numbers have no "
+    "unit, and a time of day is HH:MM; docs/backup.md has the names.",
     (CIB,),
 )
 def backup_settings(evidence: Evidence) -> Iterator[Finding]:

@@ -16,7 +16,7 @@ from vmha.heartbeat.render.backup import configured, invalid
 from vmha.heartbeat.render.model import Backup
 
 EVERYTHING = Backup(
-    "/srv/my backup", 4, 2, 5, 3, 12, 48, "/etc/vmha/restic.env", "zstd"
+    "/srv/my backup", 4, 2, 5, 3, 12, 48, "/etc/vmha/restic.env", "zstd", "22:30"
 )
 GUEST = next(iter(parse(THREE, "vmha.yaml").guests)).name
 
@@ -75,3 +75,19 @@ def test_numbers_that_an_administrator_mistyped_in_pacemaker_count_as_the_defaul
     assert configured(meta) == Backup("/srv/b")
     assert "vmha-backup-compression=gzip" in invalid(meta)
     assert configured({"vmha-backup-every-h": "4"}) is None
+
+
+@pytest.mark.parametrize("at", ["22:30", "'24:00'", "2", "'2 pm'", "'02:00:00'"])
+def test_a_time_of_day_is_refused_unless_it_is_one_and_is_text(at):
+    text = "cluster: {name: demo}\nnodes: {n1: {}}\nclasses:\n  gold:\n"
+    text += f"    priority: 1\n    backup:\n      folder: /b\n      at: {at}\n"
+    assert parse(text.replace(f"at: {at}", "at: 02:00"), "f").classes["gold"].backup.at
+    with pytest.raises(BadClusterFile) as refused:
+        parse(text, "vmha.yaml")
+    assert [one.path for one in refused.value.problems] == ["classes.gold.backup.at"]
+
+
+def test_a_mistyped_time_of_day_leaves_the_interval_and_is_reported():
+    meta = {"vmha-backup-folder": "/srv/b", "vmha-backup-at": "2am"}
+    assert configured(meta) == Backup("/srv/b")
+    assert invalid(meta) == ("vmha-backup-at=2am",)
