@@ -18,7 +18,8 @@ if TYPE_CHECKING:
     from .room import Room
 
 PAGE = "storage.md"
-SCALED = {"--size 20G": "--size 32M", "--size 100G": "--size 1G"}
+# A restore leaves 2 GiB of the file system free.
+SCALED = {"--size 20G": "--size 32M", "--size 100G": "--size 3G"}
 WEB_CONSTRAINT = re.compile(r"^(?=pcs constraint .* web\b)", re.MULTILINE)
 # With a real-time priority, Corosync takes a machine's only processor for good. The
 # token is long because a busy machine looks slow to an idle one: see machine.CLOCK.
