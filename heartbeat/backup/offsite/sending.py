@@ -64,11 +64,12 @@ def cleans_up(
     """Return whether a guest's transfer is the one that frees room off site; pure.
 
     Once a day is enough, and no node has to know of the others: the first guest of all
-    that go to this target does it, with its first copy of the day.
+    that go to this target does it, with its first copy of the day (UTC).
     """
     file = backups[guest].offsite_file
     is_first = guest == min(g for g, one in backups.items() if one.offsite_file == file)
-    return is_first and not any(abs(now_s - one.offsite_s) < DAY_S for one in copies)
+    days = {one.offsite_s // DAY_S for one in copies}
+    return is_first and now_s // DAY_S not in days
 
 
 def expired(

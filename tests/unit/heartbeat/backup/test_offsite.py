@@ -46,7 +46,7 @@ def test_a_transfer_lasts_as_the_last_ones_did_for_what_is_not_there_yet() -> No
 
 @pytest.mark.parametrize(
     ("guest", "hours", "is_it"),
-    [("b", 25, True), ("b", 23, False), ("c", 25, False), ("a", 25, True)],
+    [("b", 13, True), ("b", 11, False), ("c", 25, False), ("a", 25, True)],
 )
 def test_one_guest_of_each_target_cleans_up_there_once_a_day(
     guest: str, hours: int, is_it: bool
@@ -54,3 +54,13 @@ def test_one_guest_of_each_target_cleans_up_there_once_a_day(
     backups = {"a": OTHER, "b": FAR, "c": FAR}
     sent = [FULL._replace(offsite_s=NOW - hours * HOUR_S)]
     assert cleans_up(guest, backups, sent, NOW) == is_it
+
+
+@pytest.mark.parametrize("every_s", [4 * HOUR_S, DAY_S - 60])
+def test_room_is_freed_each_day_however_often_copies_are_sent(every_s):
+    sent = []
+    cleaned = 0
+    for now_s in range(int(NOW), int(NOW + 4 * DAY_S + HOUR_S), int(every_s)):
+        cleaned += cleans_up("a", {"a": FAR}, sent, now_s)
+        sent.append(FULL._replace(offsite_s=now_s))
+    assert cleaned == 5
