@@ -9,11 +9,13 @@ nor a node that was off leaves a copy out.
 from __future__ import annotations
 
 import datetime
+import time
 from itertools import islice
 from typing import NamedTuple
 
 from vmha.heartbeat.records.copies import AHEAD_S, newest_verified
 from vmha.heartbeat.records.trials import FAILED, last
+from vmha.heartbeat.render.model import DAY_H
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -26,7 +28,6 @@ if TYPE_CHECKING:
 
 SLACK_S = 300.0
 """The timer's interval: a copy may be so much early, or its time would drift."""
-DAY_H = 24
 TRIAL_S = 30 * 86400.0
 AGAIN_S = 86400.0
 REREAD_S = 7 * 86400.0
@@ -66,8 +67,7 @@ def _is_outdated(backup: Backup, newest: Copy | None, now_s: float) -> bool:
         return True
     if not backup.at:
         return now_s - newest.at_s >= 3600 * backup.every_h - SLACK_S
-    # Rounded down to whole days, so that no interval is longer than every_h.
-    days = max(1, backup.every_h // DAY_H)
+    days = max(1, backup.interval_h // DAY_H)
     past = (at_s for at_s in _times_backwards(backup, now_s) if at_s <= now_s)
     return newest.at_s < next(islice(past, days - 1, None))
 
@@ -79,7 +79,7 @@ def _times_backwards(backup: Backup, now_s: float) -> Iterator[float]:
     later, and one that exists twice counts the first time (PEP 495).
     """
     hour, minute = map(int, backup.at.split(":"))
-    today = datetime.date.fromtimestamp(now_s)
+    today = datetime.date(*time.localtime(now_s)[:3])
     first = datetime.datetime.combine(today, datetime.time(hour, minute))
     while True:
         for hours in reversed(range(0, DAY_H, backup.every_h)):

@@ -332,7 +332,7 @@ def _settings(backup: Backup) -> str:
     )
     keeps = " + ".join(f"{count} {name}" for count, name in counts if count)
     rpo = duration(backup.allowed_age_s, exact=True)
-    when = f"every {duration(backup.every_h * HOUR, exact=True)}"
+    when = f"every {duration(backup.interval_h * HOUR, exact=True)}"
     if backup.at:
         when += f" from {backup.at}"
     return f"{when}, keep {keeps or 'the last'}, RPO {rpo}"

@@ -305,7 +305,7 @@ class Protection(NamedTuple):
     @property
     def allowed_offsite_s(self) -> float:
         """Return how old that may be: one interval more, as it follows the one here."""
-        return self.backup.allowed_age_s + 3600 * self.backup.every_h
+        return self.backup.allowed_age_s + 3600 * self.backup.interval_h
 
 
 def of(cib: Configuration, notes: Notes) -> tuple[Protection, ...]:

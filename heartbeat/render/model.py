@@ -19,6 +19,7 @@ HOST = "host"
 RACK = "rack"
 BY_CLASS = "by-class"
 NONE = "none"
+DAY_H = 24
 
 
 @dataclass(frozen=True)
@@ -92,12 +93,19 @@ class Backup:
     at: str = ""
 
     @property
+    def interval_h(self) -> int:
+        """The interval that is kept: at a time of day, a long one has whole days."""
+        if self.at and self.every_h > DAY_H:
+            return self.every_h - self.every_h % DAY_H
+        return self.every_h
+
+    @property
     def allowed_age_s(self) -> float:
         """The greatest age of the newest verified copy: twice the interval by default.
 
         So a single failed backup is no alarm yet.
         """
-        return 3600.0 * (self.rpo_h or 2 * self.every_h)
+        return 3600.0 * (self.rpo_h or 2 * self.interval_h)
 
 
 @dataclass(frozen=True)

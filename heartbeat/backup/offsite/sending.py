@@ -103,7 +103,7 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
             )
         return []
     lasts_s = expected_s(copy, known)
-    every_h = store.settings.every_h
+    every_h = store.settings.interval_h
     if lasts_s > 3600 * every_h:
         warn(
             f"{guest}: sending this backup takes about {duration(lasts_s)}, as fast "

@@ -316,7 +316,7 @@ def backup_offsite(evidence: Evidence) -> Iterator[Finding]:
         for file in sorted(settings.raw):
             if problem := settings.text(file):
                 yield Finding(f"node {node}", problem)
-    intervals = ((one.newest.sending_s, 3600 * one.backup.every_h) for one in guests)
+    intervals = ((one.newest.sending_s, 3600 * one.backup.interval_h) for one in guests)
     share = sum(sending_s / every_s for sending_s, every_s in intervals)
     nodes = max(1, len(evidence.cib.nodes))
     if share > BUSY * nodes:

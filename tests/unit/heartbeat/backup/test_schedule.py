@@ -110,3 +110,8 @@ def test_a_missed_backup_is_made_up_and_does_not_shift_the_next():
     off = ("2026-12-17 01:00", "2026-12-17 09:00")
     made = timetable(Backup("/b", at="2:00"), "2026-12-16 12:00", 2, off)
     assert made == "17 10:00, 18 02:00"
+
+
+def test_the_alarm_counts_with_the_interval_that_is_kept():
+    assert Backup("/b", 47, at="02:00").allowed_age_s == 2 * DAY_S
+    assert Backup("/b", 47).allowed_age_s == 94 * HOUR_S
