@@ -54,9 +54,10 @@ def compared(
     """Return what a draft would do to the cluster and its file; raises Overtaken."""
     if draft.revision not in (None, named(live)):
         raise Overtaken
+    proposal = _configured(context, live, draft, scope, deadline)
     for warning in sites.warnings(draft.file):
         context.notice(f"warning: {warning}")
-    proposal = _configured(context, live, draft, scope, deadline)
+        proposal = proposal._replace(warnings=(*proposal.warnings, warning))
     if (revision := cluster_file.basis(context, draft)) is None:
         return proposal
     reasons = [*proposal.reasons]

@@ -72,6 +72,8 @@ def _addresses(values: Values) -> Iterator[str]:
             yield from values(name)
         for text in values(hostmap.NAME):
             yield from hostmap.read(text).values()
+        for text in values("pcmk_host_list"):  # without a map, the name is the plug
+            yield from text.replace(",", " ").replace(";", " ").split()
 
 
 def _endpoint(address: str, port: str, target: str, system: str) -> Endpoint:
@@ -80,6 +82,8 @@ def _endpoint(address: str, port: str, target: str, system: str) -> Endpoint:
         port = address.rpartition(":")[2]
     if port in _STANDARD_PORTS:
         port = ""
+    with suppress(ValueError):  # the agent reads 0x82 as 130
+        target = str(int(target, 0))
     return Endpoint(_canonical(host), port, target, system.strip("/"))
 
 

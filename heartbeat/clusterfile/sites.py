@@ -90,7 +90,9 @@ def _own_node(file: ClusterFile, controller: Mapping[str, str]) -> str:
     given = endpoints.of_parameters(controller)
     for node in file.nodes:
         for device in chain.from_iterable(node.fencing):
-            own = endpoints.of_parameters({"plug": device.plug, **device.options})
+            own = endpoints.of_parameters(
+                {"plug": device.plug or node.name, **device.options}
+            )
             if endpoints.overlap(given, own):
                 return node.name
     return ""

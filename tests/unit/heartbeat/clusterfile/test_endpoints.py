@@ -26,6 +26,9 @@ def of(text):
         ("ip=a|systems-uri=/Systems/1/", "ip=a|systems_uri=/Systems/1", True),
         ("ip=a|systems_uri=/Systems/1", "ip=a", True),
         ("ip=a|systems_uri=/Systems/1", "ip=a|systems_uri=/Systems/2", False),
+        ("port_as_ip=1|pcmk_host_list=a,b", "ip=b", True),
+        ("ip=a|target=0x82", "ip=a|target=130", True),
+        ("ip=a|target=0x82", "ip=a|target=0x84", False),
         ("devices=/dev/sda", "ip=a", False),
     ],
 )
