@@ -27,7 +27,9 @@ PACKAGES = (
     *("openssh-server", "sudo", "fdisk", "xorriso"),
 )
 BUILD_S = 900.0
-# The first stage of GRUB expects the second one in the next sector.
+# The first stage of GRUB expects the second one in the next sector. The root is mounted
+# rw at once: on a busy host systemd gives up on its generators after 90 s, and would
+# then never remount it.
 BUILD = r"""
 cd "$2"
 mkdir upper work root made
@@ -92,7 +94,7 @@ mkdir -p boot/grub
 cat >boot/grub/grub.cfg <<END
 set timeout=0
 menuentry Debian {
-    linux /boot/vmlinuz-$kernel root=UUID=$uuid ro $quick
+    linux /boot/vmlinuz-$kernel root=UUID=$uuid rw $quick
     initrd /boot/initrd.img-$kernel
 }
 END

@@ -89,7 +89,7 @@ MINUTES = {
     "machines/mirror/two_servers": 40,
     "machines/sites": 30,
     "machines/storage/drbd": 30,
-    "machines/storage/gfs2": 25,
+    "machines/storage/gfs2": 20,
     "machines/storage/lvm": 30,
     "machines/storage/nfs": 30,
 }
