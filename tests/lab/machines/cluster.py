@@ -67,6 +67,7 @@ class Cluster:
         self.room = room
         self.nodes = list(nodes)
         self.server = server
+        self._lost: set[str] = set()
 
     def start(self) -> None:
         """Form the cluster. Two nodes get the fence devices of docs/by-hand.md."""
@@ -91,6 +92,12 @@ class Cluster:
     def join(self, node: Machine) -> None:
         """Start the cluster's services on a node that has booted."""
         node.run(f"{TIMERS}; systemctl start pacemaker")
+        self._lost.discard(node.name)
+
+    def lose(self, node: Machine) -> None:
+        """Cut a node's power. DLM has it rebooted, whatever stonith-action says."""
+        self._lost.add(node.name)
+        node.cut_power()
 
     def bring_back(self, node: Machine) -> None:
         """Switch a dead node on, and wait until it does its part again."""
@@ -132,8 +139,8 @@ class Cluster:
 
     @property
     def any(self) -> Machine:
-        """The first node that has power."""
-        return next(node for node in self.nodes if node.is_on())
+        """The first node that has power, and has joined again if it was lost."""
+        return next(n for n in self.nodes if n.name not in self._lost and n.is_on())
 
     def other(self, than: Machine) -> Machine:
         (node,) = (node for node in self.nodes if node is not than)

@@ -131,7 +131,7 @@ class Web:
         survivor = self._cluster.other(dead)
         boots = len(self.said(survivor, "found"))
         confirmed = self.said(dead, "wrote")[-1]
-        dead.cut_power()
+        self._cluster.lose(dead)
         assert self._booted(survivor, boots) >= confirmed
         self._cluster.settle()
         history = survivor.run(f"stonith_admin --history {dead.name} --output-as xml")
