@@ -6,7 +6,6 @@ node, whose guest must then start elsewhere, although the server stays a member.
 
 from __future__ import annotations
 
-import json
 import time
 from typing import TYPE_CHECKING
 
@@ -15,6 +14,8 @@ from cluster.counting import definition
 from cluster.doctor.test_doctor import connect
 from cluster.drills.test_drill import done, hang_up, wait_clean
 from cluster.storage.test_storage_guard import DISK, GUARD, GUEST, POINT
+from cluster.usual import answer
+from lab.embedded.doctor import in_time
 
 from vmha.agents.health.storage.judgement import RETURNS_S
 
@@ -83,10 +84,10 @@ def test_a_node_that_loses_its_network_storage_costs_what_was_predicted(
     source = served.cluster.wait_running(GUEST)
     watch.wait_tick(GUEST, 0.0, BEGINS_S, node=source)
     time.sleep(RETURNS_S)  # only then the other guards confirm that it works there
-    checked = served.nodes[0].run(["vmha", "check", "--json"], BEGINS_S, check=False)
-    findings = json.loads(checked.stdout)["findings"]
+    checked = in_time(lambda: answer(served.nodes[0], "check", codes=(0, 1, 2, 3)))
+    findings = checked["findings"]
     waits = [one["subject"] for one in findings if one["check"] == "lock-wait"]
-    assert waits == [f"storage {POINT}"], checked.stdout
+    assert waits == [f"storage {POINT}"], checked
     planned = served.nodes[0].run(["vmha", "plan"], BEGINS_S, check=False).stdout
     assert f"{GUEST} waits for {POINT}" in planned
     began_s = time.monotonic()

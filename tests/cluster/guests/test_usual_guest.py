@@ -28,6 +28,7 @@ from cluster.usual import (
     vmha,
 )
 from lab import Lab, Progress
+from lab.embedded.doctor import in_time
 from lab.images import uefi
 from lab.waiting import until
 
@@ -83,7 +84,8 @@ def lab(own_lab, watch):
 
 def found(lab):
     """Return the checks of the doctor that have something to say about the guest."""
-    checked = answer(lab.nodes[-1], "check", FILE, "--live", codes=(0, 1, 2))
+    node = lab.nodes[-1]
+    checked = in_time(lambda: answer(node, "check", FILE, "--live", codes=(0, 1, 2)))
     return {one["check"] for one in checked["findings"] if GUEST in str(one)}
 
 

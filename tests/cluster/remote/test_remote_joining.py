@@ -17,6 +17,7 @@ from cluster.setup.test_membership import begin, operations
 from cluster.setup.test_setup import _install, asked, tried
 from lab import Lab
 from lab.embedded.cluster import Cluster
+from lab.embedded.doctor import in_time
 from lab.waiting import until
 
 from vmha.heartbeat.render.connections import KEY
@@ -59,7 +60,9 @@ def members(lab: Lab) -> Cluster:
 
 def findings(lab: Lab) -> list[str]:
     """Return the checks that have an error, or are about remote hosts."""
-    answer = json.loads(tried(lab.nodes[0], "vmha check --json").stdout)
+    answer = in_time(
+        lambda: json.loads(tried(lab.nodes[0], "vmha check --json").stdout)
+    )
     print(answer["findings"])
     assert not answer["unknown"]
     return [

@@ -9,6 +9,7 @@ from cluster.doctor.test_doctor import connect
 from cluster.recovery.test_watch import WATCH
 from cluster.reports import test_alerts
 from cluster.reports.test_ledger import look
+from lab.embedded.doctor import in_time
 from lab.waiting import until
 
 pytestmark = pytest.mark.long
@@ -47,7 +48,8 @@ def vmha(lab, *words):
 
 
 def findings(lab, check):
-    return [one for one in vmha(lab, "check")["findings"] if one["check"] == check]
+    report = in_time(lambda: vmha(lab, "check"))
+    return [one for one in report["findings"] if one["check"] == check]
 
 
 def add(lab, text):

@@ -21,6 +21,7 @@ from cluster.doctor.test_doctor import connect
 from lab import Lab, Progress
 from lab.checkout import guide
 from lab.embedded import files, sweep
+from lab.embedded.doctor import in_time
 from lab.images import initramfs
 from lab.images.cache import CACHE, RUN
 from lab.images.guest import Guest, Image
@@ -142,8 +143,11 @@ def migrate(lab, watch, source, target):
 
 
 def storage_findings(node):
-    answer = node.run(["vmha", "check", "--json"], STEP_S, check=False).stdout
-    findings = json.loads(answer)["findings"]
+    def check():
+        said = node.run(["vmha", "check", "--json"], STEP_S, check=False)
+        return json.loads(said.stdout)
+
+    findings = in_time(check)["findings"]
     return [str(one) for one in findings if one["check"] == "guest-storage"]
 
 

@@ -14,6 +14,7 @@ from cluster.counting import DISK, GUEST, home
 from cluster.health.test_health import CALM
 from cluster.reports.test_alerts import end
 from cluster.upgrade.test_upgrade import install
+from lab.embedded.doctor import in_time
 from lab.releases.stored_cluster import (
     COMMAND_S,
     FILE,
@@ -113,7 +114,8 @@ def observe(lab: Lab, node: Node) -> None:
     assert {guest["name"]: guest["node"] for guest in status["guests"]} == {
         guest: lab.cluster.wait_running(guest) for guest in HOMES
     }
-    report = vmha(node, "check", (1,))  # no errors; it warns of the lab's only ring
+    # No errors; it warns of the lab's only ring.
+    report = in_time(lambda: vmha(node, "check", (1,)))
     assert report["unasked"] == {}
     checks = {entry["check"] for entry in report["findings"] + report["unknown"]}
     assert not [check for check in checks if check.startswith(("backup", "alerts"))]
