@@ -10,6 +10,7 @@ from __future__ import annotations
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from random import Random
 from typing import TYPE_CHECKING
@@ -32,6 +33,7 @@ SETTLES_S = 120.0
 IDLE_S = 60.0 + 60.0 + 60.0
 FORGOTTEN_S = 30.0  # longer than all its waits
 FORGET = "timeout -s KILL 3 crm_resource --refresh -r {guest} >/dev/null 2>&1"
+CLEAR = "crm_resource --clear -r {guest}"
 CREATE_AGAIN = """\
 xml=$(cibadmin --query --xpath '//primitive[@id="{guest}"]')
 cibadmin --delete --xml-text '<primitive id="{guest}"/>'
@@ -52,6 +54,8 @@ class Trial:
         self.waits_s = self.waits_s[: random.choice((1, 1, 2))]
         self.frozen_s = random.choice((0.0, random.uniform(0.2, 3.0)))
         self.frozen, self.target = random.choice(lab.nodes), random.choice(lab.nodes)
+        query = ["cibadmin", "--query", "--xpath", f'//primitive[@id="{guest}"]']
+        self.xml = lab.cluster.run(query).stdout
 
     def __repr__(self) -> str:
         waits = " and ".join(f"{wait_s:.3f} s" for wait_s in self.waits_s)
@@ -64,7 +68,7 @@ class Trial:
     def run(self) -> None:
         """Order the action and have it forgotten."""
         order = f"crm_resource --move -r {self.guest} --node {self.target.name}"
-        undo = f"crm_resource --clear -r {self.guest}"
+        undo = CLEAR.format(guest=self.guest)
         if self.action == "start":
             self.lab.cluster.pcs("resource", "disable", self.guest)
             self.lab.cluster.wait_where(self.guest, [], SETTLES_S)
@@ -80,6 +84,14 @@ class Trial:
         if thaw is not None:
             thaw.join()
         self.lab.cluster.run(["sh", "-c", f"{undo} || true"])
+
+    def finish(self) -> None:
+        """Do what ``run`` has left undone if its commands died with their node."""
+        if self.guest not in self.lab.cluster.resources():
+            create = ["cibadmin", "--create", "--scope", "resources", "--xml-text"]
+            self.lab.cluster.run([*create, self.xml])
+        self.lab.cluster.pcs("resource", "enable", self.guest)
+        self.lab.cluster.run(["sh", "-c", CLEAR.format(guest=self.guest)])
 
 
 def freeze(node: Node, seconds: float) -> threading.Timer:
@@ -114,16 +126,19 @@ def test_a_guest_whose_start_or_migration_is_forgotten_executes_once(
         for _ in range(60 if is_long else 1):
             began_s = time.monotonic()
             trials = [Trial(lab, guest, random) for guest in GUESTS]
-            threads = [threading.Thread(target=trial.run) for trial in trials]
-            for thread in threads:
-                thread.start()
-            for thread in threads:
-                thread.join()
+            with ThreadPoolExecutor(len(trials)) as pool:
+                runs = [pool.submit(trial.run) for trial in trials]
             lab.wait_idle(IDLE_S)
             fenced = lab.story().since(began_s, "fencing confirmed")
             if fenced:
                 figures.append(f"{fenced[0].subject} was fenced: {trials}")
                 lab.recover()
+                for trial in trials:
+                    trial.finish()
+                lab.wait_idle(IDLE_S)
+            for run in runs:
+                if not (fenced and isinstance(run.exception(), LabError)):
+                    run.result()
             for guest in GUESTS:
                 if len(lab.cluster.where(guest)) != 1:
                     lab.cluster.run(["crm_resource", "--refresh", "-r", guest])
