@@ -84,14 +84,14 @@ def test_a_bad_compressed_image_leaves_nothing(site, script, expected):
 
 def test_unpacking_that_stalls_is_ended(tmp_path, monkeypatch):
     shell(tmp_path, "echo disk | gzip >packed")
-    script = f"#!/bin/sh\nexec 3>{tmp_path}/lock; flock 3; exec sleep 600\n"
+    script = f"#!/bin/sh\ncd {tmp_path}; exec 3>lock; flock 3; :>held; exec sleep 600\n"
     (tmp_path / "gzip").write_text(script)
     (tmp_path / "gzip").chmod(0o755)
     monkeypatch.setattr(compression, "PATH", str(tmp_path))
 
     def clock():
-        """Stands still until the program runs."""
-        return next(hours_s) if (tmp_path / "lock").exists() else 0
+        """Stands still until the program holds the lock."""
+        return next(hours_s) if (tmp_path / "held").exists() else 0
 
     hours_s = itertools.count(0, 3600)
     watch = Watch("packed", lambda _: None, clock=clock)
