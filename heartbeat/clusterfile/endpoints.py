@@ -44,11 +44,11 @@ def of_parameters(parameters: Mapping[str, str]) -> set[Endpoint]:
     return of_values(lambda name: [parameters[name]] if parameters.get(name) else [])
 
 
-def of_values(values: Values) -> set[Endpoint]:
-    """Return all endpoints that a device may use, for any of its nodes."""
+def of_values(values: Values, nodes: Collection[str] = ()) -> set[Endpoint]:
+    """Return all endpoints that a device may use, for any of the cluster's nodes."""
     systems = [*values("systems_uri"), *values("systems-uri")]
     combinations = product(
-        _addresses(values),
+        _addresses(values, nodes),
         values("ipport") or [""],
         values("target") or [""],
         systems or [""],
@@ -61,7 +61,7 @@ def overlap(first: Collection[Endpoint], second: Collection[Endpoint]) -> bool:
     return any(one.may_be(other) for one in first for other in second)
 
 
-def _addresses(values: Values) -> Iterator[str]:
+def _addresses(values: Values, nodes: Collection[str]) -> Iterator[str]:
     for name in ADDRESSES:
         yield from values(name)
     for text in values(hosts.NAME):
@@ -72,7 +72,8 @@ def _addresses(values: Values) -> Iterator[str]:
             yield from values(name)
         for text in values(hostmap.NAME):
             yield from hostmap.read(text).values()
-        for text in values("pcmk_host_list"):  # without a map, the name is the plug
+        yield from nodes  # without a map, the name is the plug
+        for text in values("pcmk_host_list"):
             yield from text.replace(",", " ").replace(";", " ").split()
 
 

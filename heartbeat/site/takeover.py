@@ -206,7 +206,7 @@ def _own_device(cib: Configuration, controller: Mapping[str, str]) -> str:
     given = endpoints.of_parameters(controller)
     for name in cib.primitives:
         if cib.agent(name)[0] == "stonith":
-            own = endpoints.of_values(partial(cib.every_value, name))
+            own = endpoints.of_values(partial(cib.every_value, name), cib.hosts)
             if endpoints.overlap(given, own):
                 return name
     return ""

@@ -39,3 +39,10 @@ def test_what_is_not_known_to_differ_is_the_same(own, other, is_same):
 def test_every_address_that_a_rule_may_choose_counts():
     own = endpoints.of_values(lambda name: ["a", "b"] if name == "ip" else [])
     assert endpoints.overlap(own, of("ip=b"))
+
+
+def test_a_device_that_names_no_node_may_take_any_nodes_name_for_the_address():
+    values = {"port_as_ip": ["1"]}
+    own = endpoints.of_values(lambda name: values.get(name, []), ["a", "b"])
+    assert endpoints.overlap(own, of("ip=b"))
+    assert not endpoints.overlap(own, of("ip=c"))
