@@ -87,6 +87,8 @@ class Copy(NamedTuple):
     ``frozen_s`` is for how long the file systems stood still, None if they were not
     frozen. ``damage`` says what the last verification found. ``offsite_s`` is when it
     was off site; for this ``sent_bytes`` left this site in ``sending_s``.
+    ``untidy`` is the ID of its snapshot there, while a lock on the repository has kept
+    the older ones from being deleted.
     ``left_out`` names the guest's disks that are not in it.
 
     ``cluster`` and ``uuid`` say whose it is (``Owner``). ``checksums`` are those of its
@@ -113,6 +115,7 @@ class Copy(NamedTuple):
     uuid: str = ""
     checksums: Mapping[str, str] = {}
     origins: Mapping[str, Origin] = {}
+    untidy: str = ""
 
     @property
     def is_verified(self) -> bool:

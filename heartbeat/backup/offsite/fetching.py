@@ -144,7 +144,7 @@ class _Way:
         self._stage.mkdir(mode=0o700, exist_ok=True)
         watch = Watch(f"{guest}: fetching {staged.name}", self._say)
         self._repository.restore(snapshot, place, self._stage, watch, size_bytes)
-        copy = copies.noted(staged, offsite_s=time.time())
+        copy = copies.noted(staged, offsite_s=time.time(), untidy="")
         for name in self._sound:  # an image names the one that it builds on
             (staged.parent / name).symlink_to(self._store.folder / name)
         copy = verification.verified(copy, staged.parent, self._say)

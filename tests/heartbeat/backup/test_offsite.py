@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import shutil
 import subprocess
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import mkdtemp
 from textwrap import dedent
@@ -16,6 +18,7 @@ import pytest
 from lab.checkout.source import ROOT
 from lab.clusters.copied import OTHER, UUID, Site, definition
 from lab.clusters.examples import deadline
+from lab.waiting import until
 
 from vmha.agents.protocol.errors import Unreachable
 from vmha.heartbeat.backup.offsite.repository import Repository
@@ -126,6 +129,42 @@ def test_off_site_only_what_the_settings_keep_stays(site: Site) -> None:
     send(site)
     assert "not deleted" not in site.vmha.said
     assert site.off_site() == made[-2:]
+
+
+@contextmanager
+def another_node_sends(site: Site) -> Iterator[None]:
+    """Hold the lock of a transfer, which leaves no snapshot."""
+    locks = Path(site.settings["RESTIC_REPOSITORY"], "locks")
+    words, environ = ["restic", "backup", "--stdin"], {**os.environ, **site.settings}
+    with subprocess.Popen(words, stdin=subprocess.PIPE, env=environ) as other:
+        try:
+            until(120, lambda: any(locks.iterdir()), "restic has taken no lock")
+            yield
+        finally:
+            other.kill()
+
+
+def test_what_a_lock_has_kept_from_being_deleted_is_deleted_later(site: Site) -> None:
+    as_documented(site, "restic init")
+    old = site.copy(2)
+    send(site)
+    copies.noted(site.folder / old, offsite_s=1.0)  # on another day
+    new = site.copy(1)
+    with another_node_sends(site):
+        send(site)
+        assert "will be deleted later" in site.vmha.said
+        send(site)
+        assert site.off_site() == [old, new]
+    unverified = site.copy(0.5)
+    copies.noted(site.folder / unverified, verified_s=0.0)
+    sent_by_version_1(site, unverified)
+    packs = set(Path(site.settings["RESTIC_REPOSITORY"]).glob("data/*/*"))
+    send(site)
+    assert site.off_site() == [new, unverified], "what has come since stays"
+    assert not all(pack.exists() for pack in packs), "no room was freed"
+    site.set(RESTIC_PASSWORD="wrong")
+    send(site)
+    assert "password" not in site.vmha.said, "the repository was asked again"
 
 
 @pytest.mark.long
