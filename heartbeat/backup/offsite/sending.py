@@ -3,9 +3,6 @@
 Called by ``vmha backup send``, by hand or by vmha-offsite.timer. A chain is read before
 it is sent, and what restic has read is checked again afterwards. Only then are older
 snapshots deleted: by the rules of ``retention``, and only the guest's own.
-
-restic deletes nothing while another node sends, which may be so at the same time each
-day. The copy's record then says so, and the next call deletes them.
 """
 
 from __future__ import annotations
@@ -18,7 +15,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.create import pruning, retention
 from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.offsite import missing_disks, owners
-from vmha.heartbeat.backup.offsite.repository import Busy, Repository, Snapshot
+from vmha.heartbeat.backup.offsite.repository import Repository, Snapshot
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.copies import Copy, ancestors, newest_verified, noted
 from vmha.heartbeat.storage.progress import Say, Watch
@@ -32,8 +29,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import Backup
 
 DAY_S = 86400.0
-FREEING = "freeing room off site"
-NOT_DELETED = "old off-site backups were not deleted"
 LEAST_BYTES = 1024 * 1024
 """Smaller transfers say nothing about the speed of the line."""
 
@@ -41,11 +36,11 @@ LEAST_BYTES = 1024 * 1024
 def due(
     backups: Mapping[str, Backup], copies: Mapping[str, Sequence[Copy]]
 ) -> dict[str, Copy]:
-    """Return each guest's newest verified copy if it is unsent or untidy; pure."""
+    """Return the newest verified copy of each guest that is not off site yet; pure."""
     found = {}
     for guest, backup in backups.items():
         newest = newest_verified(copies.get(guest, ()))
-        if backup.offsite_file and newest and (newest.untidy or not newest.offsite_s):
+        if backup.offsite_file and newest is not None and not newest.offsite_s:
             found[guest] = newest
     return found
 
@@ -73,7 +68,7 @@ def cleans_up(
     """
     file = backups[guest].offsite_file
     is_first = guest == min(g for g, one in backups.items() if one.offsite_file == file)
-    days = {one.offsite_s // DAY_S for one in copies if not one.untidy}
+    days = {one.offsite_s // DAY_S for one in copies}
     return is_first and now_s // DAY_S not in days
 
 
@@ -107,10 +102,6 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
                 store.unknown or f"it has no backup yet: vmha backup create {guest}"
             )
         return []
-    if copy.offsite_s:
-        prunes = cleans_up(guest, backups, known, time.time())
-        _tidy_again(store, copy, prunes, say, warn)
-        return []
     lasts_s = expected_s(copy, known)
     every_h = store.settings.interval_h
     if lasts_s > 3600 * every_h:
@@ -131,32 +122,10 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
     try:
         _expire(repository, store, new, before)
         if cleans_up(guest, backups, known, time.time()):
-            repository.prune(Watch(FREEING, say))
-    except Busy as error:
-        warn(f"{guest}: old off-site backups will be deleted later: {error}")
-        with suppress(Refused):
-            noted(store.folder / copy.name, untidy=new.id)
+            repository.prune(Watch("freeing room off site", say))
     except AgentError as error:  # such as a repository that only takes new data
-        warn(f"{guest}: {NOT_DELETED}: {error}")
+        warn(f"{guest}: old off-site backups were not deleted: {error}")
     return [copy.name]
-
-
-def _tidy_again(store: Store, copy: Copy, prunes: bool, say: Say, warn: Say) -> None:
-    """Delete what was left when a copy was sent; nothing that has come since."""
-    try:
-        repository = Repository(store.settings.offsite_file)
-        own = owners.own(repository, repository.snapshots(store.guest), store.owner)
-        for at, snapshot in enumerate(own):  # the newest first
-            if snapshot.id.startswith(copy.untidy):  # older restics tell a short ID
-                _expire(repository, store, snapshot, own[at + 1 :])
-        if prunes:
-            repository.prune(Watch(FREEING, say))
-    except Busy:
-        return
-    except AgentError as error:
-        warn(f"{store.guest}: {NOT_DELETED}: {error}")
-    with suppress(Refused):
-        noted(store.folder / copy.name, untidy="")
 
 
 def _stored(

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from lab import LabError
+from lab.errors import CommandFailed, NotUp
 from lab.processes import Process
 
 if TYPE_CHECKING:
@@ -137,7 +138,9 @@ def test_a_guest_whose_start_or_migration_is_forgotten_executes_once(
                     trial.finish()
                 lab.wait_idle(IDLE_S)
             for run in runs:
-                if not (fenced and isinstance(run.exception(), LabError)):
+                if fenced and isinstance(run.exception(), (CommandFailed, NotUp)):
+                    figures.append(f"during that fencing: {run.exception()}")
+                else:
                     run.result()
             for guest in GUESTS:
                 if len(lab.cluster.where(guest)) != 1:

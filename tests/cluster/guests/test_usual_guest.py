@@ -85,7 +85,8 @@ def lab(own_lab, watch):
 def found(lab):
     """Return the checks of the doctor that have something to say about the guest."""
     node = lab.nodes[-1]
-    checked = in_time(lambda: answer(node, "check", FILE, "--live", codes=(0, 1, 2)))
+    checked = in_time(lambda: answer(node, "check", FILE, "--live", codes=(0, 1, 2, 3)))
+    assert checked["exit_code"] != 3
     return {one["check"] for one in checked["findings"] if GUEST in str(one)}
 
 

@@ -114,8 +114,8 @@ def observe(lab: Lab, node: Node) -> None:
     assert {guest["name"]: guest["node"] for guest in status["guests"]} == {
         guest: lab.cluster.wait_running(guest) for guest in HOMES
     }
-    # No errors; it warns of the lab's only ring.
-    report = in_time(lambda: vmha(node, "check", (1,)))
+    report = in_time(lambda: vmha(node, "check", (1, 3)))
+    assert report["exit_code"] == 1  # no errors; it warns of the lab's only ring
     assert report["unasked"] == {}
     checks = {entry["check"] for entry in report["findings"] + report["unknown"]}
     assert not [check for check in checks if check.startswith(("backup", "alerts"))]

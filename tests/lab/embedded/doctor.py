@@ -7,17 +7,19 @@ pass because there is none.
 
 import re
 
-TRIES = 6
-LATE = re.compile(r"\bwithin \d")
+from lab.errors import TimedOut
+
+TRIES = 10
+LATE = re.compile(r"\bwithin \d|the time was over|timed out during banner exchange")
 
 
 def in_time(check):
-    """Call ``check`` again while a node was late; return its last JSON report."""
+    """Call ``check`` until no node is late, and return its JSON report."""
     for _ in range(TRIES):
         report = check()
         reasons = [gap["reason"] for gap in report["unknown"]]
-        late = set(filter(LATE.search, [*reasons, *report["unasked"].values()]))
+        late = sorted(set(filter(LATE.search, [*reasons, *report["unasked"].values()])))
         if not late:
-            break
-        print(f"vmha check was answered too late: {sorted(late)}")
-    return report
+            return report
+        print(f"vmha check was answered too late: {late}")
+    raise TimedOut(f"vmha check was answered too late {TRIES} times: {late}")

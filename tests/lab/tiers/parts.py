@@ -83,7 +83,7 @@ MINUTES = {
     "machines/agent/stock_host": 25,
     "machines/agent/xen": 50,
     "machines/fencing": 20,
-    "machines/lockstep": 45,
+    "machines/lockstep": 20,
     "machines/mirror/bare_pair": 30,
     "machines/mirror/mirror_faults": 50,
     "machines/mirror/two_servers": 40,

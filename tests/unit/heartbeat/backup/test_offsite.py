@@ -15,7 +15,6 @@ OTHER = Backup("/srv/b", offsite_file="/etc/other.env")
 GIB = 1 << 30
 FULL = copy(NOW - DAY_S)
 CHANGES = copy(NOW, FULL)
-UNTIDY = CHANGES._replace(offsite_s=NOW, untidy="4f2a91c0")
 
 
 @pytest.mark.parametrize(
@@ -27,7 +26,6 @@ UNTIDY = CHANGES._replace(offsite_s=NOW, untidy="4f2a91c0")
         ([CHANGES._replace(verified_s=0.0), FULL], FULL),
         ([CHANGES._replace(offsite_s=NOW), FULL], None),
         ([CHANGES, FULL._replace(offsite_s=NOW)], CHANGES),
-        ([UNTIDY, FULL], UNTIDY),
     ],
 )
 def test_the_newest_copy_that_can_be_restored_is_sent_once(

@@ -2,6 +2,7 @@
 
 import pytest
 from lab.embedded import doctor
+from lab.errors import TimedOut
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
@@ -31,5 +32,6 @@ def test_another_gap_is_returned_at_once():
     assert doctor.in_time(iter([refused, WHOLE]).__next__) is refused
 
 
-def test_a_node_that_is_always_late_stays_unknown(late):
-    assert doctor.in_time(lambda: gap(late)) == gap(late)
+def test_a_node_that_is_always_late_fails_the_test(late):
+    with pytest.raises(TimedOut, match="sleep did not end"):
+        doctor.in_time(lambda: gap(late))
