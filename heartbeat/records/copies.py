@@ -87,8 +87,8 @@ class Copy(NamedTuple):
     ``frozen_s`` is for how long the file systems stood still, None if they were not
     frozen. ``damage`` says what the last verification found. ``offsite_s`` is when it
     was off site; for this ``sent_bytes`` left this site in ``sending_s``.
-    ``untidy`` is the ID of its snapshot there, while a lock on the repository has kept
-    the older ones from being deleted.
+    ``untidy`` is the ID of its snapshot there, while the older ones are still to be
+    deleted.
     ``left_out`` names the guest's disks that are not in it.
 
     ``cluster`` and ``uuid`` say whose it is (``Owner``). ``checksums`` are those of its

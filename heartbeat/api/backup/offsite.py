@@ -5,17 +5,18 @@ Any node can do both. The timer sends the backups of the guests that run on its 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.backup.offsite import fetching, sending
+from vmha.heartbeat.backup.offsite import fetching, sending, tidying
 from vmha.heartbeat.backup.offsite.repository import Busy
 from vmha.heartbeat.backup.selection import latest_s, named_stores
-from vmha.heartbeat.backup.store import Store
+from vmha.heartbeat.backup.store import Store, in_folders
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import require_root
+from vmha.heartbeat.records.copies import Copy
 
 
 class Transfers(NamedTuple):
@@ -32,10 +33,12 @@ def send(context: Context, guests: Sequence[str], only_due: bool = False) -> Tra
     settings = {guest: store.settings for guest, store in stores.items()}
     waiting = list(stores)
     sent = Transfers({}, {})
+    here: dict[str, list[Copy]] = {}
     if only_due and stores:
         from vmha.heartbeat.backup.create import node
 
-        waiting = list(sending.due(settings, node.copies_here(stores, say)))
+        here = node.copies_here(stores, say)
+        waiting = list(sending.due(settings, here))
     for guest in waiting:
         try:
             names = sending.send(stores[guest], settings, context.progress, say)
@@ -47,7 +50,21 @@ def send(context: Context, guests: Sequence[str], only_due: bool = False) -> Tra
         sent.guests[guest] = names
         done = f"{names[0]} is off site" if names else "no new verified backup to send"
         context.stage(f"{guest}: {done}")
+    for guest, copies in here.items():
+        if tidying.owed(copies):
+            is_all_sent = _is_all_sent(context, stores, settings[guest].offsite_file)
+            tidying.catch_up(
+                stores[guest], settings, copies, is_all_sent, context.progress, say
+            )
     return sent
+
+
+def _is_all_sent(context: Context, stores: Mapping[str, Store], file: str) -> bool:
+    """Return whether no guest, on any node, may have a transfer to a repository."""
+    sharing = {g: one for g, one in stores.items() if one.settings.offsite_file == file}
+    settings = {guest: store.settings for guest, store in sharing.items()}
+    known = in_folders(sharing, context.notice)
+    return len(known) == len(sharing) and not sending.due(settings, known)
 
 
 def fetch(

@@ -1,8 +1,8 @@
-"""Stores a guest's newest copy off site, and deletes the snapshots that are not kept.
+"""Stores a guest's newest copy off site.
 
 Called by ``vmha backup send``, by hand or by vmha-offsite.timer. A chain is read before
 it is sent, and what restic has read is checked again afterwards. Only then are older
-snapshots deleted: by the rules of ``retention``, and only the guest's own.
+snapshots deleted, by ``tidying``.
 """
 
 from __future__ import annotations
@@ -12,9 +12,8 @@ import time
 from contextlib import suppress
 
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.backup.create import pruning, retention
 from vmha.heartbeat.backup.hold import held
-from vmha.heartbeat.backup.offsite import missing_disks, owners
+from vmha.heartbeat.backup.offsite import owners, tidying
 from vmha.heartbeat.backup.offsite.repository import Repository, Snapshot
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.copies import Copy, ancestors, newest_verified, noted
@@ -28,7 +27,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.render.model import Backup
 
-DAY_S = 86400.0
 LEAST_BYTES = 1024 * 1024
 """Smaller transfers say nothing about the speed of the line."""
 
@@ -56,36 +54,6 @@ def expected_s(copy: Copy, copies: Sequence[Copy]) -> float:
     rate = sum(one.sent_bytes for one in sent) / sum(one.sending_s for one in sent)
     new = [one for one in ancestors(copy, copies) or [copy] if not one.offsite_s]
     return sum(one.size_bytes for one in new) / rate
-
-
-def cleans_up(
-    guest: str, backups: Mapping[str, Backup], copies: Iterable[Copy], now_s: float
-) -> bool:
-    """Return whether a guest's transfer is the one that frees room off site; pure.
-
-    Once a day is enough, and no node has to know of the others: the first guest of all
-    that go to this target does it, with its first copy of the day (UTC).
-    """
-    file = backups[guest].offsite_file
-    is_first = guest == min(g for g, one in backups.items() if one.offsite_file == file)
-    days = {one.offsite_s // DAY_S for one in copies}
-    return is_first and now_s // DAY_S not in days
-
-
-def expired(
-    snapshots: Sequence[Snapshot], sent: str, rules: Backup, now_s: float
-) -> list[str]:
-    """Return the IDs of the snapshots that are not kept; pure.
-
-    ``snapshots`` are one guest's, the newest first. The copy ``sent`` is always kept:
-    no other one is known to be sound.
-    """
-    copies = {
-        one.copy: Copy("", one.copy, one.at_s, "", (), 0, verified_s=now_s)
-        for one in snapshots
-    }
-    kept = {sent, *retention.kept([*copies.values()], rules, now_s)}
-    return [one.id for one in snapshots if one.copy not in kept]
 
 
 def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> list[str]:
@@ -119,12 +87,8 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
         new = _stored(repository, store, chain, before, say)
         with suppress(OSError, AgentError):
             protection.note(store.settings.folder, guest, store.owner, store.read())
-    try:
-        _expire(repository, store, new, before)
-        if cleans_up(guest, backups, known, time.time()):
-            repository.prune(Watch("freeing room off site", say))
-    except AgentError as error:  # such as a repository that only takes new data
-        warn(f"{guest}: old off-site backups were not deleted: {error}")
+    prunes = tidying.cleans_up(guest, backups, known, time.time())
+    tidying.after_sending(repository, store, new, before, prunes, say, warn)
     return [copy.name]
 
 
@@ -174,16 +138,3 @@ def _check(store: Store, copies: Iterable[Copy], say: Say) -> None:
             raise Refused(
                 f"nothing was stored off site, because {copy.name} is damaged: {damage}"
             )
-
-
-def _expire(
-    repository: Repository, store: Store, new: Snapshot, before: Sequence[Snapshot]
-) -> None:
-    """Delete what the new snapshot replaces or displaces; raises AgentError."""
-    repository.forget([one.id for one in before if one.copy == new.copy])
-    left = [new, *(one for one in before if one.copy != new.copy)]
-    left.sort(key=lambda one: one.copy, reverse=True)
-    ids = expired(left, new.copy, store.settings, time.time())
-    if ids and (reason := pruning.objection(store)):
-        raise Refused(reason)
-    repository.forget(missing_disks.dispensable(repository, left, ids, store.own()))

@@ -19,8 +19,10 @@ from lab.checkout.source import ROOT
 from lab.clusters.copied import OTHER, UUID, Site, definition
 from lab.clusters.examples import deadline
 from lab.waiting import until
+from lxml import etree
 
 from vmha.agents.protocol.errors import Unreachable
+from vmha.heartbeat.backup.create import node
 from vmha.heartbeat.backup.offsite.repository import Repository
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.command.streams import Streams
@@ -144,27 +146,63 @@ def another_node_sends(site: Site) -> Iterator[None]:
             other.kill()
 
 
-def test_what_a_lock_has_kept_from_being_deleted_is_deleted_later(site: Site) -> None:
+@pytest.fixture
+def untidy(site, monkeypatch):
+    """The names of two copies: when the second was sent, the first could not go."""
+    monkeypatch.setattr(node, "runs_here", lambda guest: guest == "db1")
     as_documented(site, "restic init")
     old = site.copy(2)
     send(site)
     copies.noted(site.folder / old, offsite_s=1.0)  # on another day
     new = site.copy(1)
     with another_node_sends(site):
-        send(site)
+        timer(site)
         assert "will be deleted later" in site.vmha.said
-        send(site)
+        timer(site)
         assert site.off_site() == [old, new]
+    return old, new
+
+
+def timer(site):
+    assert site.vmha("backup", "send", "--due") == 0, site.vmha.said
+
+
+def packs(site):
+    return set(Path(site.settings["RESTIC_REPOSITORY"]).glob("data/*/*"))
+
+
+def test_the_timer_deletes_later_what_a_lock_has_kept(site, untidy):
+    _, new = untidy
     unverified = site.copy(0.5)
     copies.noted(site.folder / unverified, verified_s=0.0)
     sent_by_version_1(site, unverified)
-    packs = set(Path(site.settings["RESTIC_REPOSITORY"]).glob("data/*/*"))
-    send(site)
+    before = packs(site)
+    timer(site)
     assert site.off_site() == [new, unverified], "what has come since stays"
-    assert not all(pack.exists() for pack in packs), "no room was freed"
+    assert before - packs(site), "no room was freed"
     site.set(RESTIC_PASSWORD="wrong")
-    send(site)
+    timer(site)
     assert "password" not in site.vmha.said, "the repository was asked again"
+
+
+def test_no_room_is_freed_later_while_another_guest_is_not_off_site(site, untidy):
+    """restic would throw away what its interrupted transfer has stored."""
+    _, new = untidy
+    resources = etree.parse(site.vmha.cib).find(".//resources")
+    second = etree.tostring(resources[0], encoding="unicode")
+    resources.append(etree.fromstring(second.replace(' id="', ' id="other-')))
+    resources.getroottree().write(site.vmha.cib)
+    unsent = site.store / "other-db1" / new
+    unsent.mkdir(parents=True)
+    copy = copies.at(site.folder / new)._replace(guest="other-db1", untidy="")
+    (unsent / "record.json").write_text(copy._replace(offsite_s=0.0).text())
+    before = packs(site)
+    timer(site)
+    assert site.off_site() == [new]
+    assert packs(site) == before
+    copies.noted(unsent, offsite_s=time.time())
+    timer(site)
+    assert before - packs(site), "no room was freed"
 
 
 @pytest.mark.long

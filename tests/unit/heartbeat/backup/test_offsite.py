@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 from unit.heartbeat.backup.copies import DAY_S, HOUR_S, at, copy
 
-from vmha.heartbeat.backup.offsite.sending import cleans_up, due, expected_s
+from vmha.heartbeat.backup.offsite.sending import due, expected_s
+from vmha.heartbeat.backup.offsite.tidying import cleans_up
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render.model import Backup
 
