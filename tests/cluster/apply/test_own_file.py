@@ -5,7 +5,7 @@ import os
 import pytest
 from cluster.usual import answer, vmha
 from lab import Lab
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.releases import live
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
@@ -37,7 +37,7 @@ def edit(node, script):
 
 
 def findings(node):
-    checked = in_time(lambda: answer(node, "check", codes=(0, 1, 2, 3)))
+    checked = punctual(lambda: answer(node, "check", codes=(0, 1, 2, 3)))
     return [f["subject"] for f in checked["findings"] if f["check"] == "file-copies"]
 
 

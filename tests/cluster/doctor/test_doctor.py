@@ -11,7 +11,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.embedded.readme import share_keys
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def add_ring(lab: Lab) -> None:
 
 def check(lab: Lab, *words: str) -> Mapping[str, Any]:
     """Run the doctor on a node."""
-    return in_time(lambda: _check_once(lab, *words))
+    return punctual(lambda: _check_once(lab, *words))
 
 
 def _check_once(lab: Lab, *words: str) -> Mapping[str, Any]:

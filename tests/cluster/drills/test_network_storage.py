@@ -15,7 +15,7 @@ from cluster.doctor.test_doctor import connect
 from cluster.drills.test_drill import done, hang_up, wait_clean
 from cluster.storage.test_storage_guard import DISK, GUARD, GUEST, POINT
 from cluster.usual import answer
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 
 from vmha.agents.health.storage.judgement import RETURNS_S
 
@@ -84,7 +84,7 @@ def test_a_node_that_loses_its_network_storage_costs_what_was_predicted(
     source = served.cluster.wait_running(GUEST)
     watch.wait_tick(GUEST, 0.0, BEGINS_S, node=source)
     time.sleep(RETURNS_S)  # only then the other guards confirm that it works there
-    checked = in_time(lambda: answer(served.nodes[0], "check", codes=(0, 1, 2, 3)))
+    checked = punctual(lambda: answer(served.nodes[0], "check", codes=(0, 1, 2, 3)))
     findings = checked["findings"]
     waits = [one["subject"] for one in findings if one["check"] == "lock-wait"]
     assert waits == [f"storage {POINT}"], checked

@@ -16,7 +16,7 @@ from lab import Lab
 from lab.checkout import guide
 from lab.clusters import servers
 from lab.embedded import readme
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.releases.live import NODE
 from lab.waiting import until
 
@@ -186,7 +186,7 @@ def test_on_starts_the_guest_and_check_accepts_the_group(lab):
     assert hosts_of(lab, "db2")
     lab.wait_idle()
     assert lab.cluster.status().find("failures/failure") is None
-    checked = in_time(lambda: answer(lab.nodes[0], "check", codes=(0, 1, 2, 3)))
+    checked = punctual(lambda: answer(lab.nodes[0], "check", codes=(0, 1, 2, 3)))
     findings = checked["findings"]
     own = [f for f in findings if "guest-cluster" in f["check"] or "data.img" in str(f)]
     # The lab's /shared is a local file system.

@@ -28,7 +28,7 @@ from cluster.usual import (
     vmha,
 )
 from lab import Lab, Progress
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.images import uefi
 from lab.waiting import until
 
@@ -85,7 +85,9 @@ def lab(own_lab, watch):
 def found(lab):
     """Return the checks of the doctor that have something to say about the guest."""
     node = lab.nodes[-1]
-    checked = in_time(lambda: answer(node, "check", FILE, "--live", codes=(0, 1, 2, 3)))
+    checked = punctual(
+        lambda: answer(node, "check", FILE, "--live", codes=(0, 1, 2, 3))
+    )
     assert checked["exit_code"] != 3
     return {one["check"] for one in checked["findings"] if GUEST in str(one)}
 

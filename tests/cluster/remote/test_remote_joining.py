@@ -17,7 +17,7 @@ from cluster.setup.test_membership import begin, operations
 from cluster.setup.test_setup import _install, asked, tried
 from lab import Lab
 from lab.embedded.cluster import Cluster
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.waiting import until
 
 from vmha.heartbeat.render.connections import KEY
@@ -60,7 +60,7 @@ def members(lab: Lab) -> Cluster:
 
 def findings(lab: Lab) -> list[str]:
     """Return the checks that have an error, or are about remote hosts."""
-    answer = in_time(
+    answer = punctual(
         lambda: json.loads(tried(lab.nodes[0], "vmha check --json").stdout)
     )
     print(answer["findings"])

@@ -9,7 +9,7 @@ from cluster.doctor.test_doctor import connect
 from cluster.recovery.test_watch import WATCH
 from cluster.reports import test_alerts
 from cluster.reports.test_ledger import look
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.waiting import until
 
 pytestmark = pytest.mark.long
@@ -48,7 +48,7 @@ def vmha(lab, *words):
 
 
 def findings(lab, check):
-    report = in_time(lambda: vmha(lab, "check"))
+    report = punctual(lambda: vmha(lab, "check"))
     return [one for one in report["findings"] if one["check"] == check]
 
 

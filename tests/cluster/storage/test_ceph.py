@@ -21,7 +21,7 @@ from cluster.doctor.test_doctor import connect
 from lab import Lab, Progress
 from lab.checkout import guide
 from lab.embedded import files, sweep
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.images import initramfs
 from lab.images.cache import CACHE, RUN
 from lab.images.guest import Guest, Image
@@ -147,7 +147,7 @@ def storage_findings(node):
         said = node.run(["vmha", "check", "--json"], STEP_S, check=False)
         return json.loads(said.stdout)
 
-    findings = in_time(check)["findings"]
+    findings = punctual(check)["findings"]
     return [str(one) for one in findings if one["check"] == "guest-storage"]
 
 

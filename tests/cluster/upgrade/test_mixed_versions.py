@@ -14,7 +14,7 @@ from cluster.counting import DISK, GUEST, home
 from cluster.health.test_health import CALM
 from cluster.reports.test_alerts import end
 from cluster.upgrade.test_upgrade import install
-from lab.embedded.doctor import in_time
+from lab.embedded.doctor import punctual
 from lab.releases.stored_cluster import (
     COMMAND_S,
     FILE,
@@ -114,7 +114,7 @@ def observe(lab: Lab, node: Node) -> None:
     assert {guest["name"]: guest["node"] for guest in status["guests"]} == {
         guest: lab.cluster.wait_running(guest) for guest in HOMES
     }
-    report = in_time(lambda: vmha(node, "check", (1, 3)))
+    report = punctual(lambda: vmha(node, "check", (1, 3)))
     assert report["exit_code"] == 1  # no errors; it warns of the lab's only ring
     assert report["unasked"] == {}
     checks = {entry["check"] for entry in report["findings"] + report["unknown"]}

@@ -13,7 +13,7 @@ TRIES = 10
 LATE = re.compile(r"\bwithin \d|the time was over|timed out during banner exchange")
 
 
-def in_time(check):
+def punctual(check):
     """Call ``check`` until no node is late, and return its JSON report."""
     for _ in range(TRIES):
         report = check()

@@ -18,20 +18,20 @@ def gap(reason):
 @pytest.fixture
 def late():
     with pytest.raises(Unreachable) as killed:
-        process.run(["sleep", "60"], Deadline(0.1))
+        process.run(["sleep", "60"], Deadline(1))
     return str(killed.value)
 
 
 def test_a_late_answer_is_asked_for_again(late):
     reports = [gap(late), {"unknown": [], "unasked": {"node2": late}}, WHOLE]
-    assert doctor.in_time(iter(reports).__next__) is WHOLE
+    assert doctor.punctual(iter(reports).__next__) is WHOLE
 
 
 def test_another_gap_is_returned_at_once():
     refused = gap("ssh: connect to host node2 port 22: Connection refused")
-    assert doctor.in_time(iter([refused, WHOLE]).__next__) is refused
+    assert doctor.punctual(iter([refused, WHOLE]).__next__) is refused
 
 
 def test_a_node_that_is_always_late_fails_the_test(late):
     with pytest.raises(TimedOut, match="sleep did not end"):
-        doctor.in_time(lambda: gap(late))
+        doctor.punctual(lambda: gap(late))
