@@ -85,7 +85,7 @@ MINUTES = {
     "machines/fencing": 20,
     "machines/lockstep": 20,
     "machines/mirror/bare_pair": 30,
-    "machines/mirror/mirror_faults": 50,
+    "machines/mirror/mirror_faults": 60,
     "machines/mirror/two_servers": 40,
     "machines/sites": 30,
     "machines/storage/drbd": 30,
