@@ -1,4 +1,4 @@
-"""The ways into a guest: its addresses and its screen. Nothing is changed."""
+"""What is shown of a guest: addresses, load and screen. Nothing is changed."""
 
 from __future__ import annotations
 
@@ -40,6 +40,17 @@ def addresses(
         for card in cards.values()
         for address in card["addrs"] or ()
     ]
+
+
+def cpu_time(
+    connection: Connection, deadline: Deadline, domain: Any
+) -> tuple[int, int]:
+    """Return a guest's processor time in nanoseconds, and its number of processors.
+
+    Source: virDomainGetInfo, which every driver has, and which does not ask QEMU.
+    """
+    *_, processors, used_ns = connection.call("read its load", deadline, domain.info)
+    return int(used_ns), int(processors)
 
 
 def screen(connection: Connection, deadline: Deadline, uuid: str, index: int) -> int:

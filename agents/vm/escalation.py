@@ -39,6 +39,10 @@ class Plan:
         self._libvirt_s = min(LIBVIRT_RETURNS_S, total_s / 4)
         self._guest_s = min(GUEST_RETURNS_S, total_s / 3)
 
+    def skip_shutdown(self) -> None:
+        """Use force from now on; the times for destroy and kill stay."""
+        self._at_once = True
+
     def phase(
         self,
         remaining_s: float,

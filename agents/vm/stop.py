@@ -34,6 +34,7 @@ from vmha.agents.vm.presence.observation import Observation, Observer, host_name
 from vmha.agents.vm.presence.record import (
     HEALTH,
     LEFT,
+    POWER_OFF,
     STARTS,
     UNNAMED,
     Record,
@@ -195,6 +196,7 @@ class _Stop:
         self.was_gone = False
         self.was_ended = False
         self.was_saved = False
+        self.heeds_power_off = self._drop_earlier_power_off()
 
     def carry_out(self) -> tuple[bool, str]:
         """Return whether the guest is proven gone, and the message."""
@@ -286,12 +288,33 @@ class _Stop:
             is_recent = ago_s is not None and 0 <= ago_s < RECOVERY_S
             if is_recent and chosen(self.operation, HANG_POLICY, "degraded") == "fail":
                 self.plan = Plan(self.deadline.remaining_s(), force_at_once=True)
+        if self._is_power_off_requested():
+            self.heeds_power_off = False
+            self.operation.log.info(f"{self.guest} is powered off on request")
+            self.plan.skip_shutdown()
         return self.plan.phase(
             self.deadline.remaining_s(),
             self._since(self.silent_since_s),
             self.deadline.elapsed_s() if self.is_hung else self.frozen_s,
             self._since(self.forced_since_s),
         )
+
+    def _drop_earlier_power_off(self) -> bool:
+        """Return whether a request to power off can only be meant for this stop."""
+        if self.store is None:
+            return False
+        try:
+            self.store.forget(self.operation.instance, POWER_OFF)
+        except OSError as error:
+            self.operation.log.warning(f"requests to power off are ignored: {error}")
+            return False
+        return True
+
+    def _is_power_off_requested(self) -> bool:
+        """``vmha power-off`` repeats its request until the guest has stopped."""
+        if self.store is None or not self.heeds_power_off:
+            return False
+        return self.store.is_marked(self.operation.instance, POWER_OFF)
 
     def _found_hung_s(self, seen: Observation) -> float | None:
         """Return the age of the last check, if it found the guest hung."""

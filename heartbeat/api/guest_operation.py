@@ -47,6 +47,7 @@ class GuestPlan:
     action: str = ""
     others: list[Effect] = field(default_factory=list)
     refusals: list[Refusal] = field(default_factory=list)
+    powers_off: bool = False
 
     @property
     def limit_s(self) -> float:
@@ -91,13 +92,15 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
             ending = arming.removal_when_idle(marks.RESTART + self.guest, plan.limit_s)
         return Terms(3 * plan.limit_s, ending=ending)
 
+    def against(self, view: ClusterView) -> list[Refusal]:
+        """Return why no forecast is made."""
+        return list(lifecycle.against(view, self.guest))
+
     def plan(self, context: Context) -> Plan[GuestPlan]:
         """Ask for consent only if the guest goes down, or others are disturbed."""
         view = context.view(FORECAST_S)
         plan = GuestPlan(view, self.guest, view.state.where(self.guest))
-        for refusal in lifecycle.against(view, self.guest):
-            if (self.name, refusal.code) != (STOP, "shut-down"):  # it saves battery
-                plan.refusals.append(refusal)
+        plan.refusals += self.against(view)
         if not plan.refusals:
             self.forecast(context, plan)
         disturbs = any(other.action != START for other in plan.others)
@@ -126,9 +129,7 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
         began_s = context.now_s()
         details = plan.details
         own = Effect(self.guest, details.action, details.source, details.target)
-        for effect in (own, *details.others):
-            if effect.resource in details.view.guests:
-                self._record(context, effect)
+        self.record(context, details, [own, *details.others])
         problem = self.change(context, details)
         took_s = round(context.now_s() - began_s, 1)
         if not problem and (details.others or details.action == RESTART):
@@ -143,6 +144,14 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
             if not problem and not lifecycle.has_role(context, name, STARTED):
                 problem = f"{name} does not run"
         return GuestResult(after.where(self.guest), took_s, problem)
+
+    def record(
+        self, context: Context, plan: GuestPlan, expected: Sequence[Effect]
+    ) -> None:
+        """Make this command the cause of these effects in the history."""
+        for effect in expected:
+            if effect.resource in plan.view.guests:
+                self._record(context, effect)
 
     def _record(self, context: Context, effect: Effect) -> None:
         record = partial(context.record, event.COMMAND, effect.resource, text=self.name)
@@ -221,6 +230,10 @@ class StopGuest(GuestOperation):
     def terms(self, plan: GuestPlan) -> None:
         """Take no claim."""
 
+    def against(self, view: ClusterView) -> list[Refusal]:
+        """Allow a stop during the cluster's shutdown: it saves battery."""
+        return [r for r in super().against(view) if r.code != "shut-down"]
+
     def forecast(self, context: Context, plan: GuestPlan) -> None:
         """Find what depends on the guest."""
         cib = plan.view.cib
@@ -249,7 +262,7 @@ def set_role(context: Context, plan: GuestPlan, role: str) -> str:
     """Give the guest a role and wait for it; return the problem, "" for none."""
     step = partial(lifecycle.with_role, guest=plan.guest, role=role)
     context.cluster.amend(step, context.deadline(lifecycle.MARGIN_S))
-    if lifecycle.wait(context, plan.guest, role, plan.limit_s):
+    if lifecycle.wait(context, plan.guest, role, plan.limit_s, plan.powers_off):
         return ""
     return f"{plan.guest} has not {role.lower()}"
 

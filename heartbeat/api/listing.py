@@ -45,6 +45,10 @@ class ListedGuest(NamedTuple):
     mirror: dict[str, object] | None = None
     lockstep: dict[str, object] | None = None
     service: dict[str, object] | None = None
+    activity: str | None = None
+    cpu_percent: float | None = None
+    uptime_s: int | None = None
+    unplugged: Sequence[str] | None = None
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs; ``lockstep`` and ``service`` only if it has one."""
@@ -64,7 +68,7 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
         for row in rows:
             query = guest_details.query(
                 view.cib, row.name, bool(row.node), with_addresses=True
-            )
+            )._replace(with_load=True)
             by_node.setdefault(row.node or context.nodes.own, {})[row.name] = query
     answers = guest_details.ask(context, by_node) if by_node else {}
     notes = {} if context.is_saved else protection.read()
@@ -99,6 +103,10 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
                 mirror=mirrors.get(row.name),
                 lockstep=pairs.get(row.name),
                 service=served.get(row.name),
+                activity=row.activity,
+                cpu_percent=own.cpu_percent,
+                uptime_s=own.uptime_s,
+                unplugged=own.unplugged,
             )
         )
     return listed

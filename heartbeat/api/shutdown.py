@@ -14,6 +14,7 @@ from vmha.agents.cib import stopped
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import shutdown as record
 from vmha.heartbeat.cluster.live import ShutDown
+from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.forecast import scheduler
 from vmha.heartbeat.forecast.guests import meant_to_run
 from vmha.heartbeat.forecast.notes import listed
@@ -155,7 +156,8 @@ class ClusterShutdown(Operation[Schedule, None]):
         if plan.claim is not None:
             guests.begin(context, record.STOPPING, by_ups=False)
             limit = context.deadline(self.limit_s)
-            limit.until(lambda: guests.step_down(context), PAUSE_S)
+            progress = WaitProgress(context, "all guests have stopped", limit)
+            limit.until(lambda: guests.step_down(context, progress=progress), PAUSE_S)
             view = context.view(READ_S)
             if left := sorted(guests.running(view.cib, view.state)):
                 raise Refused(

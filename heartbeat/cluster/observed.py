@@ -28,6 +28,7 @@ from vmha.heartbeat.text.times import recorded
 CRM_MON = "/usr/sbin/crm_mon"
 UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
 """Pacemaker shows these as the role; its attribute ``pending`` is only for monitors."""
+STOPPING = "stopping"
 PROMOTED = ("Promoted", "Master")
 UNPROMOTED = ("Unpromoted", "Slave")
 PRIMARY = (*PROMOTED, "Promoting", "Demoting")
@@ -83,6 +84,11 @@ class ResourceState(NamedTuple):
     is_blocked: bool = False
     halves: tuple[str, ...] = ()
     unpromoted: tuple[str, ...] = ()
+
+    @property
+    def activity(self) -> str:
+        """Return what Pacemaker does with it now, such as stopping; or ""."""
+        return self.pending.lower()
 
 
 class Failure(NamedTuple):
@@ -176,12 +182,41 @@ def _ask(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
     if "<pacemaker-result" not in result.stdout or result.exit_code != 0:
         raise pacemaker.refusal("crm_mon", result.exit_code, answers.reason(result))
     root = _document(result.stdout, "crm_mon")
-    if resources := pending.monitored(root):
+    resources = pending.monitored(root)
+    if resources or _stopping_nowhere(root):
         text = pacemaker.answer([*pending.QUERY], deadline, environ)
         histories = _document(text, pending.QUERY[0])
         for resource in resources:
             pending.correct(resource, histories)
+        for resource in _stopping_nowhere(root):
+            _add_stopping_nodes(resource, root, histories)
     return _observed(root)
+
+
+def _stopping_nowhere(root: etree._Element) -> list[etree._Element]:
+    """Return the resources, but for clones, that crm_mon shows stopping on no node.
+
+    A pending stop replaces the record of the start. Without that of a monitor, nothing
+    tells crm_mon that the resource still runs.
+    """
+    return [
+        resource
+        for path in ("resources/resource", "resources/group/resource")
+        for resource in root.iterfind(f"{path}[@role='Stopping']")
+        if resource.find("node") is None
+    ]
+
+
+def _add_stopping_nodes(
+    resource: etree._Element, root: etree._Element, histories: etree._Element
+) -> None:
+    nodes = map(_node, root.iterfind("nodes/node"))
+    may_run = {node.name for node in nodes if node.is_online or node.is_unclean}
+    stop = f"lrm/*/*[@id='{resource.get('id')}']/*[@operation='stop'][@op-status='-1']"
+    for history in histories.iterfind("node_state"):
+        name = str(history.get("uname"))
+        if name in may_run and history.find(stop) is not None:
+            etree.SubElement(resource, "node", name=name)
 
 
 def parse(text: str) -> Observed:

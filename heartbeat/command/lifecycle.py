@@ -51,6 +51,8 @@ def run(
             for name, action, source, target in (first, *own.others):
                 place = target or "a free node, and stop again"
                 streams.line(FORECASTS[action].format(name, source, place))
+            if plan.loses:
+                streams.line(plan.loses)
 
     guest = arguments.guest
     outcome = operation(terminal.context(arguments, streams, show), guest, allowed)
@@ -71,6 +73,8 @@ def run(
         terminal.refused(outcome.refusals, streams)
     elif result and result.problem:
         streams.line(f"{result.problem}: vmha status {guest} says more.")
+    elif result and node and plan.details.powers_off:
+        streams.line(f"{guest} has stopped, and starts again on {node}.")
     elif result:
         streams.line(f"{state}, after {duration(result.took_s)}.")
     elif plan.is_empty:

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from vmha.heartbeat.api.listing import ListedGuest
 
 DESCRIPTION = """\
-List the guests with their state, node, size, address and newest verified backup. The
-address comes from the guest agent, else from libvirt's DHCP leases, else from the
-node's ARP table.
+List the guests with their state, node, size, address, newest verified backup, load and
+uptime. The address comes from the guest agent, else from libvirt's DHCP leases, else
+from the node's ARP table. The uptime counts from the guest's start or its last move.
 
 Exit codes: 0 listed, whatever the states are; 2 there is no such guest, or the cluster
 does not answer."""
@@ -26,6 +26,7 @@ EXAMPLES = """\
   vmha list
   vmha list web1 db1 --json"""
 COLUMNS = ("guest", "state", "node", "cpu", "memory", "address", "backup")
+NUMBERS = frozenset(("cpu", "memory", "load", "uptime"))
 UNKNOWN = "unknown"
 
 
@@ -67,7 +68,11 @@ def show(guests: Sequence[ListedGuest], now_s: float, streams: Streams) -> None:
     if any(guest.service for guest in guests):
         columns += ("service",)
         rows = [(*row, _service(guest, now_s)) for row, guest in zip(rows, guests)]
-    tables.show(streams, tables.Table("", columns, rows, frozenset(("cpu", "memory"))))
+    columns += ("load", "uptime")
+    rows = [(*row, *_load_and_uptime(guest)) for row, guest in zip(rows, guests)]
+    tables.show(streams, tables.Table("", columns, rows, NUMBERS))
+    if unplugged := [guest.name for guest in guests if guest.unplugged]:
+        streams.say(f"note: unplugged network interfaces in {listed(unplugged)}")
     for problem in dict.fromkeys(guest.problem for guest in guests if guest.problem):
         names = [guest.name for guest in guests if guest.problem == problem]
         streams.say(f"warning: no details of {listed(names)}: {problem}")
@@ -75,6 +80,14 @@ def show(guests: Sequence[ListedGuest], now_s: float, streams: Streams) -> None:
         if guest.node and guest.service and guest.service["why"]:
             text = "{answers} is {state}: {why}".format_map(guest.service)
             streams.say(f"warning: {guest.name}: {text}")
+
+
+def _load_and_uptime(guest: ListedGuest) -> tuple[str, str]:
+    absent = UNKNOWN if guest.node else "-"
+    return (
+        absent if guest.cpu_percent is None else f"{guest.cpu_percent:.0f} %",
+        absent if guest.uptime_s is None else duration(guest.uptime_s),
+    )
 
 
 def _service(guest: ListedGuest, now_s: float) -> str:
@@ -97,10 +110,11 @@ def _row(guest: ListedGuest, now_s: float) -> tuple[str, ...]:
     backup = {"off": "-", "none": "NONE"}.get(guest.backup, UNKNOWN)
     if guest.backup_at_s and guest.backup != UNKNOWN:
         backup = f"{duration(max(0, round(now_s - guest.backup_at_s)))} ago"
-    is_usual = guest.state in ("running", "stopped", "moving")
+    is_usual = guest.state in ("running", "stopped")
+    state = guest.state if is_usual else guest.state.upper()
     return (
         guest.name,
-        guest.state if is_usual else guest.state.upper(),
+        guest.activity or state,
         guest.node or "-",
         str(guest.cpu or UNKNOWN),
         size(guest.memory_mib * MIB) if guest.memory_mib else UNKNOWN,

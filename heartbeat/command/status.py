@@ -195,13 +195,11 @@ def _show_rest(overview: Overview, failover: Incident | None, streams: Streams) 
     from vmha.heartbeat.forecast.notes import listed
 
     shown = (failover.subject, DONE) if failover else ()
-    for state, title in (
-        ("moving", "Starting, moving or stopping now"),
-        ("stopped", "Stopped on purpose"),
-    ):
-        names = [guest.name for guest in overview.guests if guest.state == state]
-        if names:
-            paragraph(streams, f"{title}: {listed(names)}.")
+    for activity in sorted({g.activity for g in overview.guests if g.activity}):
+        names = [guest.name for guest in overview.guests if guest.activity == activity]
+        paragraph(streams, f"{activity.capitalize()} now: {listed(names)}.")
+    if names := [guest.name for guest in overview.guests if guest.state == "stopped"]:
+        paragraph(streams, f"Stopped on purpose: {listed(names)}.")
     if overview.fencings:
         event = overview.fencings[0]
         if (event.target, event.status) != shown:
@@ -263,7 +261,9 @@ def _show_all(overview: Overview, streams: Streams) -> None:
         (
             guest.name,
             guest.guest_class or str(guest.priority),
-            guest.state if guest.state == "running" else guest.state.upper(),
+            guest.state
+            if guest.state == "running"
+            else (guest.activity or guest.state).upper(),
             guest.node or "-",
             guest.why,
         )

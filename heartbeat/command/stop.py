@@ -10,7 +10,8 @@ from vmha.heartbeat.command.streams import Streams
 DESCRIPTION = f"""\
 Shut a guest down, and wait until it has stopped. It stays stopped until vmha start,
 also after vmha apply. It is refused if other resources would stop with it. It may run
-beside another operation, such as maintenance.
+beside another operation, such as maintenance. For a guest that ignores the power
+button, use vmha power-off.
 
 {lifecycle.EXIT_CODES}"""
 EXAMPLES = """\

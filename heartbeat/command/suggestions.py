@@ -9,17 +9,21 @@ from __future__ import annotations
 from difflib import get_close_matches
 
 HARMLESS = (
-    *("plan", "whatif", "render", "diff", "import", "list"),
+    *("plan", "whatif", "render", "diff", "import", "list", "show", "storage"),
     *("status", "check", "explain", "history", "sla", "report", "metrics", "alerts"),
 )
 LEAST_SIMILARITY = 0.7
 
+POWER_OFF = "to switch a guest off at once: vmha power-off GUEST"
 ELSEWHERE = {
     "config": "to read or change the cluster file: vmha edit",
     "delete": "to take a guest out of the cluster: vmha remove GUEST",
+    "destroy": POWER_OFF,
     "drbd": "to see the mirrored disks: vmha mirror",
     "failover": "to read how the second site takes over: vmha site failover --help",
+    "kill": POWER_OFF,
     "migrate": "to move a guest: vmha move GUEST NODE",
+    "poweroff": POWER_OFF,
     "replica": "to see the replicas at a second site: vmha site",
     "restore": "to read how a backup is restored: vmha backup restore --help",
     "template": "to copy a guest: vmha clone GUEST NAME",

@@ -31,13 +31,13 @@ _WITH_SAVED = {
     **dict.fromkeys(("plan", "whatif", "status", "check", "explain"), ACCEPTS),
     **dict.fromkeys(("render", "diff", "apply", "undo", "add", "remove"), ACCEPTS),
     **dict.fromkeys(("import", "install-agents", "watch", "list"), ACCEPTS),
-    **dict.fromkeys(("sla", "report"), ACCEPTS),
+    **dict.fromkeys(("sla", "report", "show"), ACCEPTS),
     **dict.fromkeys(("metrics", "drill"), READING),
     **dict.fromkeys(("backup", "snapshot", "site"), OUTSIDE),
 }
 DETACH, AS_TASK = "--detach", "--task"
 LONG = (
-    *("start", "stop", "restart", "move"),
+    *("start", "stop", "power-off", "restart", "move"),
     *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
     *("balance", "resize", "address", "limit", "power", "unblock", "drill"),
     *("backup", "snapshot", "clone", "create", "setup"),
@@ -68,13 +68,17 @@ class Subcommand(NamedTuple):
 
 
 GUESTS: tuple[Subcommand, ...] = (
-    Subcommand("list", "the guests: state, node, size, address, backup", "listing"),
+    Subcommand(
+        "list", "the guests: state, node, size, address, backup, load", "listing"
+    ),
+    Subcommand("show", "one guest: disks, interfaces, firmware, load, policy, backups"),
     Subcommand("create", "make a guest from an image or an ISO, or bring one in"),
     Subcommand("clone", "make a new guest from a backup of another one"),
     Subcommand("add", "add a guest that already has a libvirt definition"),
     Subcommand("remove", "remove a guest from the cluster"),
     Subcommand("start", "start a guest where Pacemaker places it"),
     Subcommand("stop", "shut a guest down, and keep it stopped"),
+    Subcommand("power-off", "switch off a guest that does not shut down"),
     Subcommand("reboot", "reboot the operating system; QEMU keeps running"),
     Subcommand("restart", "stop and start QEMU; applies a changed definition"),
     Subcommand("move", "move a guest live to another node"),
@@ -112,6 +116,7 @@ NODES: tuple[Subcommand, ...] = (
 )
 
 DATA: tuple[Subcommand, ...] = (
+    Subcommand("storage", "where disks and backups are, and how much is free"),
     Subcommand("snapshot", "keep a guest's disks before an update, and revert to them"),
     Subcommand("backup", "back up running guests; verify and restore the backups"),
     Subcommand("mirror", "mirrored disks: their state; repair and verify them"),
@@ -156,6 +161,8 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-hardware", "one step of vmha resize on this node"),
     Subcommand("node-screen", "relay a guest's screen for vmha console"),
     Subcommand("node-site", "one step of vmha site pair on this node"),
+    Subcommand("node-space", "print this node's data for vmha storage"),
+    Subcommand("node-stop", "power off a guest that this node is stopping"),
     Subcommand("node-tasks", "print this node's data for vmha tasks"),
     Subcommand("node-volumes", "one step on this node's volumes of a mirror"),
     Subcommand("send-alerts", "send messages about failures, as a service"),

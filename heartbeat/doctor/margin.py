@@ -9,6 +9,7 @@ nothing of the CIB.
 
 from __future__ import annotations
 
+import copy
 import hashlib
 import os
 import time
@@ -22,6 +23,7 @@ from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.render import marks
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.record import Record
 
@@ -110,8 +112,9 @@ def of(
         return Margin(known.tolerates, wanted, known.text, age_s)
     if is_large(cib) and not anew:
         return _outdated(known.text, age_s, wanted)
+    document = _without_restarts(cib.root)
     try:
-        plan = Forecast(cib.root, votes, deadline).promise(max(1, wanted), progress)
+        plan = Forecast(document, votes, deadline).promise(max(1, wanted), progress)
     except Unreachable:
         if anew:
             raise
@@ -120,6 +123,16 @@ def of(
     known = Remembered(configured, placed, time.time(), found.tolerates, found.text)
     _remember(path, known._replace(is_large=is_large(cib)))
     return found
+
+
+def _without_restarts(document: etree._Element) -> etree._Element:
+    """The ban of ``vmha restart`` expires, so no guest stays down because of it."""
+    made = copy.deepcopy(document)
+    for constraints in made.iterfind("configuration/constraints"):
+        for constraint in list(constraints):
+            if constraint.get("id", "").startswith(marks.RESTART):
+                constraints.remove(constraint)
+    return made
 
 
 def basis(cib: Cib, observed: Observed, votes: Quorum, wanted: int) -> tuple[str, str]:

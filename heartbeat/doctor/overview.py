@@ -78,7 +78,11 @@ class NodeRow(NamedTuple):
 
 
 class GuestRow(NamedTuple):
-    """A guest: where it is, or why it is nowhere. ``guest_class`` may be ""."""
+    """A guest: where it is, or why it is nowhere. ``guest_class`` may be "".
+
+    The state MOVING is any action of Pacemaker, as programs know it from the releases.
+    ``activity`` then says which one, such as stopping; people are shown that.
+    """
 
     name: str
     guest_class: str
@@ -86,6 +90,7 @@ class GuestRow(NamedTuple):
     state: str
     node: str | None
     why: str
+    activity: str | None = None
 
 
 class DeviceRow(NamedTuple):
@@ -373,9 +378,11 @@ def _guest(
         return GuestRow(guest.id, guest_class, priority, DOWN, node, why)
     if pause is not None:
         return GuestRow(guest.id, guest_class, priority, PAUSED, node, pause.why)
-    word = MOVING if state is not None and state.pending else RUNS
     why = why_here(guest.id, node, now)
-    return GuestRow(guest.id, guest_class, priority, word, node, why)
+    row = GuestRow(guest.id, guest_class, priority, RUNS, node, why)
+    if state is not None and state.activity:
+        return row._replace(state=MOVING, activity=state.activity)
+    return row
 
 
 def _device(device: Resource, observed: Observed) -> DeviceRow:

@@ -6,6 +6,7 @@ What the nodes know of it:
 
 - ``inventory``      the definitions of all guests on all nodes
 - ``guest_details``  its size, consoles and addresses, for many guests at once
+- ``measuring``      its load, and the sizes of its disks
 - ``running``        the guest as libvirt on its node has it
 - ``guest_agent``    runs a program in it
 - ``prerequisites``  what a node lacks to run it
@@ -13,6 +14,7 @@ What the nodes know of it:
 What it has:
 
 - ``definition``  its disks, interfaces and file systems; pure
+- ``hardware``    those and its firmware, as they are reported; pure
 - ``lookup``      the definition with which it starts next
 - ``disks``       which of its disks are copied; pure
 - ``container``   the folders of a container, in the place of images
@@ -27,6 +29,8 @@ What is done with it:
 - ``job``         libvirt's job, which shows its disks of one moment
 - ``export``      copies one disk of that job, and compares the copy
 - ``downtime``    keeps it stopped, under the claim, while its disks change
+- ``waiting``     shows what Pacemaker does while a command waits for it
+- ``power_off``   ends the wait for its shutdown
 - ``relay``       has its node carry out an operation on its disks
 - ``identity``    makes the definition of a copy that of another guest; pure
 - ``sandbox``     boots a copy where it reaches nobody

@@ -21,6 +21,7 @@ from vmha.heartbeat.cluster import observed, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import ENVIRONMENT
 from vmha.heartbeat.domain.meta import ruled_sets, with_meta
+from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
@@ -189,7 +190,9 @@ class Downtime:
         return self._context.state(self._context.deadline())
 
     def _state(self) -> observed.ResourceState:
-        seen = self._look()
+        return self._state_in(self._look())
+
+    def _state_in(self, seen: observed.Observed) -> observed.ResourceState:
         state = seen.resources.get(self._guest)
         if state is None:
             raise Refused(f"the cluster has no resource {self._guest}")
@@ -211,7 +214,8 @@ class Downtime:
 
     def _await_stop(self) -> None:
         deadline = self._context.deadline(STOPS_S)
-        if not deadline.until(self._is_proven_stopped, POLL_S):
+        progress = WaitProgress(self._context, f"{self._guest} has stopped", deadline)
+        if not deadline.until(lambda: self._is_proven_stopped(progress), POLL_S):
             text = f"{self._guest}: it has not stopped within {duration(STOPS_S)}"
             cib = Configuration(self._context.cluster.read(self._context.deadline()))
             why = why_unproven(cib, self._guest)
@@ -220,9 +224,10 @@ class Downtime:
     def _await_start(self) -> None:
         """Wait until the guest runs, or Pacemaker does not try any more."""
         deadline = self._context.deadline(STARTS_S)
+        progress = WaitProgress(self._context, f"{self._guest} has started", deadline)
         idle = 0
         is_to_run = not _is_stopped(self._state().target_role)
-        while is_to_run and not self._is(STARTED):
+        while is_to_run and not self._is(STARTED, progress):
             is_idle = self._context.cluster.is_idle(self._context.deadline())
             idle = idle + 1 if is_idle else 0
             if deadline.expired() or idle > IDLE_LOOKS:
@@ -232,15 +237,17 @@ class Downtime:
                 )
             deadline.sleep(POLL_S)
 
-    def _is_proven_stopped(self) -> bool:
+    def _is_proven_stopped(self, progress: WaitProgress) -> bool:
         """A lock on a shared block device does not show a guest on another host."""
-        if not self._is(STOPPED):
+        if not self._is(STOPPED, progress):
             return False
         cib = Configuration(self._context.cluster.read(self._context.deadline()))
         return not unproven_hosts(cib, self._guest)
 
-    def _is(self, role: str) -> bool:
-        state = self._state()
+    def _is(self, role: str, progress: WaitProgress) -> bool:
+        seen = self._look()
+        progress.show(seen)
+        state = self._state_in(seen)
         is_placed = bool(state.nodes) == (role == STARTED)
         return state.role == role and is_placed and not state.pending
 

@@ -36,6 +36,7 @@ class Feature(Enum):
     SNAPSHOT = "snapshots"
     RESIZE = "other hardware and limits"
     CONTROL = "a reboot, or a program inside it, by way of libvirt"
+    POWER_OFF = "a stop that does not wait for its shutdown"
     DELETE_DISKS = "the deletion of its disks with it"
 
 
@@ -55,6 +56,10 @@ UNSUPPORTED = {
     (Kind.LOCKSTEP, Feature.DELETE_DISKS): _LOCKSTEP.format("--delete-disks"),
     (Kind.LOCKSTEP, Feature.CONTROL): (
         "{guest} is a lockstep guest: do that from inside the guest"
+    ),
+    (Kind.LOCKSTEP, Feature.POWER_OFF): (
+        "{guest} is a lockstep guest, whose stop cannot be cut short: use vmha stop "
+        "{guest}"
     ),
     # It shares the node's kernel, and is not shut in.
     (Kind.CONTAINER, Feature.BACKUP_DRILL): (

@@ -7,7 +7,7 @@ that runs is described as it runs, another one as its next start would make it.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack, suppress
 from functools import partial
 from typing import Any, NamedTuple
@@ -18,6 +18,8 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.domain import hardware, measuring
+from vmha.heartbeat.domain.hardware import Hardware
 from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
 VM, CONTAINER = "vm", "container"
 STEP_S = 5.0
 ADDRESSES_S = 2.0
+LOAD_S = 4.0
 NODE_S = 25.0
 AT_ONCE = 4  # libvirtd serves five calls of a client, and the monitors need workers too
 MAC = "devices/interface/mac"
@@ -46,6 +49,8 @@ class GuestQuery(NamedTuple):
     hypervisor: str = ""
     is_running: bool = False
     with_addresses: bool = False
+    with_load: bool = False
+    with_hardware: bool = False
 
 
 class GuestDetails(NamedTuple):
@@ -53,6 +58,7 @@ class GuestDetails(NamedTuple):
 
     ``screen`` is the index of its VNC <graphics>. ``addresses`` are empty if unknown;
     ``address_source`` is agent, lease or arp. Only the agent's are a sign of life.
+    ``unplugged`` are the interfaces whose link is set down.
     """
 
     problem: str = ""
@@ -67,6 +73,10 @@ class GuestDetails(NamedTuple):
     has_serial: bool = False
     addresses: tuple[str, ...] = ()
     address_source: str = ""
+    cpu_percent: float | None = None
+    uptime_s: int | None = None
+    unplugged: tuple[str, ...] | None = None
+    hardware: Hardware | None = None
 
 
 REQUEST = Record("guests request", dict[str, GuestQuery], remedy=SAME_VERSION)
@@ -136,7 +146,7 @@ def here(
         if isinstance(answer, AgentError):
             details[guest] = GuestDetails(str(answer))
         elif isinstance(answer, GuestDetails):
-            details[guest] = answer
+            details[guest] = _with_sizes(answer, None, deadline.part(STEP_S))
         else:
             by_uri.setdefault(answer[0], {})[guest] = answer[1]
     for uri, names in by_uri.items():
@@ -170,7 +180,18 @@ def _identified(
     parsed = document.parse(read_text(asked.config, deadline), asked.config)
     uri = asked.hypervisor or identity.hypervisor(parsed) or SYSTEM
     name = identity.declared_name(parsed)
-    return (uri, name) if asked.is_running else described(parsed, uri)
+    if asked.is_running:
+        return uri, name
+    return described(parsed, uri, asked.with_hardware)
+
+
+def _with_sizes(
+    details: GuestDetails, capacity: Callable[[str], int] | None, deadline: Deadline
+) -> GuestDetails:
+    if details.hardware is None:
+        return details
+    measured = measuring.with_sizes(details.hardware, capacity, deadline)
+    return details._replace(hardware=measured)
 
 
 def _in_libvirt(
@@ -196,14 +217,54 @@ def _in_libvirt(
         if isinstance(parsed, AgentError):
             details[guest] = GuestDetails(str(parsed))
             continue
-        details[guest] = described(parsed, libvirt.uri)
+        details[guest] = described(parsed, libvirt.uri, queries[guest].with_hardware)
         if queries[guest].with_addresses:
             wanted[guest] = parsed
+    details.update(_measured(libvirt, domains, queries, details, deadline))
     for guest, source, pairs in _addresses(libvirt, domains, wanted, deadline):
         if own := reachable(pairs, wanted[guest].attributes(MAC, "address")):
             known = details[guest]
             details[guest] = known._replace(addresses=own, address_source=source)
     return details
+
+
+def _measured(
+    libvirt: Connection,
+    domains: Mapping[str, Any],
+    queries: Mapping[str, GuestQuery],
+    details: Mapping[str, GuestDetails],
+    deadline: Deadline,
+) -> dict[str, GuestDetails]:
+    """Return the guests with their load and their disks' sizes, where asked for."""
+    from vmha.agents.hypervisor import access
+
+    measured = {guest: own for guest, own in details.items() if not own.problem}
+    running = [guest for guest in measured if queries[guest].is_running]
+    if loaded := [guest for guest in running if queries[guest].with_load]:
+        limit = deadline.part(LOAD_S)
+        readers = {
+            g: partial(access.cpu_time, libvirt, limit, domains[g]) for g in loaded
+        }
+        percents = measuring.loads(readers, limit)
+        uptimes_s = measuring.uptimes_s()
+        for guest in loaded:
+            own = measured[guest]
+            measured[guest] = own._replace(
+                cpu_percent=percents.get(guest), uptime_s=uptimes_s.get(own.uuid)
+            )
+    limit = deadline.part(STEP_S)
+    for guest, own in measured.items():
+        capacity = partial(_capacity, libvirt, limit, domains[guest])
+        measured[guest] = _with_sizes(
+            own, capacity if guest in running else None, limit
+        )
+    return measured
+
+
+def _capacity(libvirt: Connection, deadline: Deadline, domain: Any, disk: str) -> int:
+    from vmha.agents.hypervisor import resizing
+
+    return resizing.disk_sizes(libvirt, deadline, domain, disk)[0]
 
 
 def _addresses(
@@ -240,10 +301,14 @@ def _neighbours() -> list[tuple[str, str]]:
     return [(row[3], row[0]) for row in rows if int(row[2], 16) & COMPLETE]
 
 
-def described(parsed: document.Document, uri: str) -> GuestDetails:
+def described(
+    parsed: document.Document, uri: str, with_hardware: bool = False
+) -> GuestDetails:
     """Return what a definition says. Pure."""
     screens = [part.attribute("type") for part in parsed.parts("devices/graphics")]
     ports = [*parsed.parts("devices/console"), *parsed.parts("devices/serial")]
+    devices = hardware.of(parsed)
+    unplugged = [card for card in devices.interfaces if not card.is_connected]
     return GuestDetails(
         uri=uri,
         uuid=identity.declared_uuid(parsed),
@@ -254,6 +319,8 @@ def described(parsed: document.Document, uri: str) -> GuestDetails:
         memory_mib=allocation.memory_kib(parsed) // 1024,
         screen=screens.index("vnc") if "vnc" in screens else None,
         has_serial=bool(ports) and ports[0].attribute("type") in ("", "pty"),
+        unplugged=tuple(card.mac or card.source for card in unplugged),
+        hardware=devices if with_hardware else None,
     )
 
 

@@ -19,7 +19,10 @@ from vmha.agents.cib import Configuration, times
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import failcounts, lockstep, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
+from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.domain.meta import set_meta
+from vmha.heartbeat.domain.power_off import PowerOff
+from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.forecast.effects import Step
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.guests.fencing import hold
@@ -188,7 +191,11 @@ def restart(context: Context, guest: str, node: str, limit_s: float) -> bool:
 
 def has_role(context: Context, guest: str, role: str) -> bool:
     """Return whether Pacemaker has seen a guest start, or stop, with nothing since."""
-    state = context.state(context.deadline()).resources.get(guest)
+    return _has_role(context.state(context.deadline()), guest, role)
+
+
+def _has_role(observed: Observed, guest: str, role: str) -> bool:
+    state = observed.resources.get(guest)
     if state is None or state.role != role:
         return False
     if role == STOPPED:
@@ -196,17 +203,25 @@ def has_role(context: Context, guest: str, role: str) -> bool:
     return bool(state.nodes) and not state.is_failed
 
 
-def wait(context: Context, guest: str, role: str, limit_s: float) -> bool:
+def wait(
+    context: Context, guest: str, role: str, limit_s: float, powers_off: bool = False
+) -> bool:
     """Wait until a guest has a role; False if Pacemaker gives up, or at the limit."""
-    context.progress(f"waiting until {guest} has {role.lower()}")
     deadline = context.deadline(limit_s)
+    progress = WaitProgress(context, f"{guest} has {role.lower()}", deadline)
+    power_off = PowerOff(context, guest)
     idle = 0
-    while not has_role(context, guest, role):
+    while True:
+        observed = context.state(context.deadline())
+        progress.show(observed, powered_off=guest if powers_off else "")
+        if _has_role(observed, guest, role):
+            return True
+        if powers_off and guest in observed.resources:
+            power_off.request(observed.resources[guest].nodes)
         idle = idle + 1 if context.cluster.is_idle(context.deadline()) else 0
         if idle > IDLE_LOOKS or deadline.expired():
             return False
         deadline.sleep(POLL_S)
-    return True
 
 
 def why_down(then: Forecast, guest: str) -> str:

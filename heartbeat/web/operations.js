@@ -19,6 +19,9 @@ export const start = (guest) => plain("Start", `Start ${guest}`, "start", guest)
 /** @param {string} guest */
 export const stop = (guest) => plain("Stop", `Stop ${guest}`, "stop", guest);
 /** @param {string} guest */
+export const powerOff = (guest) =>
+  plain("Power off", `Power off ${guest}`, "power-off", guest);
+/** @param {string} guest */
 export const restart = (guest) =>
   plain("Restart", `Restart ${guest}`, "restart", guest);
 

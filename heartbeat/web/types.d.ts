@@ -123,7 +123,13 @@ interface ClusterNode {
   memory_mib: number | null;
   health: { word: string; reasons: string[]; unknown: string[]; stays: string };
 }
-type Guest = { name: string; state: string; node: string | null; why: string };
+type Guest = {
+  name: string;
+  state: string;
+  activity?: string | null;
+  node: string | null;
+  why: string;
+};
 type Maintenance = { node: string; phase: string; command: string; problem: string };
 interface Loss {
   holds: boolean;

@@ -33,7 +33,7 @@ const TONES = Object.entries({
     "unowned",
     "problems",
   ],
-  busy: ["moving", "joining", "starting"],
+  busy: ["moving", "joining", "starting", "stopping", "migrating"],
   plain: ["stopped", "asleep"],
 });
 

@@ -42,6 +42,7 @@ HALTED = "halted"  # the node may have an attribute that says it does not execut
 UNCHECKED = "unchecked"  # the node may have an attribute that says it was started so
 FAILED = "failed"  # a monitor has failed, and no start has waited for the guest since
 FENCED = "fenced"  # by its guest cluster, and no start has seen that lifted
+POWER_OFF = "power-off"  # the stop under way must not wait for the shutdown
 SILENT = "silent"  # of another node: it has let a start wait in vain
 FREEZES = "freezes"  # the lock of a backup or a snapshot, from the freeze to the thaw
 STARTS, MOVES, STOPS = "starts", "moves", "stops"  # the actions that lock an instance
@@ -148,7 +149,7 @@ class RecordStore:
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
         marks = (LEFT, UNNAMED, PAUSED, BROKEN, LOST, FROZEN, STILL, QUIET, DUMPS)
-        for kind in (HEALTH, NOTE, *marks, GUEST):
+        for kind in (HEALTH, NOTE, *marks, GUEST, POWER_OFF):
             self.forget(instance, kind)
 
     def forget(self, instance: str, kind: str) -> None:

@@ -27,6 +27,7 @@ from vmha.heartbeat.cluster.shutdown import (
     STOPPING,
     Shutdown,
 )
+from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.nodes.shutdown import order
 from vmha.heartbeat.operation.context import Context
@@ -64,7 +65,10 @@ def begin(context: Context, phase: str, by_ups: bool) -> None:
 
 
 def step_down(
-    context: Context, important: int | None = None, at_once: bool = False
+    context: Context,
+    important: int | None = None,
+    at_once: bool = False,
+    progress: WaitProgress | None = None,
 ) -> bool:
     """Stop the next guests if the last ones have stopped; return whether it is over.
 
@@ -76,6 +80,8 @@ def step_down(
     def lowered(now: Shutdown | None, cib: Configuration, state: Observed) -> Shutdown:
         if now is None or now.phase == STARTING:
             raise Overruled("the shutdown was taken back meanwhile: see vmha status")
+        if progress:
+            progress.show(state)
         active = running(cib, state)
         ranks = order.ranks(cib, {*now.homes, *active})
         due = set(ranks)

@@ -37,9 +37,10 @@ export function guestScreen(cluster, name) {
   const list = query("list", name);
   /** @type {ListedGuest | undefined} */
   const more = list.result?.answer?.guests[0];
-  const { start, stop, restart, move, resize } = operations;
+  const { start, stop, powerOff, restart, move, resize } = operations;
   const offered = guest.node ? [move(guest, cluster), restart(name)] : [start(name)];
   if (guest.state !== "stopped") offered.push(stop(name));
+  if (guest.node) offered.push(powerOff(name));
   const labels = Object.keys(TABS);
   const open =
     labels.find((label) => label.toLowerCase() === cockpit.location.path[2]) ??
@@ -56,7 +57,7 @@ export function guestScreen(cluster, name) {
   );
   return [
     card(
-      [name, " ", badge(guest.state)],
+      [name, " ", badge(guest.activity ?? guest.state)],
       [resize(name), ...offered].map((operation) =>
         offer(operation, { key: operation.verb }),
       ),

@@ -67,8 +67,15 @@ export function guestsScreen(cluster) {
 }
 
 /** @param {Guest} guest @param {ListedGuest} [more] */
-function matches({ name, state, node }, more) {
-  const text = [name, state, node, more?.title, more?.description, more?.addresses]
+function matches({ name, state, activity, node }, more) {
+  const text = [
+    name,
+    activity ?? state,
+    node,
+    more?.title,
+    more?.description,
+    more?.addresses,
+  ]
     .join(" ")
     .toLowerCase();
   return shown.search
@@ -80,14 +87,18 @@ function matches({ name, state, node }, more) {
 /** @param {Cluster} cluster @param {Guest} guest @param {ListedGuest} [more]
  * @returns {[string, ...View[]]} */
 function row(cluster, guest, more) {
-  const { name, state, node } = guest;
+  const { name, state, activity, node } = guest;
   return [
     name,
     [
       link(name, "guests", name),
       note(more?.title || more?.description?.split("\n")[0]),
     ],
-    [badge(state), node && serviceBadge(cluster, name), mirrorOf(cluster, name)],
+    [
+      badge(activity ?? state),
+      node && serviceBadge(cluster, name),
+      mirrorOf(cluster, name),
+    ],
     node,
     more && sizeOf(more),
     more && (more.addresses ?? ["unknown"])[0],

@@ -16,10 +16,10 @@ import pytest
 from cluster.containers.test_containers import NAME as BOX
 from cluster.containers.test_containers import box
 from cluster.doctor.test_doctor import connect
-from lab.waiting import until
+from lab.waiting import ENDLESS_S, until
 
 __all__ = ["box"]
-DESK, WEB = "desk", "web1"
+DEAF, DESK, WEB = "deaf", "desk", "web1"
 WAITS_S = 180.0
 CONSOLES = "<serial type='pty'/><graphics type='vnc'><listen type='none'/></graphics>"
 
@@ -131,6 +131,50 @@ def test_a_guest_is_listed_moved_stopped_and_started(lab, watch):
     history = node.run(["vmha", "history", WEB], WAITS_S, check=False).stdout
     for words in ("(vmha move)", "(vmha stop)", "vmha start"):
         assert words in history, history
+
+
+@pytest.fixture
+def deaf(lab):
+    """A guest that ignores the power button, and whose stop outlasts the test."""
+    lab.guest(DEAF, deaf=True)
+    options = ("op", "stop", f"timeout={ENDLESS_S}s")
+    lab.cluster.add_guest(DEAF, lab.guest_file(DEAF), options=options)
+    lab.cluster.wait_running(DEAF)
+    lab.wait_idle()
+    yield
+    lab.cluster.run(
+        ["crm_resource", "-r", DEAF, "-m", "-p", "target-role", "-v", "Stopped"]
+    )
+    for node in lab.nodes:
+        if DEAF in node.guests():
+            node.run(["virsh", "destroy", DEAF], check=False)
+    lab.wait_idle()
+    lab.cluster.pcs("resource", "delete", DEAF, timeout_s=WAITS_S)
+
+
+def test_a_power_off_lets_a_restart_go_on_and_else_keeps_the_guest_off(lab, deaf):
+    stopping = f".//resource[@id='{DEAF}'][@role='Stopping']"
+    with begun(away(lab, DEAF), "restart", DEAF, "--yes") as (restart, _):
+        until(60, lambda: lab.cluster.status().findall(stopping), "no stop begins")
+        shown = vmha(lab, "show", DEAF)
+        assert (shown["activity"], shown["hardware"]["firmware"]) == (
+            "stopping",
+            "bios",
+        )
+        assert vmha(lab, "power-off", DEAF, "--yes")["was_stopping"]
+        assert restart.wait(WAITS_S) == 0
+    assert DEAF in lab.node(lab.cluster.wait_running(DEAF)).guests()
+
+    assert vmha(lab, "power-off", DEAF, "--yes")["node"] is None
+
+    lab.wait_idle()
+    assert not any(DEAF in node.guests() for node in lab.nodes)
+    assert lab.cluster.status().findall("./failures/failure") == []
+
+
+def test_all_nodes_measure_their_storage(lab):
+    said = lab.cluster.run(["vmha", "storage", "--json"], WAITS_S)
+    assert json.loads(said.stdout)["unknown"] == {}
 
 
 @pytest.mark.long

@@ -12,9 +12,10 @@ from lxml import etree
 from vmha.agents.pacemaker import Cluster
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.corosync.quorum import Quorum
-from vmha.heartbeat.doctor import overview, problems
+from vmha.heartbeat.doctor import margin, overview, problems
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.forecast.failures import Forecast
+from vmha.heartbeat.guests import lifecycle
 
 RECORDED = Path(__file__).resolve().parents[2] / "data/doctor/recovered.xml"
 WORDS = {"start": "Starting", "migrate_to": "Migrating", "stop": "Stopping"}
@@ -95,6 +96,21 @@ def test_status_is_no_all_clear_until_a_start_has_ended(tmp_path, operation):
     said = [one.text for one in problems.of(status) if one.code == "guest-starting"]
     text = "Guest web2 does not run yet: starting on node2."
     assert said == ([text] if operation == "start" else [])
+
+
+@pytest.mark.parametrize("has_monitors", [True, False])
+def test_a_restart_shows_as_stopping_and_is_no_problem_of_failover(
+    tmp_path, has_monitors
+):
+    ban = lifecycle.restart_steps("web2", "node2", 4e9)[0]
+    cib = Cib(ban(during("stop", has_monitors)))
+    file = tmp_path / "cib.xml"
+    file.write_bytes(etree.tostring(cib.root))
+    seen = observed.look(deadline(), {"CIB_file": str(file)})
+    assert seen.resources["web2"].nodes == ("node2",)
+    guests = overview.of(cib, seen, None, {}).guests
+    assert {g.name: g.activity for g in guests if g.activity} == {"web2": "stopping"}
+    assert margin.of(cib, seen, Quorum(), 1, deadline()).holds
 
 
 def moves_guests(cib, folder):

@@ -7,7 +7,7 @@ from lab.clusters.examples import deadline, live
 from lab.operations import Case
 from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
-from vmha.heartbeat.domain import guest_details, running
+from vmha.heartbeat.domain import guest_details, power_off, running
 from vmha.heartbeat.forecast import scheduler, state
 from vmha.heartbeat.nodes import preflight
 
@@ -24,6 +24,13 @@ def guest(name, **meta):
     return (
         f'<primitive id="{name}" class="ocf" provider="heartbeat" type="VirtualDomain">'
         f'<meta_attributes id="{name}-meta">{pairs}</meta_attributes></primitive>'
+    )
+
+
+def own_guest(name, **meta):
+    """Return the same with vmha's agent."""
+    return guest(name, **meta).replace(
+        '"heartbeat" type="VirtualDomain"', '"vmha" type="VirtualMachine"'
     )
 
 
@@ -81,6 +88,58 @@ class Scheduled:
         return Observed("n1", "", True, members, resources, (), ())
 
 
+class Deaf(Scheduled):
+    """The guest a on n1 takes 90 s to stop, unless it is powered off."""
+
+    own = "n2"
+
+    def __init__(self, monkeypatch, *more, **places):
+        self.stops_at_s, self.powered_off = 0.0, []
+        self.error = self.failure = None
+        super().__init__(monkeypatch, *more, **places)
+        monkeypatch.setattr(power_off.CALL, "ask_each", self.power_off)
+
+    def transition(self):
+        known = len(self.actions)
+        super().transition()
+        if ("stop", "a") in self.actions[known:]:
+            self.begin_stop()
+
+    def begin_stop(self):
+        self.stops_at_s = self.context.time_s + 90
+
+    def is_idle(self, _):
+        return self.context.time_s >= self.stops_at_s
+
+    def look(self, limit):
+        seen = super().look(limit)
+        if self.is_idle(limit):
+            return seen._replace(failures=(self.failure,) if self.failure else ())
+        seen.resources["a"] = ResourceState(
+            "a", "Stopping", ("n1",), pending="Stopping"
+        )
+        return seen
+
+    def power_off(self, _, requests, __):
+        if self.error:
+            return dict.fromkeys(requests, self.error)
+        for node, request in requests.items():
+            self.context.effect("power-off")
+            self.powered_off.append((node, request.guest))
+            self.stops_at_s = 0.0
+        return dict.fromkeys(requests, power_off.PowerOffAnswer(True))
+
+
+def power_off_case(_, monkeypatch):
+    cluster = Deaf(monkeypatch, own_guest("a"), a="n1")
+    return Case(
+        cluster.context,
+        ["power-off", "a", "--yes"],
+        lambda: cluster.powered_off == [("n1", "a")],
+        beside="another operation may be waiting for this stop",
+    )
+
+
 def case(verb, actions, **more):
     def made(_, monkeypatch):
         role = "Stopped" if verb == "start" else "Started"
@@ -94,6 +153,7 @@ def case(verb, actions, **more):
 CASES = {
     "StartGuest": case("start", ["start"]),
     "StopGuest": case("stop", ["stop"], beside="it is one change that frees capacity"),
+    "PowerOffGuest": power_off_case,
     "RestartGuest": case("restart", ["stop", "start"], recovery=[["start", "a"]]),
     "MoveGuest": case("move", ["migrate"]),
 }

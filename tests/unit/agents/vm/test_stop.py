@@ -16,7 +16,7 @@ from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol.agent import Action, Agent, Operation, Outcome, run
 from vmha.agents.vm.health import History
 from vmha.agents.vm.history import HistoryStore
-from vmha.agents.vm.presence.record import Record, RecordStore
+from vmha.agents.vm.presence.record import POWER_OFF, Record, RecordStore
 from vmha.agents.vm.stop import stop
 
 TIMEOUTS_S = (5.0, 18.0, 54.0, 87.0)
@@ -47,6 +47,28 @@ def test_a_guest_that_obeys_is_only_asked(tmp_path: Path, timeout_s: float) -> N
     assert code == 0
     assert guest.done == ["shutdown"]
     assert took_s < 2
+
+
+def test_a_power_off_ends_the_wait_for_the_shutdown(tmp_path, monkeypatch):
+    sleep = Clock.sleep
+
+    def with_request(clock, seconds):
+        sleep(clock, seconds)
+        if clock.now_s >= 40:
+            RecordStore(str(tmp_path / "records")).mark("vm1", POWER_OFF)
+
+    monkeypatch.setattr(Clock, "sleep", with_request)
+    code, guest, took_s = carried_out(tmp_path, 570.0, obeys_s=NEVER)
+    assert (code, guest.done[-1]) == (0, "destroy")
+    assert 40 < took_s < 42
+
+
+@pytest.mark.parametrize("make", [Path.touch, Path.mkdir], ids=["left", "undeletable"])
+def test_a_power_off_from_before_the_stop_does_not_count(tmp_path, make):
+    (tmp_path / "records").mkdir()
+    make(tmp_path / f"records/vm1.{POWER_OFF}")
+    code, guest, _ = carried_out(tmp_path, 87.0, obeys_s=30.0)
+    assert (code, set(guest.done)) == (0, {"shutdown"})
 
 
 def test_a_container_that_libvirt_cannot_signal_is_signalled(tmp_path: Path) -> None:

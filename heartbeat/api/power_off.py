@@ -1,0 +1,108 @@
+"""``vmha power-off``: a stop that does not wait for the guest's shutdown.
+
+A stop that is under way is only cut short. The configuration then stays as it is, so a
+restart, a restore or the cluster's shutdown goes on, and starts the guest as planned.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from vmha.heartbeat.api.guest_operation import (
+    GuestOutcome,
+    GuestPlan,
+    StopGuest,
+)
+from vmha.heartbeat.cluster.observed import STOPPING, Observed
+from vmha.heartbeat.domain.power_off import PowerOff, obstacle
+from vmha.heartbeat.domain.waiting import WaitProgress
+from vmha.heartbeat.forecast.effects import STOP, Effect
+from vmha.heartbeat.guests import lifecycle
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Plan
+from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.records import event
+
+
+def power_off(context: Context, guest: str, consent: Consent) -> GuestOutcome:
+    """Switch a guest off; those that stop with it still shut down."""
+    return runner.run(PowerOffGuest(guest), context, consent)
+
+
+class PowerOffGuest(StopGuest):
+    """If it is killed, the guest shuts down as in any stop."""
+
+    name = "power-off"
+
+    def against(self, view: ClusterView) -> list[Refusal]:
+        """Ask nothing of Pacemaker for a stop that it has begun."""
+        refusals = super().against(view)
+        if self._is_stopping(view.state):
+            refusals = [refusal for refusal in refusals if refusal.code == "node-lost"]
+        if sentence := obstacle(view.cib, self.guest):
+            refusals.append(Refusal("cannot-power-off", sentence))
+        return refusals
+
+    def _is_stopping(self, observed: Observed) -> bool:
+        state = observed.resources.get(self.guest)
+        return state is not None and state.activity == STOPPING
+
+    def forecast(self, context: Context, plan: GuestPlan) -> None:
+        """Plan a stop, unless there is one."""
+        plan.powers_off = True
+        if self._is_stopping(plan.view.state):
+            plan.action = STOP
+        else:
+            super().forecast(context, plan)
+
+    def plan(self, context: Context) -> Plan[GuestPlan]:
+        """Add what is lost, and whether the guest may start again."""
+        plan = super().plan(context)
+        is_stopping = self._is_stopping(plan.details.view.state)
+        facts = {**plan.facts, "was_stopping": is_stopping}
+        loses = f"{self.guest} loses what it has not yet written to its disks."
+        if is_stopping:
+            loses += " Whatever is stopping it goes on, and may start it again."
+        question = f"Power off {self.guest}?"
+        return replace(plan, question=question, facts=facts, loses=loses)
+
+    def record(
+        self, context: Context, plan: GuestPlan, expected: Sequence[Effect]
+    ) -> None:
+        """A stop under way keeps its cause, which may be a failure."""
+        if self._is_stopping(plan.view.state):
+            context.record(event.COMMAND, self.guest, text=self.name)
+        else:
+            super().record(context, plan, expected)
+
+    def change(self, context: Context, plan: GuestPlan) -> str:
+        """Stop the guest, or cut its stop short."""
+        if self._is_stopping(plan.view.state):
+            return self._cut_short(context, plan)
+        return super().change(context, plan)
+
+    def _cut_short(self, context: Context, plan: GuestPlan) -> str:
+        """Wait for this stop to end: the guest may start again between two looks."""
+        guest = self.guest
+        node = str(plan.source)
+        deadline = context.deadline(plan.limit_s)
+        progress = WaitProgress(context, f"{guest} has stopped", deadline)
+        switch = PowerOff(context, guest)
+        observed = context.state(context.deadline())
+        while self._is_stopping(observed) and not deadline.expired():
+            progress.show(observed, powered_off=guest)
+            switch.request([node])
+            deadline.sleep(lifecycle.POLL_S)
+            observed = context.state(context.deadline())
+        has_failed = any(
+            (failure.resource, failure.operation) == (guest, STOP)
+            for failure in observed.failures
+            if failure not in plan.view.state.failures
+        )
+        is_node_lost = node not in observed.nodes or observed.nodes[node].is_unclean
+        if has_failed or is_node_lost or self._is_stopping(observed):
+            return f"{guest} was not seen to stop"
+        return ""

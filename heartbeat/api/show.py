@@ -1,0 +1,105 @@
+"""``vmha show``: a guest's hardware, and how the cluster treats it."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import NamedTuple
+
+from vmha.agents.cib import is_false, times
+from vmha.heartbeat.doctor import overview
+from vmha.heartbeat.doctor.cib import Cib
+from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.domain.hardware import Hardware
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import unknown
+from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.render import recovery
+from vmha.heartbeat.render.backup import backed_up
+from vmha.heartbeat.render.model import Backup
+from vmha.heartbeat.text.record import SAME_VERSION
+
+READ_S = 120.0
+
+
+class GuestPolicy(NamedTuple):
+    """Settings, not observations; a timeout is None if Pacemaker's default applies."""
+
+    guest_class: str | None
+    priority: int
+    is_managed: bool
+    recovery: str
+    start_timeout_s: float | None
+    stop_timeout_s: float | None
+
+
+class GuestSettings(NamedTuple):
+    """Without ``hardware``, ``problem`` says why."""
+
+    hardware: Hardware | None
+    problem: str
+    policy: GuestPolicy
+    backup: Backup | None
+
+    def as_json(self) -> dict[str, object]:
+        """Return the keys that ``show`` adds to those of ``list``."""
+        return {
+            "hardware": self.hardware and self.hardware.as_json(),
+            "hardware_problem": self.problem,
+            "policy": self.policy._asdict(),
+            "backup_settings": self.backup and asdict(self.backup),
+        }
+
+
+def settings(context: Context, guest: str) -> GuestSettings:
+    """Describe a guest as it runs, or else as it would start; raises AgentError."""
+    view = context.view(READ_S)
+    if guest not in view.guests:
+        raise unknown("guest", guest, view.guests)
+    hardware, problem = _hardware(context, view, guest)
+    backup = backed_up(view.cib).get(guest)
+    return GuestSettings(hardware, problem, _policy(context, view, guest), backup)
+
+
+def _hardware(
+    context: Context, view: ClusterView, guest: str
+) -> tuple[Hardware | None, str]:
+    if context.is_saved:
+        return None, "no node is asked about a saved CIB"
+    home = view.state.where(guest)
+    if view.node_states.get(home or "") == "unclean":
+        home = None
+    node = home or _host_of_stopped(context, view, guest)
+    query = guest_details.query(view.cib, guest, is_running=bool(home))
+    request = {node: {guest: query._replace(with_hardware=True)}}
+    details = guest_details.ask(context, request)[guest]
+    if details.hardware is None and not details.problem:
+        return None, f"{node} has an older vmha: {SAME_VERSION}"
+    return details.hardware, details.problem
+
+
+def _host_of_stopped(context: Context, view: ClusterView, guest: str) -> str:
+    """Prefer this node, if the guest may run here: else it may lack the storage."""
+    allowed = Cib(view.document).allowed(guest)
+    nodes = view.state.nodes
+    online = [name for name in nodes if name in allowed and nodes[name].is_online]
+    own = context.nodes.own
+    return own if own in online or not online else online[0]
+
+
+def _policy(context: Context, view: ClusterView, guest: str) -> GuestPolicy:
+    classes = {}
+    if context.revisions:
+        entries = context.revisions.glance(view.document).section("guests").sections()
+        classes = {name: entry.get("class", "") for name, entry in entries}
+    rows = overview.of(Cib(view.document), view.state, None, classes).guests
+    (row,) = [row for row in rows if row.name == guest]
+    meta = view.cib.meta(guest)
+    state = view.state.resources.get(guest)
+    return GuestPolicy(
+        guest_class=row.guest_class or None,
+        priority=row.priority,
+        is_managed=state.is_managed if state else not is_false(meta.get("is-managed")),
+        recovery=recovery.policy(meta),
+        start_timeout_s=times.timeout_s(view.cib, guest, "start") or None,
+        stop_timeout_s=times.timeout_s(view.cib, guest, "stop") or None,
+    )

@@ -1,0 +1,46 @@
+"""``vmha storage``: where guests and backups are stored, and how much is free."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.cluster.sleepers import ASLEEP
+from vmha.heartbeat.doctor import spaces
+from vmha.heartbeat.doctor.spaces import CALL, NODE_S, SpaceRequest, SpaceRow
+from vmha.heartbeat.operation.context import Context
+
+
+class StorageView(NamedTuple):
+    """``unknown`` has, by node, why the rows may be incomplete."""
+
+    rows: list[SpaceRow]
+    unknown: dict[str, tuple[str, ...]]
+
+
+def storage(context: Context) -> StorageView:
+    """Ask all nodes at once; raises AgentError if the cluster does not answer."""
+    requests = {}
+    unknown: dict[str, tuple[str, ...]] = {}
+    for name, node in context.view().state.nodes.items():
+        if node.is_online:
+            requests[name] = SpaceRequest(name)
+        elif node.word != ASLEEP:
+            unknown[name] = (f"it is {node.word}",)
+    context.progress("measuring the storage of all nodes")
+    answers = {}
+    for name, answer in CALL.ask_each(
+        context, requests, context.deadline(NODE_S)
+    ).items():
+        if isinstance(answer, AgentError):
+            unknown[name] = (str(answer),)
+            continue
+        answers[name] = answer
+        if answer.unknown:
+            unknown[name] = answer.unknown
+    return StorageView(spaces.merged(answers), unknown)
+
+
+def of_this_node(context: Context, request: str) -> object:
+    """Answer another node's request; raises BadRecord if it cannot be read."""
+    return CALL.serve(context, request, context.deadline(NODE_S))
