@@ -97,6 +97,7 @@ def save(keys: Keys) -> None:
     write_atomically(str(paired.keys / KNOWN_HOSTS), known)
     replicas.PAIRING.save(paired.keys / SITE, paired, 0o644)
     (paired.keys / SITE).chmod(0o644)  # vmha status needs no root
+    durable.sync_file(paired.keys / SITE)
 
 
 def install(keys: Keys) -> None:

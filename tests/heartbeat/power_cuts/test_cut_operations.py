@@ -28,9 +28,6 @@ def check_cloned(case, folder):
     if case.context.added is not None:
         disk = etree.parse(folder / "db2.xml").find(".//disk/source").get("file")
         assert blocks(disk, "qcow2") == (backup.THEN,)
-    else:  # as docs/cloning.md tells the operator
-        for file in folder.glob("db2*"):
-            file.unlink()
 
 
 def check_reverted(case, folder):
@@ -134,11 +131,12 @@ def test_what_it_has_confirmed_stays(cut, is_long):
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", NAMES)
-def test_it_is_finished_after_a_cut_at_any_point(cut, seed):
+def test_it_is_finished_after_a_cut_at_any_point(name, cut, seed, figures):
     for point, surviving in cuts(seed, 1):
         if not cut(point - 1, surviving):
             break
     assert point > 3
+    figures.append(f"{name}: power cuts at {point - 1} points")
 
 
 @pytest.mark.long

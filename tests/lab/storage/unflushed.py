@@ -1,7 +1,7 @@
 """The changes that a power cut may lose, and how each of them is undone.
 
 The backing folder always has what programs see. The rules are those of fsync(2) and
-open(2), and nothing that a particular file system adds to them:
+open(2), but for the one on renames, which is that of a journal:
 
 - fsync and fdatasync of a file keep its content and size, but not its name.
 - fsync of a folder keeps the names in it, but not its own name, and no content.
@@ -9,7 +9,8 @@ open(2), and nothing that a particular file system adds to them:
 - A rename is atomic, so a flush of either folder keeps it.
 - Changes of one name stay in order. Changes of different names do not.
 
-Not modelled: torn writes, and the loss of owners, modes and times.
+Not modelled: torn writes, and the loss of owners, modes and times. Unflushed content
+survives in all files or in none.
 """
 
 from __future__ import annotations
