@@ -212,9 +212,7 @@ def _row(status, guest):
 def _about_silence(status, guest, writes, events, notice_s, started):
     """Yield what status says too well of a guest."""
     since_s, until_s = status.asked_s - notice_s, status.answered_s
-    row = _row(status, guest)
-    if row is None:
-        return
+    row = _row(status, guest) or {"state": "omitted", "node": None}
     faults = _faults_on({row["node"]}, since_s, until_s, events)
     if any(fault.kind in STALLS for fault in faults):
         return
@@ -224,9 +222,19 @@ def _about_silence(status, guest, writes, events, notice_s, started):
     if row["state"] == "running" and row["node"] not in hosts:
         truth = f"on {', '.join(sorted(hosts))}" if hosts else "nowhere"
         yield f"{guest} runs on {row['node']}; it wrote {truth}"
-    is_meant_to_run = row["state"] in ("down", "paused", "moving")
+    is_meant_to_run = row["state"] != "running"
+    if row["state"] in ("stopped", "omitted"):  # the soak stops no guest on purpose
+        is_meant_to_run = _has_always_been_here(status, guest, writes, events)
     if is_meant_to_run and not hosts and status.answer["well"]:
         yield f"all is well; {guest} wrote nowhere"
+
+
+def _has_always_been_here(status, guest, writes, events):
+    """Else the other site may own the guest, and has to report it."""
+    if any(e.kind.startswith("site-") and e.guest == guest for e in events):
+        return False
+    nodes = [node["name"] for node in status.answer["nodes"]]
+    return bool(writes) and writes[0].host in nodes
 
 
 def _about_writes(status, guest, writes, events, notice_s):

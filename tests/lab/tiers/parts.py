@@ -81,7 +81,7 @@ MINUTES = {
     "cluster/web": 10,
     "packages": 10,
     "machines/agent/stock_host": 25,
-    "machines/agent/xen": 50,
+    "machines/agent/xen": 25,
     "machines/fencing": 20,
     "machines/lockstep": 20,
     "machines/mirror/bare_pair": 30,

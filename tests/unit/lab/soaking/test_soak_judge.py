@@ -117,7 +117,9 @@ def fault_on(host, kind, ended_s=math.inf):
         ("running", "n1", 200, [fault_on("n1", "cable")], True),
         ("stopped", None, 200, [], True),
         ("stopped", None, 95, [], False),
-        ("stopped", None, 60, [], False),
+        ("stopped", None, 60, [], True),
+        ("stopped", None, 60, [Event("site-move", "n1", "db", 55, 70, "done")], False),
+        ("unknown", "n1", 60, [], True),
         ("down", None, 200, [], True),
         ("down", None, 95, [], False),
         ("down", "n1", 200, [fault_on("n1", "kill-libvirtd")], False),
@@ -125,7 +127,7 @@ def fault_on(host, kind, ended_s=math.inf):
         ("paused", "n1", 200, [], True),
         ("moving", "n1", 60, [], True),
         ("", None, 200, [], True),
-        ("", None, 60, [], False),
+        ("", None, 60, [], True),
     ],
 )
 def test_status_may_lag_but_not_err(state, node, until_s, faults, is_untrue):
