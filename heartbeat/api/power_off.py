@@ -7,7 +7,7 @@ restart, a restore or the cluster's shutdown goes on, and starts the guest as pl
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from vmha.heartbeat.api.guest_operation import (
     GuestOutcome,
@@ -27,15 +27,20 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import event
 
 
-def power_off(context: Context, guest: str, consent: Consent) -> GuestOutcome:
+def power_off(
+    context: Context, guest: str, consent: Consent, only_if_stopping: bool = False
+) -> GuestOutcome:
     """Switch a guest off; those that stop with it still shut down."""
-    return runner.run(PowerOffGuest(guest), context, consent)
+    return runner.run(PowerOffGuest(guest, only_if_stopping), context, consent)
 
 
+@dataclass
 class PowerOffGuest(StopGuest):
     """If it is killed, the guest shuts down as in any stop."""
 
     name = "power-off"
+
+    only_if_stopping: bool = False
 
     def against(self, view: ClusterView) -> list[Refusal]:
         """Ask nothing of Pacemaker for a stop that it has begun."""
@@ -52,9 +57,16 @@ class PowerOffGuest(StopGuest):
 
     def forecast(self, context: Context, plan: GuestPlan) -> None:
         """Plan a stop, unless there is one."""
+        guest = self.guest
         plan.powers_off = True
         if self._is_stopping(plan.view.state):
             plan.action = STOP
+        elif self.only_if_stopping:
+            text = f"{guest} is not shutting down, so it is left as it is"
+            plan.refuse("not-stopping", text)
+        elif plan.source is None and not lifecycle.is_disabled(plan.view.cib, guest):
+            text = f"{guest} does not run; to keep it from starting: vmha stop {guest}"
+            plan.refuse("not-running", text)
         else:
             super().forecast(context, plan)
 
@@ -66,6 +78,8 @@ class PowerOffGuest(StopGuest):
         loses = f"{self.guest} loses what it has not yet written to its disks."
         if is_stopping:
             loses += " Whatever is stopping it goes on, and may start it again."
+        else:
+            loses += " It stays stopped until vmha start."
         question = f"Power off {self.guest}?"
         return replace(plan, question=question, facts=facts, loses=loses)
 
@@ -94,7 +108,7 @@ class PowerOffGuest(StopGuest):
         observed = context.state(context.deadline())
         while self._is_stopping(observed) and not deadline.expired():
             progress.show(observed, powered_off=guest)
-            switch.request([node])
+            switch.request(observed.resources[guest].nodes)
             deadline.sleep(lifecycle.POLL_S)
             observed = context.state(context.deadline())
         has_failed = any(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.cluster.ownership import is_away
 from vmha.heartbeat.cluster.sleepers import ASLEEP
 from vmha.heartbeat.doctor import spaces
 from vmha.heartbeat.doctor.spaces import CALL, NODE_S, SpaceRequest, SpaceRow
@@ -12,17 +13,22 @@ from vmha.heartbeat.operation.context import Context
 
 
 class StorageView(NamedTuple):
-    """``unknown`` has, by node, why the rows may be incomplete."""
+    """``unknown`` has, by node, why the rows may be incomplete.
+
+    No node has found the definition or the files of the guests that are ``missing``.
+    """
 
     rows: list[SpaceRow]
     unknown: dict[str, tuple[str, ...]]
+    missing: list[str]
 
 
 def storage(context: Context) -> StorageView:
     """Ask all nodes at once; raises AgentError if the cluster does not answer."""
+    view = context.view()
     requests = {}
     unknown: dict[str, tuple[str, ...]] = {}
-    for name, node in context.view().state.nodes.items():
+    for name, node in view.state.nodes.items():
         if node.is_online:
             requests[name] = SpaceRequest(name)
         elif node.word != ASLEEP:
@@ -38,7 +44,9 @@ def storage(context: Context) -> StorageView:
         answers[name] = answer
         if answer.unknown:
             unknown[name] = answer.unknown
-    return StorageView(spaces.merged(answers), unknown)
+    unseen = set(view.guests).difference(*(one.located for one in answers.values()))
+    missing = sorted(guest for guest in unseen if not is_away(view.cib, guest))
+    return StorageView(spaces.merged(answers), unknown, missing)
 
 
 def of_this_node(context: Context, request: str) -> object:

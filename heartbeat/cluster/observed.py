@@ -15,7 +15,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents import pacemaker, pending
-from vmha.agents.cib import LOCKSTEP, number
+from vmha.agents.cib import GUEST_AGENTS, LOCKSTEP, number
 from vmha.agents.health.node import published
 from vmha.agents.health.node.findings import GOOD, PRESSURE, worst
 from vmha.agents.protocol import crashes, process
@@ -29,6 +29,7 @@ CRM_MON = "/usr/sbin/crm_mon"
 UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
 """Pacemaker shows these as the role; its attribute ``pending`` is only for monitors."""
 STOPPING = "stopping"
+RUNS_ELSEWHERE = "vmha_runs_elsewhere"  # added to the answer of crm_mon
 PROMOTED = ("Promoted", "Master")
 UNPROMOTED = ("Unpromoted", "Slave")
 PRIMARY = (*PROMOTED, "Promoting", "Demoting")
@@ -72,6 +73,7 @@ class ResourceState(NamedTuple):
 
     A lockstep guest is Started where it is promoted, and nowhere else. ``halves`` are
     the nodes of all its instances, ``unpromoted`` those of the healthy other ones.
+    ``runs_elsewhere``: its stop is under way, but not on each of its nodes.
     """
 
     id: str
@@ -84,11 +86,12 @@ class ResourceState(NamedTuple):
     is_blocked: bool = False
     halves: tuple[str, ...] = ()
     unpromoted: tuple[str, ...] = ()
+    runs_elsewhere: bool = False
 
     @property
     def activity(self) -> str:
         """Return what Pacemaker does with it now, such as stopping; or ""."""
-        return self.pending.lower()
+        return "migrating" if self.runs_elsewhere else self.pending.lower()
 
 
 class Failure(NamedTuple):
@@ -183,40 +186,48 @@ def _ask(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
         raise pacemaker.refusal("crm_mon", result.exit_code, answers.reason(result))
     root = _document(result.stdout, "crm_mon")
     resources = pending.monitored(root)
-    if resources or _stopping_nowhere(root):
+    if resources or _stopping(root):
         text = pacemaker.answer([*pending.QUERY], deadline, environ)
         histories = _document(text, pending.QUERY[0])
         for resource in resources:
             pending.correct(resource, histories)
-        for resource in _stopping_nowhere(root):
-            _add_stopping_nodes(resource, root, histories)
+        for resource in _stopping(root):
+            _locate_stop(resource, root, histories)
     return _observed(root)
 
 
-def _stopping_nowhere(root: etree._Element) -> list[etree._Element]:
-    """Return the resources, but for clones, that crm_mon shows stopping on no node.
-
-    A pending stop replaces the record of the start. Without that of a monitor, nothing
-    tells crm_mon that the resource still runs.
-    """
+def _stopping(root: etree._Element) -> list[etree._Element]:
+    """Return the guests whose stop is under way; each half of a clone has one node."""
     return [
         resource
         for path in ("resources/resource", "resources/group/resource")
         for resource in root.iterfind(f"{path}[@role='Stopping']")
-        if resource.find("node") is None
+        if str(resource.get("resource_agent")).endswith(GUEST_AGENTS)
     ]
 
 
-def _add_stopping_nodes(
+def _locate_stop(
     resource: etree._Element, root: etree._Element, histories: etree._Element
 ) -> None:
+    """Add where a stop runs; crm_mon has one pending action for all nodes.
+
+    A pending stop replaces the record of the start. Without that of a monitor, crm_mon
+    shows the guest on no node. And a migration ends with a stop on its source.
+    """
     nodes = map(_node, root.iterfind("nodes/node"))
     may_run = {node.name for node in nodes if node.is_online or node.is_unclean}
     stop = f"lrm/*/*[@id='{resource.get('id')}']/*[@operation='stop'][@op-status='-1']"
-    for history in histories.iterfind("node_state"):
-        name = str(history.get("uname"))
-        if name in may_run and history.find(stop) is not None:
+    stopping = may_run.intersection(
+        history.get("uname")
+        for history in histories.iterfind("node_state")
+        if history.find(stop) is not None
+    )
+    shown = {node.get("name") for node in resource.iterfind("node")}
+    if not shown:
+        for name in sorted(stopping):
             etree.SubElement(resource, "node", name=name)
+    elif stopping and shown - stopping:
+        resource.set(RUNS_ELSEWHERE, "true")
 
 
 def parse(text: str) -> Observed:
@@ -349,6 +360,7 @@ def _resource(element: etree._Element) -> ResourceState:
         _is(element, "managed"),
         _is(element, "failed"),
         _is(element, "blocked"),
+        runs_elsewhere=_is(element, RUNS_ELSEWHERE),
     )
 
 

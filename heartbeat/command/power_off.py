@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from functools import partial
 
 from vmha.heartbeat.command import lifecycle
 from vmha.heartbeat.command.streams import Streams
@@ -20,10 +21,13 @@ EXAMPLES = """\
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     lifecycle.add(parser, "other guests stop or restart")
+    text = "refuse unless its stop is under way"
+    parser.add_argument("--if-stopping", action="store_true", help=text)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Power the guest off."""
     from vmha.heartbeat.api.power_off import power_off
 
-    return lifecycle.run(power_off, arguments, streams)
+    operation = partial(power_off, only_if_stopping=arguments.if_stopping)
+    return lifecycle.run(operation, arguments, streams)

@@ -34,20 +34,26 @@ def add(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """List the storage."""
     from vmha.heartbeat.api.storage import storage
+    from vmha.heartbeat.forecast.notes import listed
 
     view = storage(terminal.context(arguments, streams))
-    code = terminal.NO if view.unknown else 0
+    code = terminal.NO if view.unknown or view.missing else 0
     if arguments.json:
         rows = [{**row.space._asdict(), "nodes": row.nodes} for row in view.rows]
-        streams.json({"storage": rows, "unknown": view.unknown})
+        streams.json(
+            {"storage": rows, "unknown": view.unknown, "missing": view.missing}
+        )
         return code
     cells = [_cells(row) for row in view.rows]
     tables.show(streams, tables.Table("", COLUMNS, cells, NUMBERS))
-    if not (view.rows or view.unknown):
+    if not (view.rows or code):
         streams.line("No file system or thin pool holds disks or backups.")
     for node, reasons in sorted(view.unknown.items()):
         for reason in reasons:
             streams.say(f"warning: not measured on {node}: {reason}")
+    if view.missing:
+        names = listed(view.missing)
+        streams.say(f"warning: no node has found the files of {names}: see vmha check")
     return code
 
 

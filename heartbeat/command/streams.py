@@ -8,6 +8,7 @@ drive the terminal.
 
 from __future__ import annotations
 
+import errno
 import io
 import json
 import shutil
@@ -71,6 +72,9 @@ class Streams:
                 shown.get(event.code, self.line)(event.text)
             except BrokenPipeError:  # head(1) must not end an operation half-way
                 self.out = io.StringIO()
+            except OSError as error:
+                if error.errno != errno.EIO:  # nor must a terminal that has closed
+                    raise
 
     def line(self, text: str = "") -> None:
         """Write one line of the answer."""

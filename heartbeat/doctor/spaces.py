@@ -24,10 +24,11 @@ class SpaceRequest(NamedTuple):
 
 
 class SpaceAnswer(NamedTuple):
-    """``unknown`` says why spaces may be missing."""
+    """``unknown`` says why spaces may be missing; ``located`` guests were found."""
 
     spaces: tuple[Space, ...]
     unknown: tuple[str, ...] = ()
+    located: tuple[str, ...] = ()
 
 
 class SpaceRow(NamedTuple):
@@ -53,15 +54,12 @@ def merged(answers: Mapping[str, SpaceAnswer]) -> list[SpaceRow]:
 
 
 def _handle(context: Context, request: SpaceRequest, deadline: Deadline) -> SpaceAnswer:
-    from vmha.heartbeat.doctor.node.outlook import look
+    from vmha.heartbeat.doctor.node.outlook import of_storage
 
     cib = Cib(context.cluster.read(deadline))
     limit = deadline.part(MEASURES_S)
-    before = outlook.read()
-    now = look(
-        cib, request.node, before, context.now_s(), limit, keeps_certificates=True
-    )
-    return SpaceAnswer(now.spaces, now.unknown[STORAGE])
+    now, located = of_storage(cib, request.node, outlook.read(), context.now_s(), limit)
+    return SpaceAnswer(now.spaces, now.unknown[STORAGE], tuple(sorted(located)))
 
 
 REQUEST = Record("space request", SpaceRequest, remedy=SAME_VERSION)

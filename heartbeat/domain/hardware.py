@@ -16,7 +16,7 @@ BIOS, UEFI = "bios", "uefi"
 class DiskReport(NamedTuple):
     """A disk, a drive or a mounted folder; ``source`` is "" for an empty drive.
 
-    ``size_bytes`` is what the guest sees. ``used_bytes`` is what its image file takes
+    ``size_bytes`` is its size for a guest. ``used_bytes`` is what its image file takes
     on the storage, without backing files. ``problem`` says why the size is unknown.
     """
 
@@ -102,6 +102,8 @@ def _boot_order(document: Document, definition: Definition) -> tuple[str, ...]:
         return ("kernel",)
     devices = [(disk.element, disk.target) for disk in definition.disks]
     devices += [(card.element, card.mac or "network") for card in definition.interfaces]
+    for tag in ("hostdev", "redirdev"):
+        devices += [(one, tag) for one in definition.root.iterfind(f"devices/{tag}")]
     ranked = []
     for element, name in devices:
         order = str(element.xpath("string(boot/@order)"))

@@ -1,7 +1,7 @@
 """Measures guests on this node: their load, and the sizes of their disks.
 
 Called by ``guest_details``. Whatever fails or hangs leaves only its own value unknown.
-No block device is opened: on a mirror or a shared volume that could hinder a start.
+It opens no block device: on a mirror or a shared volume that could hinder a start.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ AT_ONCE = 4
 STAT, QEMU_IMG = "/usr/bin/stat", "/usr/bin/qemu-img"
 BLOCK_DEVICES = "/sys/dev/block"
 SECTOR_BYTES = 512  # in sysfs, whatever the device's own sectors are
+ONLY_RUNNING = "its size is known only while the guest runs"
+NOT_ASKED = "libvirt is not asked for its size while another disk fails"
 
 CpuTime = Callable[[], tuple[int, int]]
 """Returns a guest's processor time in nanoseconds, and its number of processors."""
@@ -80,45 +82,54 @@ def uptimes_s() -> dict[str, int]:
 def with_sizes(
     hardware: Hardware, capacity: Callable[[str], int] | None, deadline: Deadline
 ) -> Hardware:
-    """Add the disks' sizes; ``capacity`` asks a running guest for that of a target."""
+    """Add the disks' sizes; ``capacity`` asks a running guest for that of a target.
+
+    libvirt is asked last, and only if no path has failed. It queries all disks at once,
+    and keeps the guest locked while one of them hangs (qemuDomainGetBlockInfo).
+    """
     disks = list(hardware.disks)
-    questions = {
-        str(index): partial(_measured, disk, capacity, deadline)
-        for index, disk in enumerate(disks)
-        if disk.source and disk.device != "filesystem"
-    }
+    wanted = [i for i, d in enumerate(disks) if d.source and d.device != "filesystem"]
+    questions = {str(i): partial(_by_path, disks[i], deadline) for i in wanted}
     for key, answer in together(questions, deadline, AT_ONCE).items():
         if isinstance(answer, AgentError):
             disks[int(key)] = disks[int(key)]._replace(problem=str(answer))
         else:
             disks[int(key)] = answer
+    for index in wanted:
+        disk = disks[index]
+        if disk.size_bytes is not None or disk.problem:
+            continue
+        if capacity is None:
+            disks[index] = disk._replace(problem=ONLY_RUNNING)
+        elif any(other.problem for other in disks):
+            disks[index] = disk._replace(problem=NOT_ASKED)
+        else:
+            try:
+                disks[index] = disk._replace(size_bytes=capacity(disk.target))
+            except AgentError as error:
+                disks[index] = disk._replace(problem=str(error))
     return hardware._replace(disks=tuple(disks))
 
 
-def _measured(
-    disk: DiskReport, capacity: Callable[[str], int] | None, deadline: Deadline
-) -> DiskReport:
+def _by_path(disk: DiskReport, deadline: Deadline) -> DiskReport:
+    """Add what the storage itself shows; only child processes touch it."""
+    if not os.path.isabs(disk.source):
+        return disk
     if deadline.expired():
         raise Refused("the other disks took all the time")
-    size_bytes = None
-    if os.path.isabs(disk.source):
-        # First: libvirt would keep the guest locked while it waits for dead storage.
-        size_bytes, used_bytes = _on_storage(disk.source, deadline)
-        disk = disk._replace(used_bytes=used_bytes)
-    if capacity:
-        return disk._replace(size_bytes=capacity(disk.target))
-    if size_bytes and disk.format in ("", "raw"):  # libvirt guesses no format
-        return disk._replace(size_bytes=size_bytes)
-    if disk.used_bytes is None:
-        raise Refused("its size is known only while the guest runs")
-    argv = [QEMU_IMG, "info", "-U", "--output=json", "-f", disk.format or "raw"]
-    image = json.loads(_output([*argv, disk.source], deadline))
-    return disk._replace(size_bytes=int(image["virtual-size"]))
+    length_bytes, used_bytes = _on_storage(disk.source, deadline)
+    if disk.format in ("", "raw"):  # libvirt guesses no format
+        return disk._replace(size_bytes=length_bytes or None, used_bytes=used_bytes)
+    if used_bytes is None:  # a block device
+        return disk
+    argv = [QEMU_IMG, "info", "-U", "--output=json", "-f", disk.format, disk.source]
+    image = json.loads(_output(argv, deadline))
+    return disk._replace(size_bytes=int(image["virtual-size"]), used_bytes=used_bytes)
 
 
 def _on_storage(path: str, deadline: Deadline) -> tuple[int, int | None]:
     """Return the length of a file or device, and what a file takes of its storage."""
-    argv = [STAT, "--dereference", "--format=%f %t %T %s %b %B", path]
+    argv = [STAT, "-L", "--cached=never", "--format=%f %t %T %s %b %B", path]
     mode, major, minor, length, blocks, block_bytes = _output(argv, deadline).split()
     if stat.S_ISBLK(int(mode, 16)):
         sectors = Path(BLOCK_DEVICES, f"{int(major, 16)}:{int(minor, 16)}", "size")

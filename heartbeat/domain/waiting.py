@@ -66,7 +66,7 @@ class WaitProgress:
                 limit = f", and may take {duration(timeout_s)}" if timeout_s else ""
                 context.notice(
                     f"{name} is still shutting down{limit}. If it hangs, type in "
-                    f"another terminal: vmha power-off {name}"
+                    f"another terminal: vmha power-off {name} --if-stopping"
                 )
 
 

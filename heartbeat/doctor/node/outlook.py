@@ -54,7 +54,7 @@ def look(
         of_guests = threads.submit(_of_guests, cib, node, deadline)
         if not keeps_certificates:
             signed, unsigned = certificates.look(cib, node, deadline)
-    seen = of_guests.result()
+    seen, _ = of_guests.result()
     thin, unmeasured = pools.result()
     unknown = {
         STORAGE: (*seen.unknown[STORAGE], *unmeasured),
@@ -65,8 +65,22 @@ def look(
     return filling.judged(seen, before)
 
 
-def _of_guests(cib: Cib, node: str, deadline: Deadline) -> Outlook:
-    """Look at the file systems and devices of the guests that may run here."""
+def of_storage(
+    cib: Cib, node: str, before: Outlook, now_s: float, deadline: Deadline
+) -> tuple[Outlook, set[str]]:
+    """Return the spaces alone, and the guests whose storage this node has found."""
+    thin, unmeasured = space.thin_pools(deadline.part(deadline.remaining_s() / 3))
+    seen, located = _of_guests(cib, node, deadline)
+    unknown = {STORAGE: (*seen.unknown[STORAGE], *unmeasured)}
+    seen = Outlook(now_s, (*seen.spaces, *thin), unknown=unknown)
+    return filling.judged(seen, before), located
+
+
+def _of_guests(cib: Cib, node: str, deadline: Deadline) -> tuple[Outlook, set[str]]:
+    """Look at the file systems and devices of the guests that may run here.
+
+    The set has those whose definition is here, and also a file if they have any.
+    """
     reading = deadline.part(deadline.remaining_s() * DEFINITIONS_SHARE)
     definitions, unread = _definitions(cib, node, reading)
     users, unresolved = _paths(cib, definitions, reading)
@@ -82,7 +96,10 @@ def _of_guests(cib: Cib, node: str, deadline: Deadline) -> Outlook:
         STORAGE: (*unread, *unresolved, *unmeasured),
         DEVICES: (*unread, *invalid),
     }
-    return Outlook(0.0, tuple(spaces), (), tuple(dict.fromkeys(assigned)), unknown)
+    with_files = {guest for names in users.values() for guest in names}
+    missing = with_files.difference(*(one.guests for one in spaces))
+    seen = Outlook(0.0, tuple(spaces), (), tuple(dict.fromkeys(assigned)), unknown)
+    return seen, set(definitions) - missing
 
 
 def _definitions(

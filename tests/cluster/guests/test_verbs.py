@@ -161,7 +161,7 @@ def test_a_power_off_lets_a_restart_go_on_and_else_keeps_the_guest_off(lab, deaf
             "stopping",
             "bios",
         )
-        assert vmha(lab, "power-off", DEAF, "--yes")["was_stopping"]
+        assert vmha(lab, "power-off", DEAF, "--if-stopping", "--yes")["was_stopping"]
         assert restart.wait(WAITS_S) == 0
     assert DEAF in lab.node(lab.cluster.wait_running(DEAF)).guests()
 

@@ -28,6 +28,7 @@ ON_THE_FILE = {
     "whatif": ["--kill", "n1"],
     "status": [],
     "list": [],
+    "show": ["web1"],
     "check": [],
     "explain": ["web1"],
     "render": ["FILE", "--as", "corosync"],
@@ -43,6 +44,7 @@ READING = (["metrics"], ["sla"], ["drill", "--list"])
 NEEDED = {
     **{verb: ["a"] for verb in ("start", "stop", "restart", "move", "console")},
     "node-screen": ["test:///default", "a", "0"],
+    "power-off": ["a"],
     "switch": ["a"],
     "reboot": ["a"],
     "resize": ["a"],

@@ -1,12 +1,16 @@
 """vmha power-off, and what a command shows while a guest does not shut down."""
 
+import io
 import json
+import os
 
 import pytest
 from lab.operations.lifecycle import Deaf, guest, own_guest
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.observed import Failure
+from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation import events
 
 A, B = own_guest("a"), own_guest("b")
 HELD = own_guest("a", vmha_exchange="backup restore a")
@@ -48,6 +52,32 @@ def test_a_stop_under_way_is_only_cut_short(monkeypatch, resource):
     assert cluster.context.records == [("command", "a", {"text": "power-off"})]
 
 
+@pytest.mark.parametrize(
+    ("banned", "flags", "code"),
+    [([], ["--if-stopping"], "not-stopping"), (["n1", "n2"], [], "not-running")],
+    ids=["restarted", "held down"],
+)
+def test_one_that_comes_after_the_stop_changes_nothing(
+    monkeypatch, banned, flags, code
+):
+    ban = '<rsc_location id="ban-{0}" rsc="a" node="{0}" score="-INFINITY"/>'
+    cluster = Deaf(monkeypatch, A, "".join(map(ban.format, banned)), a="n1")
+    cluster.stops_at_s = 0.0
+    _, answer, _ = power_off(cluster, *flags)
+    assert [refusal["code"] for refusal in answer["refusals"]] == [code]
+    assert cluster.context.effects == []
+
+
+def test_a_hint_for_a_closed_terminal_does_not_end_the_operation():
+    window, terminal = os.openpty()
+    os.close(window)
+    with io.TextIOWrapper(io.FileIO(terminal, "w"), write_through=True) as closed:
+        streams = Streams(closed, closed, {})
+        with pytest.raises(OSError, match="Input/output error"):
+            streams.say("hint")
+        streams.event(events.Event(events.PROGRESS, events.NOTICE, "hint"))
+
+
 def test_a_stop_that_fails_is_no_success(monkeypatch):
     cluster = Deaf(monkeypatch, A, a="n1")
     cluster.begin_stop()
@@ -82,7 +112,7 @@ def test_a_long_shutdown_is_shown_and_never_cut_short_unasked(monkeypatch, verb)
     waiting = "waiting until a has stopped, at most 2 min (stopping a)"
     assert texts(cluster, "working").count(waiting) == 1
     (hint,) = texts(cluster, "notice")
-    assert hint.endswith("vmha power-off a")
+    assert hint.endswith("vmha power-off a --if-stopping")
 
 
 def test_a_stopping_guest_is_not_listed_as_moving(monkeypatch):

@@ -2,13 +2,16 @@
 
 import json
 import subprocess
+from types import SimpleNamespace
 
 import pytest
+from lab.clusters.examples import deadline
 from lab.operations.lifecycle import Scheduled, own_guest
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.doctor import spaces
-from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.domain import guest_details, measuring
+from vmha.heartbeat.domain.hardware import DiskReport, Hardware
 from vmha.heartbeat.records.outlook import Space
 
 ASK = guest_details.ask
@@ -101,6 +104,28 @@ def test_storage_is_measured_and_a_silent_node_is_no_all_clear(cluster, tmp_path
     _, out, err = cluster.context.vmha("storage")
     print(out, err)
     assert [point, "n1"] in [line.split()[:2] for line in out.splitlines()]
+
+
+@pytest.mark.parametrize("lost", ["a.xml", "a.qcow2", "nothing"])
+def test_storage_that_no_node_has_mounted_is_no_all_clear(cluster, tmp_path, lost):
+    cluster.call = lambda *_: SimpleNamespace(stdout='{"spaces": []}')
+    (tmp_path / lost).unlink(missing_ok=True)
+    code, out, _ = cluster.context.vmha("storage", "--json")
+    expected = (0, []) if lost == "nothing" else (1, ["a"])
+    assert (code, json.loads(out)["missing"]) == expected
+
+
+@pytest.mark.parametrize("is_readable", [True, False])
+def test_libvirt_is_asked_last_and_not_while_a_disk_fails(tmp_path, is_readable):
+    if is_readable:
+        (tmp_path / "a.raw").write_bytes(bytes(512))
+    disks = (
+        DiskReport("vda", "disk", "rbd:a"),
+        DiskReport("vdb", "disk", f"{tmp_path}/a.raw"),
+    )
+    measured = measuring.with_sizes(Hardware(disks=disks), lambda _: 7, deadline())
+    sizes = [disk.size_bytes for disk in measured.disks]
+    assert sizes == ([7, 512] if is_readable else [None, None])
 
 
 def test_only_shared_storage_is_listed_once():

@@ -113,6 +113,20 @@ def test_a_restart_shows_as_stopping_and_is_no_problem_of_failover(
     assert margin.of(cib, seen, Quorum(), 1, deadline()).holds
 
 
+@pytest.mark.parametrize("has_monitors", [True, False])
+def test_the_stop_that_ends_a_migration_is_no_shutdown(tmp_path, has_monitors):
+    cib = during("stop", has_monitors)
+    (stop,) = cib.iterfind(".//lrm_rsc_op[@operation_key='web2_stop_0']")
+    (there,) = cib.iterfind(".//node_state[@uname='node3']//lrm_resource[@id='web2']")
+    there[:] = [copy.deepcopy(stop)]
+    there[0].set("on_node", "node3")
+    become(there[0], "migrate_from", call="99")
+    file = tmp_path / "cib.xml"
+    file.write_bytes(etree.tostring(cib))
+    state = observed.look(deadline(), {"CIB_file": str(file)}).resources["web2"]
+    assert (state.role, state.activity) == ("Stopping", "migrating")
+
+
 def moves_guests(cib, folder):
     (folder / "cib.xml").write_bytes(etree.tostring(cib))
     return Cluster({"CIB_file": str(folder / "cib.xml")}).moves_guests(deadline())
