@@ -21,7 +21,8 @@ with their free space. All nodes measure them now. Shared storage is listed once
 Exit codes: 0 all was measured; 1 something is unknown; 2 the cluster does not
 answer."""
 EXAMPLES = """\
-  vmha storage"""
+  vmha storage
+  vmha storage --json"""
 COLUMNS = ("storage", "nodes", "size", "free", "used", "full in", "guests")
 NUMBERS = frozenset(COLUMNS[2:])
 
