@@ -51,7 +51,7 @@ MINUTES = {
     "cluster/fencing": 10,
     "cluster/guest_clusters": 20,
     "cluster/guests": 30,
-    "cluster/guides/getting_started": 35,
+    "cluster/guides/getting_started": 40,
     "cluster/guides/guide": 25,
     "cluster/health": 10,
     "cluster/laboratory": 5,

@@ -37,6 +37,8 @@ def folder(tmp_path: Path) -> Path:
 
 def measured(folder: Path, *options: str) -> list[str]:
     command = [sys.executable, "-m", "pytest", "-q", "--seed", "77", *options, "."]
+    # Else it would delete the temporary folders of earlier tiers, which takes minutes.
+    command.append(f"--basetemp={folder / 'temporary'}")
     shown = subprocess.check_output(command, cwd=folder, text=True)
     return sorted(line for line in shown.splitlines() if line.startswith("measured"))
 
