@@ -35,11 +35,16 @@ def context(tmp_path, monkeypatch):
 
 
 def test_a_restore_holds_the_claim_only_while_the_guest_is_stopped(context):
-    preparing, stopping = set(), set()
-    context.report = lambda _: preparing.add(context.is_claimed)
+    preparing, waiting, stopping = set(), set(), set()
+
+    def report(event):
+        phase = waiting if "limit_s" in event.facts else preparing
+        phase.add(context.is_claimed)
+
+    context.report = report
     context.effect = lambda _: stopping.add(context.is_claimed)
     restore(context, "db1", NEWEST, UNATTENDED)
-    assert (preparing, stopping) == ({False}, {True})
+    assert (preparing, waiting, stopping) == ({False}, {True}, {True})
     assert [name for name, _ in context.claims] == ["restore"]
 
 

@@ -101,7 +101,8 @@ def test_a_node_is_asked_once_and_its_silence_is_shown_as_unknown():
     code, out, err = cluster.context.vmha("list")
     assert (code, calls, err.count("n2: upgrade")) == (0, ["n2"], 1)
     rows = [line.split()[1:] for line in out.strip().splitlines()[2:]]
-    assert rows == [["running", "n2", "unknown", "unknown", "unknown", "-"]] * 300
+    row = ["running", "n2", "unknown", "unknown", "unknown", "-", "unknown", "unknown"]
+    assert rows == [row] * 300
 
 
 def test_a_guest_on_a_lost_node_is_neither_running_nor_down(monkeypatch):
