@@ -116,7 +116,9 @@ class PowerOffGuest(StopGuest):
             for failure in observed.failures
             if failure not in plan.view.state.failures
         )
-        is_node_lost = node not in observed.nodes or observed.nodes[node].is_unclean
+        host = observed.nodes.get(node)
+        # An offline host is not thereby fenced: Pacemaker may forget a remote one.
+        is_node_lost = host is None or host.is_unclean or not host.is_online
         if has_failed or is_node_lost or self._is_stopping(observed):
             return f"{guest} was not seen to stop"
         return ""

@@ -87,6 +87,20 @@ def test_a_stop_that_fails_is_no_success(monkeypatch):
     assert "its storage hangs" in err
 
 
+def test_a_host_that_goes_offline_proves_no_stop(monkeypatch):
+    cluster = Deaf(monkeypatch, A, a="n1")
+    cluster.begin_stop()
+
+    def look(limit):
+        seen = cluster.look(limit)
+        seen.nodes["n1"] = seen.nodes["n1"]._replace(is_online=not cluster.powered_off)
+        return seen
+
+    cluster.context.state = look
+    code, answer, _ = power_off(cluster)
+    assert (code, answer["done"], answer["refusals"]) == (1, False, [])
+
+
 def test_a_node_that_does_not_answer_is_named_once(monkeypatch):
     cluster = Deaf(monkeypatch, A, a="n1")
     cluster.error = Refused("ssh cannot reach it")
