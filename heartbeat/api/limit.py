@@ -23,6 +23,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.operation.turn import Turn
 from vmha.heartbeat.render.model import ClusterFile, Limits
 
 
@@ -121,8 +122,10 @@ class Limit(Operation[LimitReport, LimitReport]):
     def execute(self, context: Context, plan: Plan[LimitReport]) -> LimitReport:
         """Change one guest after the other."""
         report = LimitReport({}, dict(plan.details.done), dict(plan.details.failed))
+        turn = Turn(context)
         for guest in plan.details.pending:
             resize = self.resizes[guest]
+            turn.await_holder()
             if (step := _planned(context, resize, report)) is None:
                 continue
             change = partial(_change, resize, step)

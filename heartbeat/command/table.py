@@ -36,6 +36,7 @@ _WITH_SAVED = {
     **dict.fromkeys(("backup", "snapshot", "site"), OUTSIDE),
 }
 DETACH, AS_TASK = "--detach", "--task"
+NO_QUEUE = "--no-queue"
 LONG = (
     *("start", "stop", "power-off", "restart", "move"),
     *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
@@ -43,7 +44,7 @@ LONG = (
     *("backup", "snapshot", "clone", "create", "setup"),
     *("shutdown", "startup", "mirror", "site"),
 )
-"""These take DETACH. The task's process is ``vmha --task ID``."""
+"""These take DETACH and NO_QUEUE. The task's process is ``vmha --task ID``."""
 BEFORE_FENCING = ("setup", "install-agents")
 """These run before fencing can be proven, so they do not warn that it is not."""
 
@@ -112,7 +113,7 @@ NODES: tuple[Subcommand, ...] = (
     Subcommand("startup", "start the cluster again as it was"),
     Subcommand("ups", "whether the UPS is ready; shut down on battery"),
     Subcommand("unblock", "start the guests although other nodes do not come back"),
-    Subcommand("tasks", "list, follow or cancel operations that run with --detach"),
+    Subcommand("tasks", "who ran which operation; follow or cancel one"),
 )
 
 DATA: tuple[Subcommand, ...] = (

@@ -17,9 +17,10 @@ from vmha.agents.cib import Configuration, stopped
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.guest_operation import FORCE, StopGuest
+from vmha.heartbeat.api.guest_operation import FORCE
+from vmha.heartbeat.api.roles import StopGuest
 from vmha.heartbeat.api.site import admission
-from vmha.heartbeat.cluster import ownership
+from vmha.heartbeat.cluster import caller, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.domain.downtime import STOPS_S, Downtime
@@ -340,7 +341,8 @@ def _there(context: Context, paired: Pairing, words: Sequence[str]) -> Report:
     """Run ``vmha site failover`` on the first host there that answers; repeatable."""
     other = replica.sites(Owners(context, paired).cib()).get(paired.site, OtherSite())
     command = ["site", "failover", "--json", f"--site={paired.own}", *words]
-    nodes = Nodes("", context.environ)
+    # The guests are down meanwhile, so it does not wait for an operation there.
+    nodes = Nodes("", {**context.environ, caller.NO_QUEUE: "1"})
     failures = []
     for host in dict.fromkeys([*other.hosts, *paired.hosts]):
         limit = context.deadline(LONGEST_S)

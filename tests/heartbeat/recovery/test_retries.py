@@ -11,7 +11,7 @@ from vmha.agents import pacemaker
 from vmha.agents.cib import stopped
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.notes import Notes
-from vmha.heartbeat.api.lifecycle import StartGuest
+from vmha.heartbeat.api.roles import StartGuest
 from vmha.heartbeat.api.status import status
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.operation.context import Context
