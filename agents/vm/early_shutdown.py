@@ -59,6 +59,8 @@ class EarlyShutdown:
         limit = deadline.part(ANSWERS_S)
         if job := migration.job_under_way(seen.connection, limit, seen.sight.domain):
             raise Refused(f"it is busy with {job}")
+        if attributes.may_disturb(self._cluster, deadline.part(ANSWERS_S)):
+            raise Refused("guests move, so it could not be shown as stopping")
         self._store.forget(self._resource, POWER_OFF)
         self._store.mark(self._resource, SHUTS_DOWN)
 

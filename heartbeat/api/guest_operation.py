@@ -37,6 +37,7 @@ FORECAST_S = 600.0
 FORCE = "--force"
 OUTDATED = "the cluster has changed since the forecast: try again"
 RESTART_TURN_S = 15.0
+USUAL_SHUTDOWN_S = 20.0
 
 
 @dataclass
@@ -281,7 +282,7 @@ class RestartGuest(GuestOperation):
         return f"{guest} was not seen to stop"
 
     def _shut_down(self, context: Context, plan: GuestPlan, held: ExitStack) -> bool:
-        """Wait for the guest without the claim; return whether to power it off.
+        """Wait for a slow guest without the claim; return whether to power it off.
 
         If another operation has begun meanwhile, the restart goes on beside it, as a
         recovery would: the guest is down. A move keeps the claim for its target.
@@ -290,13 +291,17 @@ class RestartGuest(GuestOperation):
         terms = self.terms(plan)
         if not nodes or terms is None or plan.others:
             return False
-        stays = plan.target == plan.source
-        if stays:
-            context.end_claim()
+        context.await_migrations()
+        usual = context.deadline(USUAL_SHUTDOWN_S)
+        has_claim = True
         powers_off = False
         for due in early_shutdown.shut_down(context, plan.view.cib, nodes):
-            powers_off = due[self.guest]
-        if stays:
+            if due:
+                powers_off = due[self.guest]
+            elif usual.expired() and plan.target == plan.source:
+                context.end_claim()
+                has_claim = False
+        if not has_claim:
             with suppress(AgentError):
                 Turn(context, RESTART_TURN_S).take(held, self.name, terms)
         return powers_off

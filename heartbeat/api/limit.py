@@ -131,7 +131,13 @@ class Limit(Operation[LimitReport, LimitReport]):
             change = partial(_change, resize, step)
             if unfinished := self.unfinished(context):  # it must stay undoable
                 report.failed[guest] = unfinished
-            elif failure := runner.finish(resize, context, step.claim, change):
+                continue
+            try:
+                failure = runner.finish(resize, context, step.claim, change)
+            except Refused as error:  # such as by an operation that came in between
+                report.failed[guest] = str(error)
+                continue
+            if failure:
                 left = [f"not undone: {part}" for part in failure.not_undone]
                 report.failed[guest] = "; ".join([failure.error, *left])
             else:

@@ -14,6 +14,7 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import forgotten_hosts, why_unproven
+from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.guest_operation import (
     GuestOperation,
     GuestPlan,
@@ -146,15 +147,37 @@ def _stop_after_shutdown(context: Context, plans: Sequence[GuestPlan]) -> None:
     """Order each stop when its guest has shut down; after Ctrl-C, all at once."""
     view = plans[0].view
     left = _guests(plans)
+    refused: dict[str, str] = {}
     nodes = early_shutdown.candidates(view, left)
+    if nodes:  # until then Ctrl-C changes nothing
+        context.await_migrations()
     try:
         for due in early_shutdown.shut_down(context, view.cib, nodes):
-            _set_roles(context, due, STOPPED)
+            refused |= _stop_each(context, due)
             left = [guest for guest in left if guest not in due]
             _power_off(context, [guest for guest in due if due[guest]])
     finally:
-        if left:
-            _set_roles(context, left, STOPPED)
+        refused |= _stop_each(context, left)
+    if refused:
+        raise Refused("; ".join(refused.values()))
+
+
+def _stop_each(context: Context, guests: Collection[str]) -> dict[str, str]:
+    """Order the stops; return the refused ones, which must keep no other up."""
+    refused: dict[str, str] = {}
+
+    def stopped(cib: etree._Element) -> etree._Element:
+        refused.clear()
+        for guest in guests:
+            try:
+                cib = lifecycle.with_role(cib, guest, STOPPED)
+            except Refused as error:
+                refused[guest] = str(error)
+        return cib
+
+    if guests:
+        context.cluster.amend(stopped, context.deadline(lifecycle.MARGIN_S))
+    return refused
 
 
 def _power_off(context: Context, guests: Sequence[str]) -> None:

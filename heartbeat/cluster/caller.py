@@ -32,8 +32,14 @@ def user(environ: Mapping[str, str]) -> str:
 
 
 def assignments(environ: Mapping[str, str]) -> list[str]:
-    """Return the arguments of env(1) for a command that is passed to another node."""
-    return [f"{name}={environ[name]}" for name in (USER, NO_QUEUE) if environ.get(name)]
+    """Return the arguments of env(1) for a command that is passed to another node.
+
+    It never waits there: ssh passes no Ctrl-C on, so it could begin long after that.
+    """
+    words = [f"{NO_QUEUE}=1"]
+    if name := environ.get(USER):
+        words.append(f"{USER}={name}")
+    return words
 
 
 def _login() -> str:

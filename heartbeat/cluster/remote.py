@@ -102,8 +102,8 @@ class Nodes:
         """
         _refuse_if_saved(node, self._caller)
         argv = ["vmha", *command]
-        if progress and (assignments := caller.assignments(self._caller)):
-            argv = ["env", *assignments, *argv]
+        if progress is not None:
+            argv = ["env", *caller.assignments(self._caller), *argv]
         ssh = words(node, shlex.join(argv))
         try:
             result = process.run(ssh, deadline, self.environ, stdin, progress)

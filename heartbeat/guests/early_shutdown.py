@@ -8,11 +8,13 @@ ordinary stop does the rest.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration, is_true, times
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.domain import power_off
 from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.forecast.notes import listed
@@ -65,6 +67,8 @@ def _needs_only_the_button(cib: Configuration, guest: str) -> bool:
         return False
     if guest in guest_nodes.by_guest(cib):  # its connection must end first
         return False
+    if cib.has_on_fail(guest):  # after a kill its end counts as a failure
+        return False
     if any(is_true(parameters.get(name)) for name in OF_THE_STOP):
         return False
     return times.timeout_s(cib, guest, "stop") > FORCE_S
@@ -86,32 +90,49 @@ def _is_ordered(view: ClusterView, guest: str) -> bool:
 def shut_down(
     context: Context, cib: Configuration, nodes: Mapping[str, str]
 ) -> Iterator[dict[str, bool]]:
-    """Yield guests once their stop is due, each with whether to power it off then."""
+    """Yield after each look the guests whose stop is due, and whether to cut it short.
+
+    While a guest migrates no stop can be ordered, so the marks are kept fresh.
+    """
     if not nodes:
         return
-    context.await_migrations()  # the stop could not be ordered before their end
     waiting = dict(nodes)
     limits_s = {name: times.timeout_s(cib, name, "stop") - FORCE_S for name in nodes}
     deadline = context.deadline(max(limits_s.values()))
     verb = "has" if len(nodes) == 1 else "have"
     progress = WaitProgress(context, f"{listed([*nodes])} {verb} shut down", deadline)
+    patience = context.deadline(transition.WAITS_S)
     earlier = 0
     while waiting:
-        progress.show(context.state(context.deadline()))
+        with suppress(AgentError):
+            progress.show(context.state(context.deadline()))
         presses = deadline.elapsed_s() >= FIRST_REPEAT_S * (2**earlier - 1)
         states = _ask(context, cib, waiting, earlier, presses)
         if presses:
             earlier += 1
         due = {}
+        late = []
         for guest in waiting:
             if states.get(guest) != RUNS:
                 due[guest] = states.get(guest) == POWER_OFF
             elif deadline.elapsed_s() >= limits_s[guest]:
-                context.notice(f"{guest} has not shut down in time: it is powered off")
+                late.append(guest)
                 due[guest] = True
+        if due and _is_migrating(context) and not patience.expired():
+            patience.sleep(WATCHES_S)
+            continue
+        for guest in late:
+            context.notice(f"{guest} has not shut down in time: it is powered off")
         waiting = {guest: node for guest, node in waiting.items() if guest not in due}
-        if due:
-            yield due
+        yield due
+
+
+def _is_migrating(context: Context) -> bool:
+    limit = context.deadline()
+    with suppress(AgentError):
+        cib = Configuration(context.cluster.read(limit))
+        return bool(transition.in_the_way(cib, lambda: context.cluster.is_idle(limit)))
+    return False
 
 
 def _ask(

@@ -333,6 +333,8 @@ class Life:
         is_within = first_s - 1.0 <= down.outage.began_s <= stop.at_s + 1.0
         if is_within and down.outage.cause == ADMIN:
             began_s = min(stop.began_s, down.outage.began_s)
+            if began_s < stop.began_s:
+                began_s = min(began_s, first_s)
             outage = down.outage._replace(began_s=began_s, cause=cause)
             self.downs[-1] = down._replace(outage=outage, why=why)
 

@@ -188,6 +188,11 @@ class Context:
 
         return claim.holder(self.tools, self.nodes.own, self.deadline())
 
+    def shutting_down(self) -> list[str]:
+        """Return the guests that a command is stopping, unknown to Pacemaker."""
+        resources = self.state(self.deadline()).resources
+        return sorted(name for name, state in resources.items() if state.shuts_down)
+
     def foreground_task(self, command: Sequence[str]) -> ForegroundTask | None:
         """List this process as a task, if vmha is installed here; raises OSError."""
         from vmha.heartbeat.operation.tasks import ForegroundTask

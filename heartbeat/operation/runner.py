@@ -80,6 +80,10 @@ class Operation(ABC, Generic[Details, Result]):
     name: str
     needs_root = True
     accepts_saved = False  # it then changes the saved CIB, and takes no claim
+    claims_later = (
+        False  # it uses ``claimed``, so it waits for its turn before it plans
+    )
+    moves_any_guest = False  # so it does not begin while one shuts down
 
     @abstractmethod
     def plan(self, context: Context) -> Plan[Details]:
@@ -120,7 +124,9 @@ def run(
             _require_finished(operation, context)
             has_waited = turn.waits > waits
             try:
-                new = operation.look_again(context, plan)
+                new = _shutdowns(operation, context) or operation.look_again(
+                    context, plan
+                )
             except Refused as error:
                 if has_waited:
                     continue
@@ -144,6 +150,10 @@ def _plan_in_turn(
     may_wait = not consent.is_dry_run
     settlings = 0
     while True:
+        if may_wait and operation.claims_later:
+            turn.await_holder()
+        if may_wait and operation.moves_any_guest:
+            turn.await_shutdowns()
         if unfinished := operation.unfinished(context):
             if may_wait and turn.await_holder():
                 continue
@@ -159,6 +169,15 @@ def _plan_in_turn(
             return plan
         if not turn.await_pacemaker():
             return plan
+
+
+def _shutdowns(
+    operation: Operation[Details, Result], context: Context
+) -> list[Refusal]:
+    guests = context.shutting_down() if operation.moves_any_guest else []
+    return [
+        Refusal(BUSY, f"{name} is shutting down: try again later") for name in guests
+    ]
 
 
 def _propose(
@@ -190,11 +209,11 @@ def finish(
 ) -> Ending:
     """Resume or undo what is in an operation's journal, which has had its consent.
 
-    It waits for no turn: the journal may be that of the operation that runs.
+    It does not wait for a run of the same operation: that is still using the journal.
     """
     admit(operation, context)
-    no_wait = Turn(context, longest_s=0.0)
-    with ended_by_hangup(), claimed(context, operation.name, claim, no_wait):
+    turn = Turn(context, not_for=operation.name)
+    with ended_by_hangup(), claimed(context, operation.name, claim, turn):
         context.begin()
         return way(context)
 
@@ -225,11 +244,14 @@ def _require_finished(operation: Operation[Details, Result], context: Context) -
 def claimed(
     context: Context, name: str, claim: Terms | None, turn: Turn | None = None
 ) -> Iterator[None]:
-    """Hold the claim; also for an operation that needs it for one step only."""
+    """Hold the claim; also for an operation that needs it for one step only.
+
+    Such a step has no ``turn``: what it has checked would not hold after a wait.
+    """
     with ExitStack() as held:
         if claim is not None and not context.is_saved:
             try:
-                (turn or Turn(context)).take(held, name, claim)
+                (turn or Turn(context, longest_s=0.0)).take(held, name, claim)
                 context.end_claim = held.close
             except Claimed as error:
                 facts = {"node": error.node, "operation": error.what}

@@ -17,12 +17,19 @@ from vmha.heartbeat.text.durations import at_most
 
 POLL_S = (0.3, 1.5)  # at random, so that those who wait do not all try at once
 IDLE_S = 300.0
+SHUTDOWN_POLL_S = 3.0
 
 
 class Turn:
-    """The patience of one command. It begins to run out with the first wait."""
+    """The patience of one command. It begins to run out with the first wait.
 
-    def __init__(self, context: Context, longest_s: float | None = None) -> None:
+    It does not wait for an operation that has the name ``not_for``.
+    """
+
+    def __init__(
+        self, context: Context, longest_s: float | None = None, not_for: str = ""
+    ) -> None:
+        self._not_for = not_for
         self._context = context
         self._left_s = context.queue_s if longest_s is None else longest_s
         self._named: Holder | None = None
@@ -51,6 +58,17 @@ class Turn:
             has_waited = True
         return False
 
+    def await_shutdowns(self) -> None:
+        """Wait while a command shuts a guest down."""
+        context = self._context
+        limit = context.deadline(self._left_s)
+        while not limit.expired() and (guests := context.shutting_down()):
+            left_s = round(limit.remaining_s())
+            text = f"waiting until {guests[0]} has stopped, at most {at_most(left_s)}"
+            context.progress(text, limit_s=left_s)
+            limit.sleep(SHUTDOWN_POLL_S)
+        self._left_s -= limit.elapsed_s()
+
     def await_pacemaker(self) -> bool:
         """Wait while Pacemaker is busy; return whether it has become idle."""
         context = self._context
@@ -65,6 +83,9 @@ class Turn:
         return is_idle
 
     def _wait_for(self, holder: Holder) -> None:
+        if self._not_for and holder.operation == self._not_for:
+            self._left_s = 0.0
+            return
         if holder != self._named:
             self._named = holder
             left_s = round(self._left_s)

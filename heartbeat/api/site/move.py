@@ -20,7 +20,7 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.api.guest_operation import FORCE
 from vmha.heartbeat.api.roles import StopGuest
 from vmha.heartbeat.api.site import admission
-from vmha.heartbeat.cluster import caller, ownership
+from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.domain.downtime import STOPS_S, Downtime
@@ -341,8 +341,7 @@ def _there(context: Context, paired: Pairing, words: Sequence[str]) -> Report:
     """Run ``vmha site failover`` on the first host there that answers; repeatable."""
     other = replica.sites(Owners(context, paired).cib()).get(paired.site, OtherSite())
     command = ["site", "failover", "--json", f"--site={paired.own}", *words]
-    # The guests are down meanwhile, so it does not wait for an operation there.
-    nodes = Nodes("", {**context.environ, caller.NO_QUEUE: "1"})
+    nodes = Nodes("", context.environ)
     failures = []
     for host in dict.fromkeys([*other.hosts, *paired.hosts]):
         limit = context.deadline(LONGEST_S)

@@ -129,6 +129,7 @@ def test_a_guest_is_listed_moved_stopped_and_started(lab, watch):
         node = lab.node(vmha(lab, "start", WEB)["node"])
     assert WEB in node.guests()
     history = node.run(["vmha", "history", WEB], WAITS_S, check=False).stdout
+    history = re.sub(".* ran vmha .*", "", history)
     for words in ("(vmha move)", "(vmha stop)", "vmha start"):
         assert words in history, history
 

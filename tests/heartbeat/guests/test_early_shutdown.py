@@ -3,7 +3,9 @@
 import pytest
 from lab.operations.lifecycle import Deaf, own_guest
 
+from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.cluster.remote import TooOld
+from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.guests import early_shutdown
 
 STOP = (
@@ -59,12 +61,13 @@ class Slow(Deaf):
         ("runs", 32, True),
     ],
 )
-def test_neither_pacemaker_nor_the_claim_waits_for_the_guest(
+def test_neither_pacemaker_nor_the_claim_waits_for_a_slow_guest(
     monkeypatch, verb, end, calls, is_powered_off
 ):
     cluster = Slow(monkeypatch, a=(end, 4))
     assert cluster.context.vmha(verb, "a", "--yes")[0] == 0
-    assert cluster.calls == [((), False)] * calls
+    claimed = 7 if verb == "restart" else 0
+    assert cluster.calls == [((), call < claimed) for call in range(calls)]
     assert cluster.presses == (5 if end == "runs" else 2)
     assert bool(cluster.powered_off) == is_powered_off
     assert cluster.actions[0] == ("stop", "a")
@@ -84,7 +87,7 @@ def test_after_ctrl_c_pacemaker_finishes_the_stop(monkeypatch):
 
 
 def test_a_restart_ends_although_another_operation_has_begun(monkeypatch):
-    cluster = Slow(monkeypatch, a=("ended", 1))
+    cluster = Slow(monkeypatch, a=("ended", 10))
 
     def beside(*arguments):
         cluster.context.rival = "maintain"
@@ -110,3 +113,26 @@ def test_a_guest_whose_definition_is_saved_is_left_to_the_agent(monkeypatch):
     cluster = Slow(monkeypatch, more=SAVES)
     assert cluster.context.vmha("stop", "a", "--yes")[0] == 0
     assert cluster.asked == set()
+
+
+def test_the_mark_is_renewed_while_a_migration_delays_the_stop(monkeypatch):
+    cluster = Slow(monkeypatch, a=("ended", 1))
+    monkeypatch.setattr(
+        transition,
+        "in_the_way",
+        lambda *_: ["b"] if 0 < len(cluster.calls) < 50 else [],
+    )
+    assert cluster.context.vmha("stop", "a", "--yes")[0] == 0
+    assert (len(cluster.calls), cluster.powered_off) == (50, [])
+
+
+def test_a_guest_that_a_restore_takes_keeps_no_other_from_stopping(monkeypatch):
+    cluster = Slow(monkeypatch, a=("ended", 0), b=("ended", 2))
+
+    def taken(*arguments):
+        cluster.cib = with_meta(cluster.cib, "a", {"vmha-exchange": "backup restore a"})
+        return cluster.shut_down(*arguments)
+
+    monkeypatch.setattr(early_shutdown.CALL, "ask_each", taken)
+    assert cluster.context.vmha("stop", "a", "b", "--yes")[0] == 2
+    assert cluster.actions == [("stop", "b")]

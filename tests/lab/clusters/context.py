@@ -63,6 +63,9 @@ class FakeContext(Context):
     def holder(self):
         return Holder("node9", self.rival) if self.rival else None
 
+    def shutting_down(self):
+        return []
+
     def foreground_task(self, command):
         return None
 

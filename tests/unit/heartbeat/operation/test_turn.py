@@ -85,10 +85,28 @@ def test_a_cluster_that_is_busy_again_and_again_is_a_refusal():
     assert context.codes("refusal") == ["not-idle"]
 
 
-def test_no_other_refusal_no_dry_run_and_no_undo_waits():
+def test_no_other_refusal_no_dry_run_and_no_undo_of_the_holder_waits():
     context = Behind(100)
+    context.rival = Noting.name
     runner.run(Noting([NEVER]), context, UNATTENDED)
     runner.run(Noting([Refusal("not-whole", "")]), context, Consent(is_dry_run=True))
     with pytest.raises(Claimed):
         runner.finish(Noting(), context, Terms(60), print)
     assert context.time_s == 0
+
+
+def test_a_resume_waits_for_a_command_that_came_in_between():
+    assert runner.finish(Noting(), Behind(100), Terms(60), lambda c: c.is_claimed)
+
+
+def test_a_step_after_the_checks_does_not_wait():
+    with pytest.raises(Claimed), runner.claimed(Behind(100), "restore", Terms(60)):
+        pass
+
+
+@pytest.mark.parametrize(("queue_s", "result"), [(600, 7), (0, None)])
+def test_no_guest_is_moved_in_the_middle_of_its_shutdown(queue_s, result):
+    operation, context = Noting(), Behind(0)
+    operation.moves_any_guest, context.rival, context.queue_s = True, "", queue_s
+    context.shutting_down = lambda: ["web1"] if context.time_s < 100 else []
+    assert runner.run(operation, context, UNATTENDED).result == result
