@@ -12,8 +12,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from vmha.agents.network.bridges import leads_out
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster.bridges import leads_out
 
 KEPT = "/var/lib/vmha/bridge"
 """The file ``before`` and ``after`` the change, and both devices' ``names``."""

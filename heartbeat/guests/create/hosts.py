@@ -18,8 +18,8 @@ from lxml import etree
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor import virsh
+from vmha.agents.network import bridges
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import bridges
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create.choices import Networks
