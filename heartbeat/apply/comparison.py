@@ -30,6 +30,8 @@ from vmha.heartbeat.records.revisions import Superseded, named
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from vmha.heartbeat.apply.proposal import WhenReady
 
 
@@ -37,11 +39,13 @@ class Scope(NamedTuple):
     """Whether resources of others are taken over, and missing guests removed.
 
     ``when_ready`` shows the forecast a storage that will be made before the change.
+    ``amended`` adds to the CIB what no file says, such as that a new guest is stopped.
     """
 
     adopt: bool = False
     remove: bool = False
     when_ready: WhenReady = as_it_is
+    amended: Callable[[etree._Element], etree._Element] = as_it_is
 
 
 def compared(

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from vmha.agents.domainxml.document import Document
+from vmha.agents.network import vlan
 from vmha.heartbeat.domain.definition import Definition, Disk, Filesystem, Interface
 
 BIOS, UEFI = "bios", "uefi"
@@ -150,11 +151,15 @@ def _interface(card: Interface) -> InterfaceReport:
     # A running guest on a network has that network's bridge as well.
     named = (card.source(key) for key in ("network", "bridge", "dev", "path"))
     tags = [tag.get("id", "") for tag in card.element.iterfind("vlan/tag")]
+    source = next(filter(None, named), "")
+    if source == card.source("bridge") and (tagged := vlan.of_bridge(source)):
+        source = tagged.parent
+        tags.insert(0, str(tagged.tag))
     return InterfaceReport(
         mac=card.mac,
         model=card.model,
         type="network" if card.source("network") else card.kind,
-        source=next(filter(None, named), ""),
+        source=source,
         vlans=tuple(int(tag) for tag in tags if tag.isdecimal()),
         is_connected=card.element.find("link[@state='down']") is None,
     )
