@@ -21,6 +21,8 @@ from vmha.agents.protocol.errors import NotInstalled, Refused
 
 SETTINGS = "/proc/sys/net"
 LOADED = "/proc/net/vlan"
+LIST = ("-details", "-json", "link", "show")
+INTERRUPTED = "Dump was interrupted"  # iproute2 only warns
 
 
 def obstacles(vlans: Sequence[Vlan], deadline: Deadline) -> list[str]:
@@ -113,14 +115,20 @@ def _can_tag(deadline: Deadline) -> bool:
 
 
 def _look(deadline: Deadline) -> links.Links:
+    """Ask until the list is whole: it may lack a device if others came or went."""
+    listing = _ip(LIST, deadline)
+    while INTERRUPTED in listing.stderr:
+        if deadline.expired():
+            raise Refused("the node's network devices change all the time")
+        listing = _ip(LIST, deadline)
     try:
-        return links.read(_ip(["-details", "-json", "link", "show"], deadline))
+        return links.read(listing.stdout)
     except ValueError as error:
         raise Refused(f"the answer of ip link is not JSON: {error}") from error
 
 
-def _ip(arguments: Sequence[str], deadline: Deadline) -> str:
+def _ip(arguments: Sequence[str], deadline: Deadline) -> process.Result:
     result = process.run(["ip", *arguments], deadline)
     if result.exit_code:
         raise Refused(f"ip {' '.join(arguments)} has failed: {result.stderr}")
-    return result.stdout
+    return result
