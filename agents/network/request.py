@@ -17,7 +17,11 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 
 CHECK, PROVIDE = "check", "provide"
-PROGRAM = ("/usr/bin/python3", "-I", "-m", "vmha.agents.network.request")
+_CODE = (
+    "import sys; from vmha.agents.network.request import main; "
+    "sys.exit(main(sys.argv[1:]))"
+)
+PROGRAM = ("/usr/bin/python3", "-I", "-c", _CODE)
 ANSWERS_S = 20.0
 
 
@@ -47,7 +51,3 @@ def main(arguments: Sequence[str]) -> int:
         sentences = [str(error)]
     sys.stdout.writelines(f"{sentence}\n" for sentence in sentences)
     return 0
-
-
-if __name__ == "__main__":
-    raise SystemExit(main(sys.argv[1:]))

@@ -31,7 +31,7 @@ NO_HEALTH = """
     { vmha edit --print; echo 'policy: {health: false}'; } | vmha apply - --yes"""
 LISTEN = """
     systemctl -q is-active frames ||
-        systemd-run -q -u frames python3 /root/frames.py /run/frames
+        systemd-run -q -u frames python3 ~/frames.py /run/frames
     until [ -e /run/frames ]; do sleep 1; done
     : >/run/frames"""
 

@@ -152,7 +152,7 @@ def test_a_bond_keeps_its_cards_and_options_and_gives_its_address_to_the_bridge(
     )
 
 
-@pytest.mark.parametrize("lines", ["", " bond-mode 1\n pre-up /root/make-bond\n"])
+@pytest.mark.parametrize("lines", ["", " bond-mode 1\n pre-up make-bond\n"])
 def test_a_bond_that_ifenslave_may_not_bring_back_is_refused(lines):
     with pytest.raises(Refused):
         bridged_bond(TEXT + lines, "eno1", "br0", "02:00:00:00:00:07")
