@@ -87,6 +87,8 @@ MINUTES = {
     "machines/mirror/bare_pair": 30,
     "machines/mirror/mirror_faults": 60,
     "machines/mirror/two_servers": 40,
+    "machines/networks/kernel": 15,
+    "machines/networks/vlans": 30,
     "machines/sites": 30,
     "machines/storage/drbd": 30,
     "machines/storage/gfs2": 20,
