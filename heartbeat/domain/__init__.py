@@ -15,6 +15,7 @@ What it has:
 
 - ``definition``  its disks, interfaces and file systems; pure
 - ``hardware``    those and its firmware, as they are reported; pure
+- ``removed_disks``  the disks that it can get back; pure
 - ``lookup``      the definition with which it starts next
 - ``disks``       which of its disks are copied; pure
 - ``container``   the folders of a container, in the place of images
