@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.domainxml.document import Document
+from vmha.agents.domainxml.document import Document, parse
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.heartbeat.domain.definition import Definition
 
@@ -21,10 +21,19 @@ _NOTE = f"{{{NAMESPACE}}}disk"
 
 
 class RemovedDisk(NamedTuple):
-    """``source`` is where its data is, as ``vmha show`` names that."""
+    """``source`` is where its data is, as ``vmha show`` names that.
+
+    ``position`` is the number of drives that came before it in the definition.
+    """
 
     source: str
     xml: str
+    position: int | None = None
+
+    def definition(self) -> Definition:
+        """Return a definition with only this disk; raises AgentError."""
+        text = f"<domain><devices>{self.xml}</devices></domain>"
+        return Definition.of(parse(text, f"the note of {self.source}"))
 
 
 def read(root: etree._Element) -> dict[str, RemovedDisk]:
@@ -36,7 +45,9 @@ def read(root: etree._Element) -> dict[str, RemovedDisk]:
     for note in root.iterfind(f"metadata/{LIST}/{_NOTE}"):
         name = str(note.get("target", ""))
         if note.get("owner") == _owner(root) and Definition(root).disk(name) is None:
-            removed[name] = RemovedDisk(str(note.get("source", "")), note.text or "")
+            source, number = (str(note.get(key, "")) for key in ("source", "position"))
+            position = int(number) if number.isdecimal() else None
+            removed[name] = RemovedDisk(source, note.text or "", position)
     return removed
 
 
@@ -50,6 +61,8 @@ def remember(root: etree._Element, name: str, disk: RemovedDisk) -> None:
     if notes is None:  # libvirt keeps only one element of each namespace there
         notes = etree.SubElement(metadata, LIST, nsmap={"removed": NAMESPACE})
     facts = {"target": name, "source": disk.source, "owner": _owner(root)}
+    if disk.position is not None:
+        facts["position"] = str(disk.position)
     etree.SubElement(notes, _NOTE, facts).text = disk.xml
 
 

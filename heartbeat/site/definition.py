@@ -19,7 +19,7 @@ from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.domain import identity, removed_disks
-from vmha.heartbeat.domain.definition import MEDIA, Definition
+from vmha.heartbeat.domain.definition import MEDIA, Definition, Disk
 from vmha.heartbeat.domain.identity import Renewed, at, remove
 from vmha.heartbeat.site import host_ends, vocabulary
 from vmha.heartbeat.site.vocabulary import TEXT, WORD
@@ -86,7 +86,26 @@ def at_home(own: str, local: str, replicated: Mapping[str, str]) -> str:
         if _target(device) in replicated:
             device.extend(has[_target(device)].findall("boot"))
         at(root, "devices")[0].append(device)
+    ranks = [boot for device in gone for boot in device.findall("boot")]
+    if ranks:
+        _keep_bootable(root, other, ranks[0])
     return identity.written(root) if gone or new else own
+
+
+def _keep_bootable(
+    root: etree._Element, other: etree._Element, rank: etree._Element
+) -> None:
+    """Pass a removed disk's <boot> on to the disk that booted at the other site."""
+
+    def order(disk: Disk) -> float:
+        number = str(disk.element.xpath("string(boot/@order)"))
+        return float(number if number.isdecimal() else "inf")
+
+    disks = [disk for disk in Definition(other).disks if not disk.is_medium]
+    booted = min(disks, key=order, default=None)
+    heir = Definition(root).disk(booted.target) if booted else None
+    if heir and not heir.has("boot"):
+        heir.element.append(rank)
 
 
 def _checked(xml: str) -> etree._Element:

@@ -64,6 +64,12 @@ class HardwareRequest(NamedTuple):
     devices: DeviceRequest = DeviceRequest()
 
     @property
+    def needs_edits(self) -> bool:
+        """Whether it is for drives, other devices, or the next start."""
+        has_drives = bool(self.new_disks) or self.iso is not None
+        return has_drives or self.is_later or any(self.devices)
+
+    @property
     def is_only_boot(self) -> bool:
         """Whether it asks for a boot order, and for nothing else."""
         boot = self.devices.boot

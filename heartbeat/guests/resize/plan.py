@@ -21,6 +21,7 @@ from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.guests import size as counted_size
+from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.lifecycle import why_held
 from vmha.heartbeat.guests.resize import (
     calls,
@@ -42,6 +43,7 @@ from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.guests.resize.edits import size
 from vmha.heartbeat.guests.resize.edits.device_plan import DevicePlanner
 from vmha.heartbeat.guests.resize.edits.edit import (
+    ATTACHMENT,
     BRIDGE,
     LOOK,
     Edit,
@@ -176,12 +178,12 @@ def look(
         against += against_later(guest, asked, running, definitions, cib)
         made = _planned_later(subject, asked)
     edits: tuple[Edit, ...] = ()
-    has_drives = room or asked.new_disks or asked.iso is not None
-    if has_drives or asked.is_later or any(asked.devices):
+    if room or asked.needs_edits:
         replies = _drives(subject, asked, nodes)
         planner = _edits(subject, asked, free[len(plugged) :], replies)
         first, refusals = _device_edits(subject, asked, replies, cib, storage)
         edits = (*first, *planner.edits)  # a disk's growth is last: it cannot be undone
+        refusals += _other_users(context, cib, subject, first)
         against = planner.objections(against) + refusals
     if moved := tuple(NewCard(cards.BRIDGE, e.after) for e in distinct(edits, BRIDGE)):
         networks = _networks(where, cib, nodes, deadline)
@@ -293,6 +295,21 @@ def _device_edits(
         text = f"{guest} is a guest node: Pacemaker restarts it if it cannot reach it"
         refusals.append(Refusal("guest-node", text, "--force"))
     return planner.edits, refusals
+
+
+def _other_users(
+    context: Context, cib: Configuration, subject: Subject, edits: list[Edit]
+) -> Iterator[Refusal]:
+    """Yield who may have begun to use a returning disk, also as a backing file."""
+    paths = [e.after for e in distinct(edits, ATTACHMENT) if os.path.isabs(e.after)]
+    files = users.GuestFiles(subject.guest, "", paths)
+    by_path, unknown = users.of_files(context, cib, [*subject.definitions], files)
+    for path, user in by_path.items():
+        text = f"{user} uses {path} or builds on it, so a write would damage its data"
+        yield Refusal("disk-shared", text, "--force")
+    if unknown:
+        text = f"another guest may use the disk by now, because {unknown}"
+        yield Refusal("unknown-users", text, "--force")
 
 
 def _edits(

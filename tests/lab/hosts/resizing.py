@@ -53,7 +53,9 @@ class Pair(Hosts):
             self.after(request["edit"])
         return done
 
-    def run(self, node, script, deadline):
+    def run(self, node, script, deadline, stdin=""):
+        if script == "sh -e":
+            return self.hosts[node].run("sh", "-ec", stdin).stdout
         environ = {"PYTHONPATH": str(CHECKOUT / "tests/path")}
         script = script.replace("python3 -I", "python3 -B")  # vmha is not installed
         return self.hosts[node].run("sh", "-c", script, environ=environ).stdout

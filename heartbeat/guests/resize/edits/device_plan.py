@@ -24,6 +24,7 @@ from vmha.heartbeat.text.record import SAME_VERSION
 
 HOT_BUSES = ("virtio", "scsi", "usb", "xen")  # QEMU unplugs neither IDE nor SATA
 _DISKS = ("disk", "lun")
+_DEFAULT_BUSES = {"vd": "virtio", "sd": "scsi", "hd": "ide", "xv": "xen"}
 
 
 class _Place(NamedTuple):
@@ -260,10 +261,20 @@ def _disk(has: Devices, name: str) -> DiskReport | None:
     return next((disk for disk in has.disks if disk.target == name), None)
 
 
+def _sorted_drives(has: Devices) -> list[DiskReport]:
+    """libvirt keeps the order of the buses, and sorts each one's drives by name."""
+
+    def bus(disk: DiskReport) -> str:
+        return disk.bus or _DEFAULT_BUSES.get(disk.target[:2], "")
+
+    drives = [disk for disk in has.disks if disk.device != "filesystem"]
+    buses = [bus(disk) for disk in drives]
+    return sorted(drives, key=lambda d: (buses.index(bus(d)), len(d.target), d.target))
+
+
 def _bootable(has: Devices, gone: Collection[str]) -> dict[str, str]:
     """Return the device for each word of --boot; a kind means its first device."""
-    drives = [disk for disk in has.disks if disk.device != "filesystem"]
-    pairs = [(disk.device, disk.target) for disk in drives]
+    pairs = [(disk.device, disk.target) for disk in _sorted_drives(has)]
     pairs += [("network", card.mac) for card in has.interfaces if card.mac]
     names = {}
     for kind, name in pairs:
@@ -275,7 +286,7 @@ def _bootable(has: Devices, gone: Collection[str]) -> dict[str, str]:
 
 def _boot_disk(has: Devices, order: Sequence[str]) -> str:
     """Return the first disk in a boot order; if that names none, the guest's first."""
-    disks = [disk.target for disk in has.disks if disk.device in _DISKS]
+    disks = [disk.target for disk in _sorted_drives(has) if disk.device in _DISKS]
     return next((name for name in (*order, *disks) if name in disks), "")
 
 

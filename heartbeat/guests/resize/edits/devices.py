@@ -14,7 +14,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import hardware, removed_disks
 from vmha.heartbeat.domain.definition import Definition
-from vmha.heartbeat.guests.resize import definition, layout, slots
+from vmha.heartbeat.guests.resize import layout, slots
 from vmha.heartbeat.guests.resize.cards import bridge_of
 from vmha.heartbeat.guests.resize.edits import drives
 from vmha.heartbeat.guests.resize.edits import edit as kinds
@@ -81,7 +81,9 @@ def fit(disk: etree._Element, root: etree._Element) -> None:
 
 def _remove(root: etree._Element, name: str, source: str) -> None:
     disk = drives.elements(root)[name]
-    removed_disks.remember(root, name, removed_disks.RemovedDisk(source, xml_of(disk)))
+    position = root.findall("devices/disk").index(disk)
+    removed = removed_disks.RemovedDisk(source, xml_of(disk), position)
+    removed_disks.remember(root, name, removed)
     layout.remove(disk)
 
 
@@ -90,14 +92,18 @@ def _attach(root: etree._Element, name: str, source: str) -> None:
     if removed is None or removed.source != source:
         raise Refused(f"the definition no longer has the note of {name} ({source})")
     where = f"the note of {name}"
-    noted = definition.parse(
-        f"<domain><devices>{removed.xml}</devices></domain>", where
-    )
+    noted = removed.definition().root
     if state(read(noted), kinds.ATTACHMENT, name) != source:
         raise Refused(f"{where} in the definition does not describe {source}")
     disk = drives.elements(noted)[name]
     fit(disk, root)
-    drives.add(root, xml_of(disk))
+    present = root.findall("devices/disk")
+    if removed.position is not None and removed.position < len(present):
+        # With <boot dev>, the order of the drives decides which bus boots.
+        parent = root.findall("devices")[0]
+        layout.insert(parent, parent.index(present[removed.position]), disk)
+    else:
+        drives.add(root, xml_of(disk))
     removed_disks.forget(root, name)
 
 

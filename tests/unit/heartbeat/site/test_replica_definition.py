@@ -210,3 +210,11 @@ def test_the_notes_of_removed_disks_stay_at_their_site():
     removed_disks.remember(sent, "vdb", removed_disks.RemovedDisk("/b", "<disk/>"))
     local = localized(etree.tostring(sent, encoding="unicode"), IMAGES, "")
     assert local == localized(domain(""), IMAGES, "")
+
+
+def test_at_home_the_rank_of_a_removed_disk_goes_to_the_new_boot_disk():
+    own = domain("").replace("</disk>", "<boot order='2'/></disk>")
+    booted = DISK.format("vdc", "/c").replace("</disk>", "<boot order='1'/></disk>")
+    local = domain(booted).replace("vda", "vdb")
+    root = etree.fromstring(at_home(own, local, {"vda": "/srv/there/a"}))
+    assert root.xpath("//disk[boot/@order=2]/target/@dev") == ["vdc"]

@@ -19,6 +19,7 @@ from lxml import etree
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
 from vmha.agents.protocol.formats import Newer
+from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.resize import calls, journal, plan
 from vmha.heartbeat.guests.resize.edits import devices, drives, edit, node
 
@@ -140,6 +141,7 @@ def cluster(tmp_path, monkeypatch):
         (tmp_path / name).touch()
     monkeypatch.setattr(node, "LocalGuest", lambda name, *_: Local(made.texts, name))
     monkeypatch.setattr(node, "alone", lambda *_: nullcontext())
+    monkeypatch.setattr(users, "of_files", lambda *_: users.Users({}))
     return made
 
 
@@ -271,3 +273,26 @@ def test_the_plan_and_the_result_say_where_the_data_stays(cluster, tmp_path):
     assert out.count(f"{tmp_path}/b") == 2
     assert "--attach-disk vdb" in out
     assert "vmha restart a" in out
+
+
+def test_the_boot_disk_is_the_first_in_libvirts_order(cluster):
+    cluster.change("dev='vda'", "dev='vdc'")
+    assert cluster.refusals("--remove-disk=vdb") == ["boot-disk"]
+    assert cluster.resize("--boot=disk")["boot"]["after"] == ["vdb"]
+
+
+def test_a_returning_disk_gets_its_place_so_that_the_same_bus_boots(cluster):
+    cluster.change("dev='vdb' bus='virtio'", "dev='sdb' bus='scsi'")
+    before = cluster.devices()[:-1]
+    cluster.resize("--remove-disk=vda --force")
+    cluster.resize("--attach-disk=vda")
+    assert cluster.devices()[:-1] == before
+
+
+def test_a_disk_that_has_become_a_base_does_not_return(cluster, monkeypatch):
+    def of_files(context, cib, hosts, files):
+        return users.Users(dict.fromkeys(files.disks, "b"), "c cannot be read")
+
+    cluster.resize("--remove-disk=vdb")
+    monkeypatch.setattr(users, "of_files", of_files)
+    assert cluster.refusals("--attach-disk=vdb") == ["disk-shared", "unknown-users"]
