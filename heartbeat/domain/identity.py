@@ -244,6 +244,14 @@ def link_down(definition: str) -> str:
     return written(root)
 
 
+def link_up(definition: str) -> str:
+    """Return the definition with all cables plugged in: a template may be a clone."""
+    root = parsed(definition)
+    for link in at(root, "devices/interface/link"):
+        remove(link)
+    return written(root)
+
+
 def at(root: etree._Element, path: str) -> list[etree._Element]:
     """Return the elements at an XPath."""
     found = root.xpath(path)
