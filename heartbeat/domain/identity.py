@@ -245,8 +245,13 @@ def link_down(definition: str) -> str:
 
 
 def link_up(definition: str) -> str:
-    """Return the definition with all cables plugged in: a template may be a clone."""
+    """Return the definition without ``link_down``: a template may be a clone.
+
+    If only some cables are unplugged, that is on purpose, and they stay so.
+    """
     root = parsed(definition)
+    if at(root, "devices/interface[not(link/@state = 'down')]"):
+        return definition
     for link in at(root, "devices/interface/link"):
         remove(link)
     return written(root)

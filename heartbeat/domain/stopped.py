@@ -20,6 +20,7 @@ from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_name, declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.vm import firmware
 from vmha.heartbeat.cluster import connections, ownership
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.domain import direct, disks
@@ -58,9 +59,30 @@ def history(cib: Configuration, guest: str) -> list[tuple[int, str, str]]:
 def last_host(cib: Configuration, guest: str) -> str:
     """Return the host that has its newest firmware files; "" if unknown or offline."""
     operations = history(cib, guest)
-    if operations and operations[-1][1] in connections.online(cib):
-        return operations[-1][1]
-    return ""
+    host = operations[-1][1] if operations else ""
+    if host not in connections.online(cib):
+        return ""
+    if host in _excluded_hosts(cib, guest) and not _is_history_whole(cib, guest):
+        return ""
+    return host
+
+
+def _is_history_whole(cib: Configuration, guest: str) -> bool:
+    """Return whether each host's history reaches back to the last known stop.
+
+    Pacemaker erases it when a host is fenced or joins. The guest may have run there.
+    """
+    stopped_s = history(cib, guest)[-1][0]
+    for host in set(cib.hosts) - _excluded_hosts(cib, guest):
+        path = f"status/node_state[@uname='{host}']/lrm/*/*[@id='{guest}']/lrm_rsc_op"
+        times = (done.get("last-rc-change", "0") for done in cib.root.iterfind(path))
+        if all(number(time) > stopped_s for time in times):
+            return False
+    return True
+
+
+def _excluded_hosts(cib: Configuration, guest: str) -> set[str]:
+    return {place.node for place in locations(cib).get(guest, ()) if place.is_ban}
 
 
 def require_at_rest(cib: Configuration, guest: str, own_mark: str = "") -> None:
@@ -89,7 +111,8 @@ class StopProof:
         cib = self._first_cib = self._cib()
         require_at_rest(cib, name)
         self.guest = Guest.of(cib, name)
-        self.ran_here = last_host(cib, name) == context.nodes.own
+        is_last = last_host(cib, name) == context.nodes.own
+        self.ran_here = is_last and _is_history_whole(cib, name)
         self.text = definition_text(self.guest.parameters)
         self.definition = resolved(document.parse(self.text, name), self.guest.uri)
         self._pause = context.deadline(LOOKS_S)
@@ -114,13 +137,30 @@ class StopProof:
         chosen, left_out = disks.chosen(self.definition)
         if not chosen:
             raise Refused(f"guest {name} has no disk that can be copied")
-        self._require_mounted(disk.source for disk in chosen)
+        self.require_reachable([disk.source for disk in chosen])
         for disk in chosen:
             if why := direct.against(self.definition, disk):
                 raise Refused(
                     f"{why}, so it can be copied only while it runs: vmha start {name}"
                 )
         return chosen, left_out
+
+    def require_reachable(self, paths: Sequence[str]) -> None:
+        """Refuse if these paths may show other data here than the guest has."""
+        self._require_mounted(paths)
+        context = self._context
+        name = self.guest.name
+        own = context.nodes.own
+        may_run_here = own not in _excluded_hosts(self._first_cib, name)
+        if may_run_here or self.ran_here or self.guest.storage(context).volumes:
+            return
+        for path in paths:
+            store = firmware.store_of(path, context.deadline())
+            if store and not store.is_shared:
+                raise Refused(
+                    f"{name} may not run on {own}, so {path} may be another disk "
+                    "there: run the command on a host that may run it"
+                )
 
     @contextmanager
     def reading_images(self, chosen: Sequence[SourceDisk]) -> Iterator[None]:
@@ -132,7 +172,7 @@ class StopProof:
     @contextmanager
     def reading_folders(self, folders: Sequence[Folder]) -> Iterator[None]:
         """Do the same for a container."""
-        self._require_mounted(folder.source for folder in folders)
+        self.require_reachable([folder.source for folder in folders])
         with self._reading(partial(_stamp_of_trees, folders)):
             yield
 
@@ -174,7 +214,7 @@ class StopProof:
             for host in connections.online(cib)
         }
         domain = declared_uuid(self.definition) or declared_name(self.definition)
-        banned = {place.node for place in locations(cib).get(name, ()) if place.is_ban}
+        banned = _excluded_hosts(cib, name)
         for host, answer in together(questions, deadline).items():
             if isinstance(answer, AgentError):
                 if host in banned:  # it need not have this kind of hypervisor

@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import unproven_hosts
@@ -120,6 +120,10 @@ def _has_ended(
 
 def _lower(context: Context, guest: str, paths: Sequence[str]) -> None:
     for path in paths:
+        # NFS may hide another node's rename for a minute, unless the folder is opened
+        # (Linux, fs/nfs/dir.c: nfs_check_verifier and nfs_lookup_verify_inode).
+        with suppress(OSError):  # then the rename says what is wrong
+            os.close(os.open(os.path.dirname(path), os.O_RDONLY))
         if os.path.lexists(path + ASIDE) or not os.path.lexists(path):
             _rename(path + ASIDE, path)
     Downtime(context, guest).allow_start()

@@ -39,6 +39,7 @@ class StoppedGuest:
         self._context = context
         self._proof = proof
         self._disks, _ = disks.chosen(proof.definition)
+        proof.require_reachable([disk.source for disk in self._disks])
 
     def snapshots(self) -> list[Snapshot]:
         """Return its snapshots, the newest first."""

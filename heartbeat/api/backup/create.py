@@ -17,6 +17,9 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import require_root
 from vmha.heartbeat.records.copies import Copy
 
+UNNAMED = "it does not run; to copy it all the same: vmha backup create {}"
+"""Or a nightly command would copy all data of each stopped guest again and again."""
+
 
 class BackupAttempt(NamedTuple):
     """The new backup of a guest, or the ``reason`` why there is none."""
@@ -43,6 +46,8 @@ def create(
     require_root(context, "backup create")
     for guest in node.due_here(stores, context.notice) if only_due else stores:
         try:
+            if only_due or not guests:
+                _require_running(context, guest)
             copy = back_up(context, stores[guest], is_full)
         except AgentError as error:
             # The timer tries again what gave way: its service has not failed.
@@ -65,6 +70,9 @@ def announce(
     for guest, store in stores.items():
         if nodes[guest]:
             first = f"{guest} keeps running. {nodes[guest]} copies {what}"
+        elif not guests:
+            context.stage(f"{guest}: {UNNAMED.format(guest)}")
+            continue
         else:
             try:
                 StopProof(context, guest)
@@ -78,6 +86,11 @@ def announce(
             "backups that have expired."
         )
     return nodes
+
+
+def _require_running(context: Context, guest: str) -> None:
+    if not (node.runs_here(guest) or context.state(context.deadline()).where(guest)):
+        raise NotHere(UNNAMED.format(guest))
 
 
 def _name_omitted(context: Context) -> None:

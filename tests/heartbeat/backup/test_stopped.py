@@ -1,6 +1,7 @@
 """A stopped guest with a real image, on a fake cluster: proof, kills and templates."""
 
 import json
+import os
 
 import pytest
 from lab.backups.site import BLOCK, blocks, run
@@ -11,9 +12,12 @@ from lxml import etree
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.process import Result
 from vmha.heartbeat.backup.clone import newcomer
+from vmha.heartbeat.backup.create import retention
 from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.domain import export
+from vmha.heartbeat.domain import export, identity
+from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.render.marks import EXCHANGE
+from vmha.heartbeat.render.model import Backup
 from vmha.heartbeat.snapshot import barrier, running, stored
 from vmha.heartbeat.storage import images
 
@@ -111,6 +115,46 @@ def test_each_sign_of_a_start_alone_discards_the_copy(context, monkeypatch, star
     after(monkeypatch, export, "copy_image", lambda: STARTS[start](context))
     code, _, err = context.vmha(*CLONE)
     assert (code, "try again" in err, context.made()) == (2, True, []), err
+
+
+@pytest.mark.parametrize("flags", [[], ["--dry-run"]])
+def test_a_backup_without_names_copies_no_stopped_guest(context, flags):
+    context.meta["vmha-backup-folder"] = str(context.folder)
+    code, out, err = context.vmha("backup", "create", *flags)
+    assert (code, "vmha backup create db1" in out + err) == (1, True)
+    assert len(list(context.folder.glob("db1/*Z"))) == 1
+
+
+def test_its_backups_displace_none_from_when_it_ran(context):
+    copies = [
+        context.copy._replace(name=str(day), at_s=day * 86400, was_stopped=day > 3)
+        for day in range(7, 0, -1)
+    ]
+    rules = Backup("", keep_last=1, keep_daily=2, keep_weekly=0, keep_monthly=0)
+    assert sorted(retention.kept(copies, rules)) == ["2", "3", "6", "7"]
+
+
+def test_a_local_path_on_a_node_that_may_not_run_it_is_not_its_disk(context):
+    context.added = context._read(None)
+    ban = {"id": "ban", "rsc": "db1", "node": "n1", "score": "-INFINITY"}
+    etree.SubElement(context.added.find(".//constraints"), "rsc_location", ban)
+    for words in (CLONE, SNAPSHOT):
+        code, _, err = context.vmha(*words)
+        assert (code, "may be another disk" in err) == (2, True), err
+
+
+@pytest.mark.parametrize(("probed_s", "ran_here"), [("10", True), ("30", False)])
+def test_it_may_have_run_last_on_a_node_that_has_rebooted(context, probed_s, ran_here):
+    context.operation = {"last-rc-change": probed_s}
+    context.added = context._read(None)
+    own = context.added.find("status/node_state[@uname='n1']//lrm_rsc_op")
+    own.attrib.update({**STOP, "last-rc-change": "20"})
+    assert StopProof(context, "db1").ran_here == ran_here
+
+
+def test_a_cable_that_is_unplugged_on_purpose_stays_so():
+    cards = "<interface/><interface><link state='down'/></interface>"
+    assert "down" in identity.link_up(f"<domain><devices>{cards}</devices></domain>")
 
 
 def test_a_disk_that_only_libvirt_can_read_is_refused(context):
@@ -228,6 +272,20 @@ def test_the_timer_releases_it_only_when_a_silent_writer_is_fenced(killed):
         assert (killed.vmha("snapshot", "expire")[0], killed.is_free()) == (1, False)
     killed.membership = FENCED
     assert (killed.vmha("snapshot", "expire")[0], killed.is_free()) == (0, True)
+
+
+def test_a_release_does_not_trust_names_that_nfs_has_cached(killed, monkeypatch):
+    cached = {str(killed.image): True, f"{killed.image}{stored.ASIDE}": False}
+
+    def opened(path, *more, real=os.open, **options):
+        if str(path) == str(killed.folder):
+            cached.clear()
+        return real(path, *more, **options)
+
+    lexists = os.path.lexists
+    monkeypatch.setattr(os.path, "lexists", lambda p: cached.get(p, lexists(p)))
+    monkeypatch.setattr(os, "open", opened)
+    assert (killed.vmha(*RELEASE)[0], killed.image.exists()) == (0, True)
 
 
 def test_a_revert_does_not_take_the_mark_over(killed):
