@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import Backup
 
 DESCRIPTION = """\
-Back up running guests without stopping them, verify the backups, and restore them. Set
+Back up guests, whether running or stopped, verify the backups, and restore them. Set
 the folder and the schedule in the cluster file (backup:), or in the guests' meta
 attributes vmha-backup-*.
 
@@ -312,11 +312,14 @@ def _foreign_row(copy: Copy, flaw: str) -> tuple[str, ...]:
 def _row(copy: Copy, flaw: str, why: str) -> tuple[str, ...]:
     state = flaw or "verified"
     state += ", off site" if copy.offsite_s else ""
+    frozen = "not frozen"
+    if copy.frozen_s is not None:
+        frozen = f"frozen {duration(copy.frozen_s)}"
     return (
         moment(copy.at_s),
         _content(copy).replace(f" since {copy.parent}", ""),  # the name is too wide
         size(copy.size_bytes),
-        "not frozen" if copy.frozen_s is None else f"frozen {duration(copy.frozen_s)}",
+        "stopped" if copy.was_stopped else frozen,
         state,
         why,
     )
@@ -346,7 +349,7 @@ def _content(copy: Copy) -> str:
 
 def _summary(copy: Copy) -> str:
     """Return what was copied, as a phrase."""
-    frozen = "crash-consistent (not frozen)"
+    frozen = "at rest" if copy.was_stopped else "crash-consistent (not frozen)"
     if copy.frozen_s is not None:
         frozen = f"frozen for {duration(copy.frozen_s)}"
     state = copy.damage or "verified"
