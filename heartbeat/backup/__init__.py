@@ -25,6 +25,7 @@ Rooms:
 - ``offsite``   copies in restic's repository, there and back
 - ``drills``    boots a copy where it reaches nobody
 - ``clone``     makes a new guest from a copy
+- ``files``     lists and extracts single files
 
 What they share:
 

@@ -25,7 +25,7 @@ MINUTES = {
     "unit": 20,
     "contract": 5,
     "libvirt/agent": 20,
-    "libvirt/backup": 25,
+    "libvirt/backup": 35,
     "libvirt/containers": 10,
     "libvirt/guests": 45,
     "libvirt/laboratory": 5,
