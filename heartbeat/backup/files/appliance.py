@@ -2,8 +2,7 @@
 
 libguestfs boots a small machine without a network, its *appliance*, which mounts the
 guest's file systems. QEMU opens the backup read-only; the replay of a journal goes to
-a temporary overlay (guestfs(3), guestfs_add_drive_opts). If we are killed, a process
-of libguestfs ends QEMU.
+a temporary overlay. If we are killed, a process of libguestfs ends QEMU.
 
 Its Python binding raises RuntimeError, and takes and returns only names in UTF-8.
 """
@@ -69,9 +68,8 @@ def launched(copy: Copy, place: Path, scratch: str, work: Work) -> Iterator[Appl
         handle.set_tmpdir(scratch)
         handle.set_autosync(False)
         handle.config("-sandbox", SANDBOX)
-        for disk in copy.disks:
-            image = str(place / disk.file)
-            handle.add_drive_opts(image, readonly=True, format=images.COPIED)
+        for number, disk in enumerate(copy.disks):
+            _add(handle, str(place / disk.file), f"{scratch}/{number}.qcow2")
         _launch(handle)
         work.advance()
         work.begin("reading the file systems")
@@ -80,6 +78,18 @@ def launched(copy: Copy, place: Path, scratch: str, work: Work) -> Iterator[Appl
         raise Failed(f"libguestfs: {_reason(error)}", 1) from error
     finally:
         handle.close()
+
+
+def _add(handle: Any, image: str, overlay: str) -> None:
+    """Add an image below an overlay of our own.
+
+    With readonly=True libguestfs makes one too, but lets QEMU guess a format from the
+    guest's data (lib/launch-direct.c: "file.driver" without "format"). A guest could
+    then name any file of the node in a qcow2 header, and a LUKS disk ends QEMU.
+    """
+    kind = images.COPIED
+    handle.disk_create(overlay, kind, -1, backingfile=image, backingformat=kind)
+    handle.add_drive_opts(overlay, format=kind, cachemode="unsafe")
 
 
 def _launch(handle: Any) -> None:

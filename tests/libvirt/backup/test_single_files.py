@@ -42,7 +42,7 @@ def full(site, disks, names):
     place = begin(site, 2)
     for target, name in names.items():
         files = (disks / f"{name}.raw", place / f"{target}.qcow2")
-        run("qemu-img", "convert", "-cOqcow2", "-ocompression_type=zstd", *files)
+        run("qemu-img", "convert", "-fraw", "-cOqcow2", *files)
     record(place, {target: f"{target}.qcow2" for target in names})
     return place
 
@@ -163,7 +163,10 @@ def test_the_only_file_system_needs_no_operating_system(site, disks):
     assert (entry["path"], entry["size_bytes"]) == ("/large", len(LARGE))
 
 
-def test_of_several_data_disks_none_is_guessed(site, disks):
-    full(site, disks, {"vda": "luks", "vdb": "xfs"})
+def test_neither_a_file_system_nor_a_format_is_guessed(site, disks):
+    """The guest has written an image's header to vdc, which names a node's file."""
+    backing = ("-Fraw", "-b", disks / "windows.raw")
+    run("qemu-img", "create", "-fqcow2", *backing, disks / "header.raw")
+    full(site, disks, {"vda": "luks", "vdb": "xfs", "vdc": "header"})
     assert site.vmha("backup", "files", "db1", "/large") == 2
-    assert "--filesystem: vda, vdb" in site.vmha.said
+    assert "--filesystem: vda, vdb\n" in site.vmha.said
