@@ -44,7 +44,7 @@ EXAMPLES = """\
   vmha backup restore db1 --at '2026-12-16 20:00+01:00'
   vmha backup restore db1 --as db1-check
   vmha backup files db1 /etc
-  vmha backup extract db1 /etc/hosts --to /root/rescued
+  vmha backup extract db1 /etc/hosts --to /srv/rescued
   vmha backup send db1
   vmha backup drill db1"""
 CREATE, LIST, VERIFY = "create", "list", "verify"

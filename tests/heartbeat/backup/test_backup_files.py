@@ -158,26 +158,26 @@ def test_nothing_privileged_is_made_and_nothing_leads_out(site, out, tmp_path):
     members = {
         "tool": {"mode": 0o6755},
         "null": {"type": tarfile.CHRTYPE, "devmajor": 1, "devminor": 3},
-        "absolute": link(outside),
-        "absolute/own": b"the guest's",
+        "mnt": link(outside),
+        "mnt/own": b"the guest's",
         "up": link("../../outside"),
         "dot": link("."),
         "around": link("dot/.."),
-        "hard": link("absolute/other", tarfile.LNKTYPE),
+        "hard": link("mnt/other", tarfile.LNKTYPE),
         "n" * 300: b"too long",
     }
     archived(site, members)
     assert deviations(extract(site, "/", code=1)) == {
         "/tool": "set-id",
         "/null": "special",
-        "/absolute": "relative-link",
-        "/absolute/own": "missing",
+        "/mnt": "relative-link",
+        "/mnt/own": "missing",
         "/up": "relative-link",
         "/around": "outside-link",
         "/hard": "missing",
         f"/{'n' * 300}": "missing",
     }
-    assert sorted(os.listdir(out)) == ["absolute", "dot", "tool", "up"]
+    assert sorted(os.listdir(out)) == ["dot", "mnt", "tool", "up"]
     assert all(path.resolve().is_relative_to(out) for path in out.iterdir())
     assert stat.S_IMODE((out / "tool").stat().st_mode) == 0o755
     assert files_in(outside) == {"own": b"the node's"}
@@ -190,13 +190,13 @@ def test_an_archive_with_a_name_outside_itself_is_refused(site, out):
 
 
 def test_links_in_a_path_are_followed_in_the_guest(site, out):
-    members = {"etc": FOLDER, "etc/hosts": b"guest", "to": link("/../etc")}
+    members = {"etc": FOLDER, "etc/hosts": b"guest", "lib": link("/../etc")}
     archived(site, {**members, "loop": link("loop")})
     assert "loop of links" in refused(site, "/loop")
-    assert "has no /etc/group" in refused(site, "/etc/hosts", "/to/group")
+    assert "has no /etc/group" in refused(site, "/etc/hosts", "/lib/group")
     assert "no folder" in refused(site, "/etc/hosts/x")
     assert "empty" in refused(site, "")
-    extract(site, "/to/hosts")
+    extract(site, "/lib/hosts")
     assert files_in(out) == {"etc/hosts": b"guest"}
 
 

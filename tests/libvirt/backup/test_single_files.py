@@ -75,28 +75,28 @@ def test_files_come_from_a_chain_with_lvm_and_several_disks(site, disks, tmp_pat
     before = files_in(site.store)
 
     out = tmp_path / "out"
-    paths = ("/home", "/home/motd", "/srv/large", "/mnt")
+    paths = ("/var", "/var/motd", "/srv/large", "/mnt")
     extraction = answer(site, "extract", *paths, "--to", str(out), code=1)
 
     assert files_in(out) == {
         "etc/motd": b"written on xxxday",
-        "home/tool": b"tool",
-        "home/twin": b"tool",
-        f"home/{LATIN_1}": b"latin",
-        f"home/{ESCAPES}": b"escapes",
+        "var/tool": b"tool",
+        "var/twin": b"tool",
+        f"var/{LATIN_1}": b"latin",
+        f"var/{ESCAPES}": b"escapes",
         "srv/large": LARGE,
     }
     codes = deviations(extraction)
-    assert "set-id" in (codes.pop("/home/tool", ""), codes.pop("/home/twin", ""))
+    assert "set-id" in (codes.pop("/var/tool", ""), codes.pop("/var/twin", ""))
     assert codes == {
-        "/home/null": "special",
-        "/home/motd": "relative-link",
+        "/var/null": "special",
+        "/var/motd": "relative-link",
         "/mnt/lost": "missing",
     }
-    tool = (out / "home/tool").stat()
+    tool = (out / "var/tool").stat()
     assert (stat.S_IMODE(tool.st_mode), tool.st_uid, tool.st_nlink) == (0o755, 1000, 2)
     assert tool.st_mtime == (out / "etc/motd").stat().st_mtime == WRITTEN_S
-    assert os.readlink(out / "home/motd") == "../etc/motd"
+    assert os.readlink(out / "var/motd") == "../etc/motd"
     assert files_in(site.store) == before
 
 
@@ -107,16 +107,16 @@ def test_linux_is_read_as_a_whole_or_by_file_system(site, disks, tmp_path):
             ("vdc", "xfs", "data", "/srv"),
             ("vdd", "crypto_LUKS", "", ""),
         ]
-        home = {e.path.removeprefix("/home/"): e for e in tree.children("/home")}
-        assert (home["tool"].mode, home["tool"].size_bytes) == (0o4755, 4)
-        assert (home[ESCAPES].kind, home[LATIN_1].kind) == ("file", "unknown")
-        assert home["coffee"].target == LATIN_1
+        entries = {e.path.removeprefix("/var/"): e for e in tree.children("/var")}
+        assert (entries["tool"].mode, entries["tool"].size_bytes) == (0o4755, 4)
+        assert (entries[ESCAPES].kind, entries[LATIN_1].kind) == ("file", "unknown")
+        assert entries["coffee"].target == LATIN_1
         assert tree.children("/bin") == []
         for path, reason in {
             "/etc/none": "has no /etc/none",
             "/mnt/lost/file": "mounts UUID=",
-            "/home/null": "no readable file",
-            "/home/coffee": "extract the folder",
+            "/var/null": "no readable file",
+            "/var/coffee": "extract the folder",
         }.items():
             with pytest.raises(Refused, match=reason):
                 extracted(os.path.basename(path), path)
@@ -133,7 +133,7 @@ def test_linux_is_read_as_a_whole_or_by_file_system(site, disks, tmp_path):
         assert extracted("data", "/") == {"large": LARGE}
         tree.mount("system/root")
         with pytest.raises(Refused, match="another file system"):
-            tree.find("/home/motd")
+            tree.find("/var/motd")
         tree.mount("vdd")
         with pytest.raises(Refused, match="encrypted"):
             tree.find("/etc")

@@ -13,14 +13,14 @@ from vmha.heartbeat.backup.files.tree import LINK, UNKNOWN, Entry, from_windows
         ("x", "x", "x"),
         ("../../x", "../../x", "../../x"),
         ("../../../x", "../../x", ""),
-        ("/a/x", "../x", ""),
+        ("/srv/x", "../x", ""),
         ("//../x", "../../x", ""),
         ("/", "../..", ""),
         ("x/../y", "", ""),
     ],
 )
 def test_a_link_stays_inside_or_is_left_out(target, in_guest, in_one_filesystem):
-    link = Entry("/a/b/link", LINK, target=target)
+    link = Entry("/srv/b/link", LINK, target=target)
     assert contained_target(link, True) == in_guest
     assert contained_target(link, False) == in_one_filesystem
 
