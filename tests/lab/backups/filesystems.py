@@ -52,8 +52,11 @@ def make(folder):
     machine.launch()
     _linux(machine, "/dev/sda", folder / "linux.tar")
     _windows(machine, "/dev/sdd")
+    # The appliance's kernel names the disks in any order; only the API translates.
+    machine.mkswap("/dev/sdc", label="secret")
+    disk = "$(findfs LABEL=secret)"
     quick = "--type luks1 --pbkdf-force-iterations 1000"
-    machine.debug("sh", [f"echo word | cryptsetup -q luksFormat {quick} /dev/sdc"])
+    machine.debug("sh", [f"echo word | cryptsetup -q luksFormat {quick} {disk}"])
     machine.mkfs("xfs", "/dev/sdb", label="data")
     machine.mount("/dev/sdb", "/")
     machine.write("/large", LARGE)
