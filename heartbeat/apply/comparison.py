@@ -17,6 +17,7 @@ from vmha.heartbeat.apply import (
     guest_nodes,
     outside_group,
     passwords,
+    sizes,
     succession,
     watchdog,
 )
@@ -59,7 +60,10 @@ def compared(
     if draft.revision not in (None, named(live)):
         raise Overtaken
     proposal = _configured(context, live, draft, scope, deadline)
-    for warning in sites.warnings(draft.file):
+    warnings = [*sites.warnings(draft.file)]
+    if draft.unedited is None:  # else a command has written the sizes
+        warnings += sizes.warnings(proposal, draft.file)
+    for warning in warnings:
         context.notice(f"warning: {warning}")
         proposal = proposal._replace(warnings=(*proposal.warnings, warning))
     if (revision := cluster_file.basis(context, draft)) is None:

@@ -52,7 +52,11 @@ def _of_failures(guest: Resource, now: ObservedPlacement, free: list[str]) -> st
     if free or not failures:
         return ""
     last = max(failures, key=lambda failure: recorded(failure.when))
-    remedy = after_failure(guest.id, guest.id in now.rules.retried)
+    remedy = f"remove the cause, then run vmha start {guest.id}"
+    is_retried = guest.id in now.rules.retried
+    own = now.cib.configuration.guests("vmha", "VirtualMachine")
+    if is_retried or guest.id not in own:
+        remedy = after_failure(guest.id, is_retried)
     return f"{last.sentence}; {remedy}"
 
 

@@ -295,6 +295,14 @@ def test_status_quotes_why_a_start_has_failed(cluster):
     assert "its disk is missing" in made.problems()["guest-down"].text
 
 
+def test_status_names_vmha_start_for_a_guest_that_is_not_retried(cluster):
+    made = cluster(web="n1")
+    made.fail("db")
+    assert "vmha start" not in made.problems()["guest-down"].text
+    made.meta("db", "vmha-recovery", "manual")
+    assert "vmha start db" in made.problems()["guest-down"].text
+
+
 def test_status_names_a_guest_of_the_file_that_the_cluster_lacks(cluster):
     made = cluster(db="n2", web="n1")
     text = HEAD + GUESTS
