@@ -245,6 +245,7 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
     """Stops a guest and reverts its disks; the same command resumes a killed one."""
 
     name = "snapshot revert"
+    claims_later = True
 
     def plan(self, context: Context) -> Plan[Route]:
         """Find the snapshot, and what else the guest's stop affects."""

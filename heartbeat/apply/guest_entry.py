@@ -73,6 +73,7 @@ def copy(context: Context, original: str, *names: str) -> None:
             cluster_node=None,
             replica=None,
             answers=cib.meta(name).get(recovery.ANSWERS),
+            tags=(),
             runs_on=None,
             start_order=None,
             start_delay_s=0,

@@ -75,14 +75,13 @@ _WORDS: Mapping[str, tuple[str, float]] = {
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     parser.add_argument("guest", metavar="GUEST", help="the guest's resource")
-    cpu = parser.add_argument(
+    parser.add_argument(
         "--cpu", type=count, metavar="N", help="the number of processors"
     )
-    _keep_abbreviations(parser, cpu, "--c")
     parser.add_argument(
         "--memory", type=mib, metavar="SIZE", help="its memory, in MiB or as 8G"
     )
-    disk = parser.add_argument(
+    parser.add_argument(
         "--disk",
         type=_disk,
         action="append",
@@ -90,7 +89,6 @@ def add(parser: argparse.ArgumentParser) -> None:
         metavar="NAME=SIZE",
         help="the size of a disk, such as vda=200G or vda=+50G; can be repeated",
     )
-    _keep_abbreviations(parser, disk, "--di", "--dis")
     _add_drives(parser)
     _add_cards(parser)
     _add_links(parser)
@@ -124,19 +122,6 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--dry-run", action="store_true", help="change nothing")
     consent.add(parser)
     parser.add_argument("--json", action="store_true", help="print JSON")
-
-
-def _keep_abbreviations(
-    parser: argparse.ArgumentParser, option: argparse.Action, *flags: str
-) -> None:
-    """Declare abbreviations that newer options would make ambiguous."""
-    parser.add_argument(
-        *flags,
-        action=type(option),
-        dest=option.dest,
-        type=option.type or str,
-        help=argparse.SUPPRESS,
-    )
 
 
 def _add_drives(parser: argparse.ArgumentParser) -> None:
@@ -173,7 +158,7 @@ def _add_drives(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_cards(parser: argparse.ArgumentParser) -> None:
-    added = parser.add_argument(
+    parser.add_argument(
         "--add-card",
         type=_card,
         action="append",
@@ -183,8 +168,7 @@ def _add_cards(parser: argparse.ArgumentParser) -> None:
         "for a network of libvirt; add ,vlan=TAG or ,model=e1000e or ,mac=ADDRESS if "
         "wanted; can be repeated",
     )
-    _keep_abbreviations(parser, added, "--a")
-    removed = parser.add_argument(
+    parser.add_argument(
         "--remove-card",
         type=_mac,
         action="append",
@@ -192,8 +176,6 @@ def _add_cards(parser: argparse.ArgumentParser) -> None:
         metavar="ADDRESS",
         help="the hardware address (MAC) of a network card; can be repeated",
     )
-    shorter = ("--r", "--re", "--rem", "--remo", "--remov", "--remove", "--remove-")
-    _keep_abbreviations(parser, removed, *shorter)
 
 
 def _add_links(parser: argparse.ArgumentParser) -> None:

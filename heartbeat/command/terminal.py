@@ -40,6 +40,7 @@ def context(
     is_described = streams.has_events and getattr(arguments, "dry_run", False)
 
     is_service = any(getattr(arguments, name, None) is True for name in OF_SERVICES)
+    is_service |= getattr(arguments, "action", None) == "expire"  # of snapshots
     recording = None if is_service else streams.recording
 
     def show(event: events.Event) -> None:

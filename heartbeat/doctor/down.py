@@ -88,8 +88,8 @@ def why_held(guest: Resource) -> str:
     command = guest.meta.get(marks.EXCHANGE)
     remedy = f"run vmha {command}" if command else "repeat it"
     return marks.why_moving(guest.meta) or (
-        "a restore or a revert exchanges its disks, and it cannot start until that has "
-        f"ended; if the command was killed, {remedy}"
+        "a restore, revert or snapshot works on its disks, and it cannot start until "
+        f"that has ended; if the command was killed, {remedy}"
     )
 
 

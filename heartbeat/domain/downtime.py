@@ -105,6 +105,10 @@ class Downtime:
         context = self._context
         with claimed(context, "restore", Terms(LONGEST_S)):
             if not context.is_saved:
+                if self._guest in context.shutting_down():  # it would start afterwards
+                    raise Refused(
+                        f"{self._guest} is being stopped: try again after that"
+                    )
                 # No refusal: a guest with a damaged disk may keep Pacemaker busy.
                 context.cluster.settle(context.deadline())
                 name = " ".join(command.split()[:2])

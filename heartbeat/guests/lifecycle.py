@@ -73,8 +73,8 @@ def why_held(cib: Configuration, guest: str) -> str:
     command = meta.get(marks.EXCHANGE)
     remedy = f"run vmha {command}" if command else "repeat it"
     return marks.why_moving(meta) or (
-        f"a restore or a revert holds {guest} stopped while it exchanges its disks; if "
-        f"that command was killed, {remedy}"
+        f"a restore, revert or snapshot holds {guest} stopped while it works on its "
+        f"disks; if that command was killed, {remedy}"
     )
 
 

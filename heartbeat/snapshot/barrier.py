@@ -32,6 +32,7 @@ from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
+from vmha.heartbeat.operation.turn import Turn
 from vmha.heartbeat.render.marks import EXCHANGE
 from vmha.heartbeat.snapshot.stored import ASIDE
 
@@ -83,7 +84,7 @@ def release(context: Context, guest: str, node: str = "") -> bool:
     """
     if not writer(_cib(context), guest):
         return False
-    with claimed(context, "snapshot", Terms(10 * ENDS_S)):
+    with claimed(context, "snapshot", Terms(10 * ENDS_S), Turn(context)):
         cib = _cib(context)
         host = writer(cib, guest)
         if not host or node not in ("", host):

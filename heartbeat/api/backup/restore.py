@@ -211,6 +211,7 @@ class RevertRestore(_Ending):
     """Undoes a restore, also an interrupted one."""
 
     name = "backup revert"
+    claims_later = True
 
     def plan(self, context: Context) -> Plan[Route]:
         """Find the node, and what else the guest's stop affects."""
@@ -250,6 +251,7 @@ class Restore(_RestoreOperation):
 
     wanted: selection.BackupChoice
     name = "backup restore"
+    claims_later = True
 
     def plan(self, context: Context) -> Plan[Route]:
         """Choose the backup. The other node gets its name, never the time."""

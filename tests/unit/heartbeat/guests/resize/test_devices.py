@@ -240,12 +240,6 @@ def test_bad_input_reaches_no_node(cluster, words):
     assert not cluster.sent
 
 
-def test_abbreviations_of_released_options_keep_working(cluster):
-    answer = cluster.resize(f"--c=2 --dis=vda=1G --remove={MAC} --dry-run", 1)
-    assert (answer["after"]["cpu"], [*answer["disks"]]) == (2, ["vda"])
-    assert MAC in answer["refused"][0]["text"]
-
-
 def test_only_a_disk_that_is_still_its_own_comes_back(cluster, tmp_path, monkeypatch):
     cluster.resize("--remove-disk=vdb")
     with monkeypatch.context() as patch:
