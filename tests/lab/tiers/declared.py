@@ -172,6 +172,7 @@ TIERS = (
             "iputils-ping",
             "qemu-system-common",
             "qemu-utils",
+            "sudo",
             *ARCHIVES,
             "xorriso",
         ),
