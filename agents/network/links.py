@@ -24,6 +24,7 @@ class Link(NamedTuple):
     tag: int = 0
     is_up: bool = True
     filters_vlans: bool = False
+    has_arp: bool = True
 
 
 Links = Mapping[str, Link]
@@ -43,6 +44,7 @@ def _link(link: Mapping[str, Any]) -> Link:
         parent=link.get("link") or "",
         tag=details.get("id", 0) if kind == "vlan" else 0,
         is_up="UP" in link.get("flags", ()),
+        has_arp="NOARP" not in link.get("flags", ()),
         filters_vlans=bool(details.get("vlan_filtering")),
     )
 
@@ -63,11 +65,15 @@ def uplinks(links: Links, bridge: str) -> list[str]:
 
 
 def is_by_hand(links: Links, vlan: Vlan) -> bool:
-    """Return whether the administrator has made its bridge, which vmha leaves alone."""
-    if vlan.bridge not in links or vlan.port in links:
+    """Return whether the administrator has made its bridge, which vmha leaves alone.
+
+    vmha makes its own without ARP, so it knows them also after they lost their port.
+    """
+    bridge = links.get(vlan.bridge, Link())
+    if bridge.kind not in ("bridge", "openvswitch") or vlan.port in links:
         return False
     tags = {links[port].tag for port in uplinks(links, vlan.bridge)}
-    return tags == {vlan.tag} or vlan.parent not in links
+    return bridge.has_arp or tags == {vlan.tag}
 
 
 def is_connected(links: Links, vlan: Vlan) -> bool:

@@ -69,7 +69,7 @@ def _make(vlan: Vlan, devices: links.Links, deadline: Deadline) -> None:
     address = f"02:{os.urandom(5).hex(':')}"
     tagging = ["link", uplink, "address", address, "type", "vlan", "id", str(vlan.tag)]
     _add(vlan.port, tagging, deadline)
-    _add(vlan.bridge, ["type", "bridge", "forward_delay", "0"], deadline)
+    _add(vlan.bridge, ["arp", "off", "type", "bridge", "forward_delay", "0"], deadline)
     _keep_node_out(vlan.port)
     _keep_node_out(vlan.bridge)
     _ip(["link", "set", "dev", vlan.port, "master", vlan.bridge, "up"], deadline)

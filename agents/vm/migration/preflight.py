@@ -8,6 +8,7 @@ start the guest.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 
 from vmha.agents import pacemaker
@@ -364,6 +365,8 @@ class Preflight:
             problem = request.unanswered(str(error))
         for vlan in wanted:
             path = INTERFACES + vlan.bridge
+            if os.path.exists(INTERFACES + vlan.port):  # so not made by hand
+                path += f"/brif/{vlan.port}"
             if migration.is_absent(target.connect(), target.limit(), path):
                 return f"it lacks {vlan}: {problem}"
         self._log_unconfirmed(problem)

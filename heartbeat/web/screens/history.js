@@ -42,7 +42,7 @@ function filter(name, label, choices) {
 export function timeline({ incidents, operations = [], unasked, unread }, kind = "") {
   const newest = [
     ...incidents,
-    ...operations.map((one) => ({ ...one, kind: "operation" })),
+    ...operations.map((one) => ({ ...one, kind: "operation", stages: null })),
   ]
     .sort((one, other) => one.at_s - other.at_s)
     .filter((incident) => !kind || incident.kind === kind)
@@ -55,7 +55,7 @@ export function timeline({ incidents, operations = [], unasked, unread }, kind =
   const items = newest
     .slice(0, shown.count)
     .map((incident, at) =>
-      "stages" in incident
+      incident.stages
         ? incidentView(incident, newest.length - at, incident === failover)
         : operationView(incident, newest.length - at),
     );

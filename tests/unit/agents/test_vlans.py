@@ -16,7 +16,7 @@ NODE = {
     "web-nic": Link("tun", "br0"),
     "box-nic": Link("veth", "br0"),
 }
-BRIDGE = {"br0.v20": Link("bridge"), "vnet1": Link("tun", "br0.v20")}
+BRIDGE = {"br0.v20": Link("bridge", has_arp=False), "vnet1": Link("tun", "br0.v20")}
 PORT = Link("vlan", "br0.v20", "bond0", 20)
 XML = """<domain><name>web</name><devices><interface type='bridge'>
 <source bridge='br0.v20'/></interface></devices></domain>"""
@@ -100,3 +100,13 @@ def test_at_the_other_site_a_vlan_follows_its_bridge(networks, there):
     sent = identity.parsed(XML)
     host_ends.detach(sent, networks, "/logs")
     assert sent.xpath("//@bridge") == [there]
+
+
+@pytest.mark.parametrize("ports", [{}, {"vx": Link("vxlan", "br0.v20")}])
+def test_an_older_bridge_that_happens_to_have_the_name_is_left_alone(ports):
+    assert links.is_by_hand({**NODE, "br0.v20": Link("bridge"), **ports}, VLAN)
+
+
+def test_our_bridge_without_its_port_and_its_parent_is_a_fault():
+    assert links.is_cut_off(BRIDGE, VLAN)
+    assert links.obstacle(BRIDGE, VLAN) == "there is no bridge br0"

@@ -79,9 +79,13 @@ def fit(disk: etree._Element, root: etree._Element) -> None:
             layout.remove(boot)
 
 
+def _disks(root: etree._Element) -> list[etree._Element]:
+    return [disk.element for disk in Definition(root).disks]
+
+
 def _remove(root: etree._Element, name: str, source: str) -> None:
     disk = drives.elements(root)[name]
-    position = root.findall("devices/disk").index(disk)
+    position = _disks(root).index(disk)
     removed = removed_disks.RemovedDisk(source, xml_of(disk), position)
     removed_disks.remember(root, name, removed)
     layout.remove(disk)
@@ -97,7 +101,7 @@ def _attach(root: etree._Element, name: str, source: str) -> None:
         raise Refused(f"{where} in the definition does not describe {source}")
     disk = drives.elements(noted)[name]
     fit(disk, root)
-    present = root.findall("devices/disk")
+    present = _disks(root)
     if removed.position is not None and removed.position < len(present):
         # With <boot dev>, the order of the drives decides which bus boots.
         parent = root.findall("devices")[0]
