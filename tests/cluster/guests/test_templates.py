@@ -34,12 +34,13 @@ def vmha(lab, nodes):
 
 
 def test_clones_need_no_backup_and_one_command_connects_them(lab, vmha):
+    """--force: this lab counts no capacity."""
     first, second, third = CLONES
-    vmha(f"clone {NAME} {first} {second} --connect --yes")
+    vmha(f"clone {NAME} {first} {second} --connect --yes --force")
     lab.cluster.wait_running(first)
     lab.cluster.wait_running(second)
     assert lab.cluster.where(NAME) == []
-    vmha(f"clone {first} {third} --yes")
+    vmha(f"clone {first} {third} --yes --force")
     lab.cluster.wait_running(third)
 
     def unplugged():
