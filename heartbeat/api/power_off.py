@@ -127,6 +127,9 @@ class PowerOffGuest(StopGuest):
 
 def _runs_on(before: Observed, after: Observed, guest: str) -> bool:
     """Return whether no stop has followed the wait for a guest's shutdown."""
+    state = after.resources.get(guest)
+    if state is None or state.activity == "starting":
+        return False
     has_restarted = any(
         start.resource == guest and start not in before.starts for start in after.starts
     )
