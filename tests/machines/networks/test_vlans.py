@@ -18,7 +18,7 @@ pytestmark = pytest.mark.long
 USER_MODE = BARE = True
 TAGS = {"web1": 20, "web2": 20, "other": 30}
 SETUP = "vmha setup node1 node2 --mirror /dev/ubdb --controllers controllers --yes"
-SMALL = "--image guest.raw --disk 8M --cpu 1 --memory 32 --force --yes --timeout 600"
+SMALL = "--image guest.raw --disk 8M --cpu 1 --memory 32M --force --yes --timeout 600"
 BRIDGE = r"""
     cd /etc/systemd/network
     mac=$(cat /sys/class/net/eth0/address)
