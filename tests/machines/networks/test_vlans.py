@@ -89,7 +89,7 @@ def test_across_nodes(nodes):
     settle(node1)
     assert [node.run("virsh list --name") for node in nodes] == ["", ""]
     for guest, tag in TAGS.items():
-        node1.run(f"vmha start {guest} --yes --timeout 600")
+        node1.run(f"vmha start {guest} --yes")
         shown = json.loads(node1.run(f"vmha show {guest} --json --timeout 600"))
         assert shown["hardware"]["interfaces"][0]["vlans"] == [tag]
     assert_apart(**homes)
@@ -108,6 +108,6 @@ def test_after_a_migration_to_a_node_that_has_rebooted(nodes):
     node2.wait_booted()
     settle(node1)
     node2.run("virsh capabilities >/dev/null; [ ! -e /sys/class/net/br0.v20 ]")
-    node1.run("vmha move web1 node2 --yes --timeout 600")
+    node1.run("vmha move web1 node2 --yes")
     assert "migrated" in node2.run("virsh domstate --reason web1")
     assert_apart(web1=node2, web2=node1, other=node1)
