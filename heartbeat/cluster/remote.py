@@ -10,7 +10,6 @@ import shlex
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import Refused, Unreachable
-from vmha.heartbeat.cluster import caller
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -101,10 +100,7 @@ class Nodes:
         relayed command does the sentence begin with the node.
         """
         _refuse_if_saved(node, self._caller)
-        argv = ["vmha", *command]
-        if progress is not None:
-            argv = ["env", *caller.assignments(self._caller), *argv]
-        ssh = words(node, shlex.join(argv))
+        ssh = words(node, shlex.join(["vmha", *command]))
         try:
             result = process.run(ssh, deadline, self.environ, stdin, progress)
             _check_login(result, "it")

@@ -112,13 +112,9 @@ class Job:
         return files
 
     def begin(self, checkpoint: str, since: str, bitmap: str) -> None:
-        """Begin a new checkpoint; the changes ``since`` another show as ``bitmap``.
-
-        Without a ``checkpoint`` the images get no new bitmap.
-        """
+        """Begin a new checkpoint; the changes ``since`` another show as ``bitmap``."""
         job = disks.backup_xml(self.disks, self.socket, self._files, since, bitmap)
-        recording = disks.checkpoint_xml(self.disks, checkpoint) if checkpoint else ""
-        self._backups.begin(job, recording)
+        self._backups.begin(job, disks.checkpoint_xml(self.disks, checkpoint))
 
     @contextmanager
     def reading(self) -> Iterator[None]:
@@ -145,10 +141,8 @@ class Job:
 class CheckedWatch(Watch):
     """Also calls ``check``, which may raise GaveWay."""
 
-    def __init__(
-        self, what: str, say: Say, check: Callable[[], None], folder: str = ""
-    ) -> None:
-        super().__init__(what, say, folder)
+    def __init__(self, what: str, say: Say, check: Callable[[], None]) -> None:
+        super().__init__(what, say)
         self._check = check
 
     def __call__(self, share: float, done_bytes: int = 0, step: str = "") -> None:

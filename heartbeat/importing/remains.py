@@ -20,7 +20,6 @@ from vmha.heartbeat.render import (
     health,
     listener,
     lockstep,
-    marks,
     recovery,
     replica,
     tiebreak,
@@ -42,7 +41,7 @@ CARRIED = frozenset(
         *(MARK, SIZE, ORDER, FORMER_ORDER, AFTER, DELAY, health.EXEMPT),
         *guest_nodes.ATTRIBUTES,
         *replica.ATTRIBUTES,
-        *(recovery.POLICY, recovery.ANSWERS, marks.TAGS),
+        *(recovery.POLICY, recovery.ANSWERS),
         *(guest_clusters.NAME, guest_clusters.KEYS),
     )
 )

@@ -180,7 +180,6 @@ class GuestEntry:
     lockstep: bool = False
     recovery: str = AUTO
     answers: str | None = None
-    tags: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

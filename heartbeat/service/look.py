@@ -265,8 +265,7 @@ class Look:
         why = self._service(guest).why
         context.record(remedy.MOVE, guest, text=why)
         program = [os.path.abspath(sys.argv[0]), "--task"]
-        command += ["--uncovered", "--yes", "--no-queue"]
-        task = tasks.start(context.nodes, program, command, user="vmha")
+        task = tasks.start(context.nodes, program, [*command, "--uncovered", "--yes"])
         context.notice(f"{guest}: {why}; the task {task.id} tries to move it")
 
     def _restart(self, guest: str) -> None:

@@ -7,12 +7,7 @@ import { answered, badge, button, card, gaps, note } from "../widgets.js";
 
 const PAGE = 50;
 const PERIODS = { "7d": "7 days", "30d": "30 days", "365d": "1 year" };
-const KINDS = {
-  "": "All incidents",
-  failover: "Failovers",
-  drill: "Drills",
-  operation: "Who did what",
-};
+const KINDS = { "": "All incidents", failover: "Failovers", drill: "Drills" };
 const shown = { since: "7d", kind: "", count: PAGE };
 
 export function historyScreen() {
@@ -39,12 +34,8 @@ function filter(name, label, choices) {
 }
 
 /** @param {IncidentList} history */
-export function timeline({ incidents, operations = [], unasked, unread }, kind = "") {
-  const newest = [
-    ...incidents,
-    ...operations.map((one) => ({ ...one, kind: "operation", stages: null })),
-  ]
-    .sort((one, other) => one.at_s - other.at_s)
+export function timeline({ incidents, unasked, unread }, kind = "") {
+  const newest = incidents
     .filter((incident) => !kind || incident.kind === kind)
     .reverse();
   const failover = newest.find((incident) => incident.kind === "failover");
@@ -55,9 +46,7 @@ export function timeline({ incidents, operations = [], unasked, unread }, kind =
   const items = newest
     .slice(0, shown.count)
     .map((incident, at) =>
-      incident.stages
-        ? incidentView(incident, newest.length - at, incident === failover)
-        : operationView(incident, newest.length - at),
+      incidentView(incident, newest.length - at, incident === failover),
     );
   return [
     gaps("Some events may be missing.", { ...unasked, ...unread }),
@@ -66,12 +55,6 @@ export function timeline({ incidents, operations = [], unasked, unread }, kind =
       : note("Nothing is recorded in this period."),
     newest.length > shown.count && h("div", null, button("Show older incidents", more)),
   ];
-}
-
-/** @param {{at_s: number, sentence: string}} operation @param {number} key */
-function operationView({ at_s, sentence }, key) {
-  const when = note(`${moment(at_s)} · operation`);
-  return h("li", { key, class: "plain" }, when, h("div", null, sentence));
 }
 
 /** @param {Incident} incident @param {number} key @param {boolean} open */

@@ -52,7 +52,6 @@ NEEDED = {
     "limit": ["vmha.yaml"],
     "create": ["a", "--iso", "a.iso"],
     "clone": ["a", "new"],
-    "node-copy": ["a", "folder"],
     "metrics": ["--write"],
     "node-account": ["n1"],
     "guest-fence": ["digest"],

@@ -46,7 +46,6 @@ esac""",
     "vmha": "#!/bin/sh\ncat facts",
     "findmnt": "#!/bin/sh\ncase $4 in *swtpm) echo / ;; *) cat mount ;; esac",
     "swtpm_setup": "",
-    "vlans": "#!/bin/sh\n",
     "mount": "/srv",
     "facts": '{"missing": {}, "unanswered": []}',
     "capabilities": """<capabilities><host><topology><cells><cell>
@@ -91,7 +90,6 @@ class Site:
         self.context = FakeContext(self, self)
         self.context.state, self.context.quorum = self.state, Quorum(two_node=True)
         monkeypatch.chdir(folder)
-        monkeypatch.setattr("vmha.agents.network.request.PROGRAM", ("vlans",))
         monkeypatch.setattr(staging, "LOCKS", own[-1])
         monkeypatch.setattr("vmha.heartbeat.apply.change.FOLDER", str(folder / "undo"))
         monkeypatch.setattr(Path, "rename", self._noting(RENAME))

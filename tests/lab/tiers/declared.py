@@ -50,9 +50,6 @@ SANLOCK = ("libvirt-sanlock", "sanlock")
 # A whole Debian as a guest, and the disk for its cloud-init.
 CLONES = ("debootstrap", "e2fsprogs", "xorriso")
 
-# Single files from a backup.
-GUESTFS = ("libguestfs-xfs", "python3-guestfs")
-
 # A disk that UEFI boots from.
 DISKS = ("e2fsprogs", "fdisk", "mtools")
 
@@ -130,14 +127,7 @@ TIERS = (
         ),
         verbose=True,
         workers=3,
-        long_packages=(
-            "libc6-dev",
-            "libnbd-bin",
-            "nbdkit",
-            "virt-v2v",
-            *DISKS,
-            *GUESTFS,
-        ),
+        long_packages=("libc6-dev", "libnbd-bin", "nbdkit", "virt-v2v", *DISKS),
     ),
     Tier(
         "bmc",
@@ -172,7 +162,6 @@ TIERS = (
             "iputils-ping",
             "qemu-system-common",
             "qemu-utils",
-            "sudo",
             *ARCHIVES,
             "xorriso",
         ),
