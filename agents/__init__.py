@@ -14,6 +14,7 @@ modules as well:
 - ``pending``     corrects crm_mon where an old monitor hides an action
 - ``attributes``  removes node attributes without disturbing migrations
 - ``blockdevices``  volume groups and multipath, as the kernel shows them
+- ``network``     the bridges of a node, and the VLANs of guests
 - ``hypervisor``  everything that talks to libvirt
 - ``domainxml``   everything that reads a guest's XML
 - ``protocol``    what every agent shares: parameters, metadata, deadline, run()

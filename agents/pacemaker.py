@@ -34,6 +34,8 @@ PAUSE_ATTRIBUTE = "vmha-paused-"
 """Begins the node attribute of a guest that does not execute (``vm.pause``)."""
 FROZEN_ATTRIBUTE = "vmha-frozen-"
 """Begins that of a guest that was not thawed (``vm.frozen``)."""
+STOPPING_ATTRIBUTE = "vmha-stopping-"
+"""Begins that of a guest in ``vm.early_shutdown``; it holds until the time it names."""
 UNCHECKED_ATTRIBUTE = "vmha-unchecked-"
 """Begins that of a guest that was started without an answer (``vm.unchecked``)."""
 DISCONNECTED = 102

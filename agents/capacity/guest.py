@@ -9,8 +9,9 @@ removed.
 from __future__ import annotations
 
 from vmha.agents.capacity.judgement import Finding
-from vmha.agents.domainxml import document, needs
+from vmha.agents.domainxml import devices, document, needs
 from vmha.agents.hypervisor import hosting
+from vmha.agents.network import node
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import (
     AgentError,
@@ -197,9 +198,13 @@ def _require(guest: Guest, site: Site, seen: Observation, deadline: Deadline) ->
         other = seen.sight.stranger.label
         raise Impossible(f"{other} runs here, which has its name or its UUID")
     bound = deadline.part(LIBVIRT_ANSWERS_S)
-    wanted = needs.of(_definition(guest, seen, connection, bound))
+    definition = _definition(guest, seen, connection, bound)
+    wanted = needs.of(definition)
     _require_in_libvirt(guest, site, wanted, connection, bound)
     _require_paths(wanted.paths, deadline.part(FILES_ANSWER_S))
+    obstacles = node.obstacles(devices.vlans(definition), deadline.part(FILES_ANSWER_S))
+    if obstacles:
+        raise Missing(obstacles[0])
 
 
 def _definition(

@@ -7,11 +7,18 @@ type='volume'`` and ``disk`` in general.
 from __future__ import annotations
 
 from vmha.agents.domainxml.document import Document
+from vmha.agents.network import vlan
 
 
 def networks(document: Document) -> list[str]:
     """Return the names of the virtual networks that the interfaces use."""
     return document.attributes("devices/interface[@type='network']/source", "network")
+
+
+def vlans(document: Document) -> list[vlan.Vlan]:
+    """Return the VLANs whose bridges the node must make for the interfaces."""
+    path = "devices/interface[@type='bridge']/source"
+    return vlan.among(document.attributes(path, "bridge"))
 
 
 def pools(document: Document) -> list[str]:

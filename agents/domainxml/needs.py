@@ -65,7 +65,8 @@ def _paths(document: Document) -> list[str]:
     """Return the paths that must exist.
 
     Without the UEFI variables, which libvirt creates from a template, and without media
-    that the guest can start without (startupPolicy).
+    that the guest can start without (startupPolicy). Also without the bridges of VLANs,
+    which are made on demand: see ``devices.vlans``.
     """
     found = []
     for kind, attribute in _PATH_ATTRIBUTES.items():
@@ -80,6 +81,8 @@ def _paths(document: Document) -> list[str]:
     for kind, attribute in (("bridge", "bridge"), ("direct", "dev")):
         path = f"devices/interface[@type='{kind}']/source"
         found += [INTERFACES + name for name in document.attributes(path, attribute)]
+    on_demand = {INTERFACES + vlan.bridge for vlan in devices.vlans(document)}
+    found = [path for path in found if path not in on_demand]
     return list(dict.fromkeys(path for path in found if path.startswith("/")))
 
 

@@ -12,9 +12,11 @@ from typing import NamedTuple
 
 import libvirt
 
+from vmha.agents.domainxml import devices, document
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.connection import Connection, connect
 from vmha.agents.hypervisor.errors import Absent
+from vmha.agents.network import node
 from vmha.agents.protocol.deadline import Deadline
 
 
@@ -26,7 +28,8 @@ class Half(NamedTuple):
     uuid: str
 
     def create(self, xml: str, deadline: Deadline, is_paused: bool) -> None:
-        """Start it as a transient domain."""
+        """Start it as a transient domain, after the bridges of its VLANs."""
+        node.provide(devices.vlans(document.parse(xml, self.name)), deadline)
         flags = libvirt.VIR_DOMAIN_START_PAUSED if is_paused else 0
         with self._connected(deadline) as connection:
             create = connection.handle.createXML

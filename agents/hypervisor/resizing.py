@@ -112,6 +112,33 @@ def set_medium(
     connection.call("change the ISO", deadline, domain.updateDeviceFlags, xml, flags)
 
 
+def update_card(
+    connection: Connection, deadline: Deadline, domain: Any, xml: str
+) -> None:
+    """Change the link or the bridge of a network card (virDomainUpdateDeviceFlags)."""
+    what = "change a network card"
+    connection.call(what, deadline, domain.updateDeviceFlags, xml, LIVE)
+
+
+def note(
+    connection: Connection, deadline: Deadline, domain: Any, xml: str, namespace: str
+) -> None:
+    """Replace the element of a namespace in its <metadata> (virDomainSetMetadata)."""
+    words = (libvirt.VIR_DOMAIN_METADATA_ELEMENT, xml, "vmha", namespace, LIVE)
+    connection.call("change its metadata", deadline, domain.setMetadata, *words)
+
+
+def mounted_disks(
+    connection: Connection, deadline: Deadline, domain: Any
+) -> dict[str, str]:
+    """Return a mount point for each disk that has one (virDomainGetFSInfo).
+
+    Raises Refused without an agent in the guest.
+    """
+    mounts = connection.call("list its file systems", deadline, domain.fsInfo)
+    return {disk: folder for folder, _, _, disks in mounts for disk in disks}
+
+
 def processor_shares(
     connection: Connection, deadline: Deadline, domain: Any
 ) -> tuple[int, int, int] | None:

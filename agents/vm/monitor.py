@@ -70,6 +70,9 @@ def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Out
             exitcodes.GENERIC,
             f"a start or migration of it is under way here; {outcome.sentence}",
         )
+    if outcome.exit_code not in LIVES and _is_end_expected(operation, store):
+        # With 0 Pacemaker starts it nowhere. The stop that follows proves its end.
+        return Outcome(exitcodes.OK, f"vmha is stopping it; {outcome.sentence}")
     is_probed = operation.is_probe and outcome.exit_code != exitcodes.GENERIC
     if is_probed and store.is_marked(operation.instance, UNCHECKED):
         from vmha.agents.vm import unchecked
@@ -90,6 +93,14 @@ def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Out
 
         return role.probed(operation, outcome)
     return outcome
+
+
+def _is_end_expected(operation: Operation, store: RecordStore) -> bool:
+    """See ``early_shutdown``; the loss of its storage is reported all the same."""
+    instance = operation.instance
+    if not store.is_shutting_down(instance) or store.is_marked(instance, LOST):
+        return False
+    return not store.is_in_operation(instance)
 
 
 def _mark_failed(operation: Operation, store: RecordStore) -> None:

@@ -290,6 +290,7 @@ def _create(operation: Operation, seen: Observation) -> None:
         xml = identities.read_definition(operation.values, operation.deadline)
         parsed = firmware.with_kept_tpm(document.parse(xml, guest.source))
         _require_storage(operation, parsed)
+        _provide_vlans(operation, parsed)
         _warn_of_firmware(operation, guest, parsed)
         if _needs_panic_device(operation, guest, parsed):
             parsed = panic.with_device(parsed)
@@ -303,6 +304,7 @@ def _create(operation: Operation, seen: Observation) -> None:
     xml = definitions.persistent_xml(connection, operation.deadline, seen.sight.domain)
     parsed = document.parse(xml, guest.source)
     _require_storage(operation, parsed)
+    _provide_vlans(operation, parsed)
     _warn_of_firmware(operation, guest, parsed)
     if _needs_panic_device(operation, guest, parsed):
         xml = panic.with_device(parsed).text
@@ -348,6 +350,15 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         role.require_own(operation, parsed.attributes(".//source", "dev"))
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
+
+
+def _provide_vlans(operation: Operation, parsed: Document) -> None:
+    from vmha.agents.domainxml import devices
+
+    if vlans := devices.vlans(parsed):
+        from vmha.agents.network import node
+
+        node.provide(vlans, operation.deadline)
 
 
 def _step(operation: Operation, seen: Observation) -> StartStep:

@@ -80,6 +80,7 @@ class Balance(Operation[BalancePlan, tuple[Move, str]]):
 
     options: BalanceOptions
     name = "balance"
+    moves_any_guest = True
 
     def plan(self, context: Context) -> Plan[BalancePlan]:
         """Measure, and ask the forecast and the nodes."""

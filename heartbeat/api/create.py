@@ -13,17 +13,19 @@ from typing import NamedTuple
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.network import vlan
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.apply import host_groups, register, single
 from vmha.heartbeat.apply.change import ConfigurationChange, Limits
 from vmha.heartbeat.apply.outside_group import before_definition
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.apply.registration import Registration
+from vmha.heartbeat.apply.unstarted import unstarted
 from vmha.heartbeat.cluster import disks
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.doctor.assessment import assess, read_source
-from vmha.heartbeat.domain import inventory, prerequisites
+from vmha.heartbeat.domain import inventory, prerequisites, vlans
 from vmha.heartbeat.domain.prerequisites import storage
 from vmha.heartbeat.forecast import locks
 from vmha.heartbeat.guests.create import arrival, choices, hosts, staging
@@ -126,6 +128,7 @@ class Create(Operation[CreatePlan, Created]):
         _require_free_name(view, name)
         group = host_groups.chosen(view.cib, self.options.host_group)
         self.options = self.options._replace(host_group=group)
+        _require_host(view, self.options)
         offer = self.source.offer(name, context.progress)
         machine = choices.adjusted(offer, self.options)
         design = self._designed(context, view, machine, offer, None)
@@ -134,6 +137,7 @@ class Create(Operation[CreatePlan, Created]):
         remarks += tuple(self._card_remarks(machine, design))
         change = before_definition(self._change(context, design).plan(context), name)
         refusals = [*_refusals(view, name), *change.refusals]
+        refusals += _elsewhere(change.details, self.options)
         facts = {**change.facts, **described(design), "origin": offer.origin}
         facts.update(remarks=list(remarks), definition=design.xml)
         node = context.nodes.own
@@ -160,7 +164,12 @@ class Create(Operation[CreatePlan, Created]):
                 change = partial(self._change, context, design)
                 registration.register(change, plan.details.proposal)
         context.stage(f"{name} is in the cluster.")
+        if not self.options.starts:
+            return Created(design, Arrival(), risk or "it has not been started")
         seen = arrival.started(context, name)
+        if seen.node and self.options.node not in ("", seen.node):
+            move = f"vmha move {name} {self.options.node}"
+            context.notice(f"warning: Pacemaker has chosen {seen.node}; see {move}")
         if seen.node and self.limits.wait_s and design.machine.cards:
             expected = self.options.address
             limit_s = self.limits.wait_s
@@ -178,6 +187,13 @@ class Create(Operation[CreatePlan, Created]):
         for before, card in zip(wanted.cards, design.machine.cards):
             if card.mac != before.mac:
                 yield f"another guest has {before.mac}, so that card gets {card.mac}"
+            if card.former_vlan and not card.vlan:
+                yield (
+                    f"vmha adds no tag for {card.mac}: it stays in VLAN "
+                    f"{card.former_vlan} only if {card.network} adds that tag"
+                )
+        for tagged in vlan.among(card.source for card in design.machine.cards):
+            yield f"{tagged}: the switch must carry it to every node, tagged"
 
     def _place(
         self,
@@ -221,6 +237,9 @@ class Create(Operation[CreatePlan, Created]):
         networks = {node: host.networks for node, host in asked.items()}
         named = len(self.options.networks)
         cards = choices.connected(machine.cards, named, networks, known)
+        tagged = vlan.among(card.source for card in cards)
+        if obstacles := vlans.obstacles(context, group, tagged):
+            raise CannotDo("; ".join(obstacles), "--network")
         return Design(
             machine._replace(cards=cards),
             hosts.platform(context, asked, machine),
@@ -239,6 +258,7 @@ class Create(Operation[CreatePlan, Created]):
             machine.name,
             machine.cpu,
             machine.memory_mib,
+            prefer=(self.options.node,) if self.options.node else (),
             config=place.files.definition,
             guest_class=self.options.guest_class,
             after=storage(view.cib, [*paths, *map(os.path.realpath, paths)]),
@@ -281,9 +301,10 @@ class Create(Operation[CreatePlan, Created]):
     def _change(self, context: Context, design: Design) -> ConfigurationChange:
         limits = self.limits._replace(wait_s=None)
         storage = design.place.storage
-        return register.of_new(
+        change = register.of_new(
             context, limits, self.options.file, design.guest, storage
         )
+        return change if self.options.starts else unstarted(change, design.guest.name)
 
 
 def described(design: Design) -> dict[str, object]:
@@ -297,7 +318,10 @@ def described(design: Design) -> dict[str, object]:
         "firmware": machine.firmware,
         "tpm": machine.has_tpm,
         "disks": [{"size_bytes": d.size_bytes, "bus": d.bus} for d in machine.disks],
-        "cards": [{"mac": c.mac, "network": c.network} for c in machine.cards],
+        "cards": [
+            {"mac": c.mac, "network": c.network, "vlan": c.vlan or None}
+            for c in machine.cards
+        ],
         "files": design.files.of(machine),
         "mirror": design.guest.mirror,
         "host_group": design.guest.host_group,
@@ -316,6 +340,28 @@ def _require_free_name(view: ClusterView, name: str) -> None:
         what = "a guest" if name in view.guests else "something named"
         text = f"the cluster already has {what} {name}: choose another name"
         raise CannotDo(text, "NAME")
+
+
+def _require_host(view: ClusterView, options: Options) -> None:
+    if not options.node:
+        return
+    allowed = host_groups.within(view.cib, options.host_group, list(view.state.nodes))
+    if options.node not in allowed:
+        text = f"{options.name} cannot run on {options.node}, only on {listed(allowed)}"
+        raise CannotDo(text, "--node")
+
+
+def _elsewhere(proposal: Proposal | None, options: Options) -> Iterator[Refusal]:
+    """Object if Pacemaker would start the guest on another node than the named one."""
+    if not (proposal and options.node):
+        return
+    for action in proposal.actions:
+        if action.resource == options.name and action.target not in ("", options.node):
+            text = (
+                f"Pacemaker would start {options.name} on {action.target}, not on "
+                f"{options.node}: see vmha status for that node's state and room"
+            )
+            yield Refusal("other-node", text, FORCE)
 
 
 def _refusals(view: ClusterView, name: str) -> Iterator[Refusal]:

@@ -49,6 +49,7 @@ class Drill(Operation[DrillPlan, Record]):
     """``wait_s`` is how long the node may take to come back."""
 
     name = "drill"
+    moves_any_guest = True
     fault: Fault
     subject: str
     wait_s: float

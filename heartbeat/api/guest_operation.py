@@ -7,33 +7,37 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import NamedTuple
 
-from vmha.agents.cib import Configuration
-from vmha.agents.cib.stopped import forgotten_hosts, why_unproven
 from vmha.agents.protocol.crashes import worded
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import arming
+from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.domain import guest_details
 from vmha.heartbeat.forecast import effects
 from vmha.heartbeat.forecast.effects import MIGRATE, RESTART, START, STOP, Effect
 from vmha.heartbeat.forecast.failures import Forecast
 from vmha.heartbeat.forecast.notes import listed
-from vmha.heartbeat.guests import lifecycle
-from vmha.heartbeat.guests.lifecycle import STARTED, STOPPED, why_down
+from vmha.heartbeat.guests import early_shutdown, lifecycle
+from vmha.heartbeat.guests.lifecycle import STARTED, why_down
 from vmha.heartbeat.nodes import preflight
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Operation, Outcome, Plan
+from vmha.heartbeat.operation.turn import Turn
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import event
 from vmha.heartbeat.render import marks
 
 FORECAST_S = 600.0
 FORCE = "--force"
+OUTDATED = "the cluster has changed since the forecast: try again"
+RESTART_TURN_S = 15.0
+USUAL_SHUTDOWN_S = 20.0
 
 
 @dataclass
@@ -54,6 +58,36 @@ class GuestPlan:
         """Return how long the stops may take, and the starts."""
         names = [self.guest, *(other.resource for other in self.others)]
         return lifecycle.longest_s(self.view.cib, names)
+
+    @property
+    def effects(self) -> list[Effect]:
+        """Return what happens to the guest, and to the others."""
+        return [Effect(self.guest, self.action, self.source, self.target), *self.others]
+
+    @property
+    def disturbs_others(self) -> bool:
+        """Return whether another resource stops or moves."""
+        return any(other.action != START for other in self.others)
+
+    @property
+    def disturbs(self) -> bool:
+        """Return whether it needs consent."""
+        return self.disturbs_others or self.action in (STOP, RESTART)
+
+    @property
+    def facts(self) -> dict[str, object]:
+        """Return it for programs."""
+        return {
+            "guest": self.guest,
+            "action": self.action or None,
+            "source": self.source,
+            "target": self.target,
+            "others": [other._asdict() for other in self.others],
+        }
+
+    def only_starts(self, former: GuestPlan) -> bool:
+        """Return whether a start still disturbs nobody; its node was never promised."""
+        return former.action == START and not (self.disturbs or former.disturbs)
 
     def refuse(self, code: str, text: str, override: str = "") -> None:
         """Add a reason against it."""
@@ -103,47 +137,27 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
         plan.refusals += self.against(view)
         if not plan.refusals:
             self.forecast(context, plan)
-        disturbs = any(other.action != START for other in plan.others)
-        asks = disturbs or plan.action in (STOP, RESTART)
-        facts = {
-            "guest": self.guest,
-            "action": plan.action or None,
-            "source": plan.source,
-            "target": plan.target,
-            "others": [other._asdict() for other in plan.others],
-        }
-        question = f"{self.name.capitalize()} {self.guest}?" if asks else ""
+        question = f"{self.name.capitalize()} {self.guest}?" if plan.disturbs else ""
         terms = self.terms(plan)
-        refusals = plan.refusals
-        return Plan(plan, question, terms, refusals, facts, is_empty=not plan.action)
+        is_empty = not plan.action
+        return Plan(plan, question, terms, plan.refusals, plan.facts, is_empty)
 
     def look_again(self, context: Context, plan: Plan[GuestPlan]) -> Sequence[Refusal]:
         """Raise Refused if the forecast is no longer the one that was agreed to."""
         anew = self.plan(context)
-        if anew.facts != plan.facts and all(r.can_force for r in anew.refusals):
-            raise Refused("the cluster has changed since the forecast: try again")
+        is_changed = anew.facts != plan.facts and not anew.details.only_starts(
+            plan.details
+        )
+        if is_changed and all(refusal.can_force for refusal in anew.refusals):
+            raise Refused(OUTDATED)
         return anew.refusals
 
     def execute(self, context: Context, plan: Plan[GuestPlan]) -> GuestResult:
         """Name the command for the history, carry it out, and look at all concerned."""
         began_s = context.now_s()
-        details = plan.details
-        own = Effect(self.guest, details.action, details.source, details.target)
-        self.record(context, details, [own, *details.others])
-        problem = self.change(context, details)
-        took_s = round(context.now_s() - began_s, 1)
-        if not problem and (details.others or details.action == RESTART):
-            context.cluster.settle(context.deadline(details.limit_s))
-        after = context.state(context.deadline())
-        names = [effect.resource for effect in (own, *details.others)]
-        for failure in after.failures:
-            if failure.resource in names and failure not in details.view.state.failures:
-                what = f"{failure.operation} of {failure.resource} failed"
-                context.notice(f"{what} on {failure.node}: {worded(failure.reason)}")
-        for name in (e.resource for e in (own, *details.others) if e.target):
-            if not problem and not lifecycle.has_role(context, name, STARTED):
-                problem = f"{name} does not run"
-        return GuestResult(after.where(self.guest), took_s, problem)
+        self.record(context, plan.details, plan.details.effects)
+        problem = self.change(context, plan.details)
+        return result_of(context, plan.details, problem, context.now_s() - began_s)
 
     def record(
         self, context: Context, plan: GuestPlan, expected: Sequence[Effect]
@@ -163,10 +177,34 @@ class GuestOperation(Operation[GuestPlan, GuestResult]):
             record()
 
 
-def add_others(context: Context, plan: GuestPlan, stages: Sequence[Forecast]) -> None:
-    """Add the effects on others; a migration that would fail is a restart."""
+def result_of(
+    context: Context, plan: GuestPlan, problem: str, took_s: float
+) -> GuestResult:
+    """Look at all that a finished change concerns."""
+    if not problem and (plan.others or plan.action == RESTART):
+        context.cluster.settle(context.deadline(plan.limit_s))
+    after = context.state(context.deadline())
+    names = [effect.resource for effect in plan.effects]
+    for failure in after.failures:
+        if failure.resource in names and failure not in plan.view.state.failures:
+            what = f"{failure.operation} of {failure.resource} failed"
+            context.notice(f"{what} on {failure.node}: {worded(failure.reason)}")
+    for name in (effect.resource for effect in plan.effects if effect.target):
+        if not problem and not lifecycle.has_role(context, name, STARTED):
+            problem = f"{name} does not run"
+    return GuestResult(after.where(plan.guest), round(took_s, 1), problem)
+
+
+def add_others(
+    context: Context,
+    plan: GuestPlan,
+    stages: Sequence[Forecast],
+    named: Sequence[str] = (),
+) -> None:
+    """Add the effects on all but the ``named``; a failing migration is a restart."""
     others = effects.of(plan.view.forecast, stages)
-    others.pop(plan.guest, None)
+    for guest in (plan.guest, *named):
+        others.pop(guest, None)
     ways = {
         name: (str(other.source), str(other.target))
         for name, other in others.items()
@@ -194,7 +232,7 @@ def plan_restart(context: Context, plan: GuestPlan, node: str) -> list[Forecast]
     stages = effects.after_each(view.forecast, steps)
     plan.action, plan.target = RESTART, stages[-1].now.where(guest)
     if stages[0].now.where(guest):
-        plan.refusals.append(_cannot_stop(guest))
+        plan.refusals.append(cannot_stop(guest))
     elif plan.target is None:
         why = why_down(stages[-1], guest)
         plan.refuse("cannot-start", f"{guest} would not start again: {why}")
@@ -206,7 +244,8 @@ def plan_restart(context: Context, plan: GuestPlan, node: str) -> list[Forecast]
     return stages
 
 
-def _cannot_stop(guest: str) -> Refusal:
+def cannot_stop(guest: str) -> Refusal:
+    """Return the refusal for a guest that still runs in the forecast."""
     text = (
         f"Pacemaker would not stop {guest}: a blocked resource depends "
         "on it, or a rule sets its target-role"
@@ -222,51 +261,6 @@ def require_running(plan: GuestPlan) -> str:
     return plan.source or ""
 
 
-class StopGuest(GuestOperation):
-    """It may run beside any other operation."""
-
-    name = "stop"
-
-    def terms(self, plan: GuestPlan) -> None:
-        """Take no claim."""
-
-    def against(self, view: ClusterView) -> list[Refusal]:
-        """Allow a stop during the cluster's shutdown: it saves battery."""
-        return [r for r in super().against(view) if r.code != "shut-down"]
-
-    def forecast(self, context: Context, plan: GuestPlan) -> None:
-        """Find what depends on the guest."""
-        cib = plan.view.cib
-        is_down = plan.source is None and not forgotten_hosts(cib, [self.guest])
-        if is_down and lifecycle.is_disabled(cib, self.guest):
-            return
-        step = partial(lifecycle.with_role, guest=self.guest, role=STOPPED)
-        (then,) = effects.after_each(plan.view.forecast, [step])
-        plan.action = STOP
-        if then.now.where(self.guest):
-            plan.refusals.append(_cannot_stop(self.guest))
-        else:
-            add_others(context, plan, [then])
-
-    def change(self, context: Context, plan: GuestPlan) -> str:
-        """Set the guest's role; Pacemaker cannot stop it on a host that it forgot."""
-        if problem := set_role(context, plan, STOPPED):
-            return problem
-        cib = Configuration(context.cluster.read(context.deadline(lifecycle.MARGIN_S)))
-        if forgotten_hosts(cib, [self.guest]):
-            return why_unproven(cib, self.guest)
-        return ""
-
-
-def set_role(context: Context, plan: GuestPlan, role: str) -> str:
-    """Give the guest a role and wait for it; return the problem, "" for none."""
-    step = partial(lifecycle.with_role, guest=plan.guest, role=role)
-    context.cluster.amend(step, context.deadline(lifecycle.MARGIN_S))
-    if lifecycle.wait(context, plan.guest, role, plan.limit_s, plan.powers_off):
-        return ""
-    return f"{plan.guest} has not {role.lower()}"
-
-
 class RestartGuest(GuestOperation):
     """It needs no journal: see ``guests.lifecycle``."""
 
@@ -279,6 +273,35 @@ class RestartGuest(GuestOperation):
 
     def change(self, context: Context, plan: GuestPlan) -> str:
         """Stop the guest, and start it on its target."""
-        if lifecycle.restart(context, self.guest, str(plan.target), plan.limit_s):
-            return ""
-        return f"{self.guest} was not seen to stop"
+        guest = self.guest
+        with uninterrupted(), ExitStack() as held:
+            powers_off = self._shut_down(context, plan, held)
+            target = str(plan.target)
+            if lifecycle.restart(context, guest, target, plan.limit_s, powers_off):
+                return ""
+        return f"{guest} was not seen to stop"
+
+    def _shut_down(self, context: Context, plan: GuestPlan, held: ExitStack) -> bool:
+        """Wait for a slow guest without the claim; return whether to power it off.
+
+        If another operation has begun meanwhile, the restart goes on beside it, as a
+        recovery would: the guest is down. A move keeps the claim for its target.
+        """
+        nodes = early_shutdown.candidates(plan.view, [self.guest])
+        terms = self.terms(plan)
+        if not nodes or terms is None or plan.others:
+            return False
+        context.await_migrations()
+        usual = context.deadline(USUAL_SHUTDOWN_S)
+        has_claim = True
+        powers_off = False
+        for due in early_shutdown.shut_down(context, plan.view.cib, nodes):
+            if due:
+                powers_off = due[self.guest]
+            elif usual.expired() and plan.target == plan.source:
+                context.end_claim()
+                has_claim = False
+        if not has_claim:
+            with suppress(AgentError):
+                Turn(context, RESTART_TURN_S).take(held, self.name, terms)
+        return powers_off

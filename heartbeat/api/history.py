@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from typing import NamedTuple
 
-from vmha.heartbeat.history import finding, recent, silences
+from vmha.heartbeat.history import finding, operations, recent, silences
 from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.history.ledger import Ledger
+from vmha.heartbeat.history.operations import RecordedOperation
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.gathering import Gathered
@@ -22,6 +23,7 @@ class History(NamedTuple):
     since_s: float
     unasked: Mapping[str, str]
     unread: Mapping[str, str]
+    operations: Sequence[RecordedOperation] = ()
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs."""
@@ -37,6 +39,7 @@ class History(NamedTuple):
                 }
                 for incident in self.incidents
             ],
+            "operations": [operation._asdict() for operation in self.operations],
             "unasked": dict(self.unasked),
             "unread": dict(self.unread),
         }
@@ -56,7 +59,9 @@ def history(
         incidents = [i for i in selected if recent.lasts_into(i, start_s)]
         if incidents:
             break
-    return History(incidents, start_s, records.unasked, records.unread)
+    events = [] if last else [e for e in records.events if e.at_s >= start_s]
+    ran = operations.among(events, name)
+    return History(incidents, start_s, records.unasked, records.unread, ran)
 
 
 def _select(

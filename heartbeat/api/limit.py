@@ -23,6 +23,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.operation.turn import Turn
 from vmha.heartbeat.render.model import ClusterFile, Limits
 
 
@@ -121,14 +122,22 @@ class Limit(Operation[LimitReport, LimitReport]):
     def execute(self, context: Context, plan: Plan[LimitReport]) -> LimitReport:
         """Change one guest after the other."""
         report = LimitReport({}, dict(plan.details.done), dict(plan.details.failed))
+        turn = Turn(context)
         for guest in plan.details.pending:
             resize = self.resizes[guest]
+            turn.await_holder()
             if (step := _planned(context, resize, report)) is None:
                 continue
             change = partial(_change, resize, step)
             if unfinished := self.unfinished(context):  # it must stay undoable
                 report.failed[guest] = unfinished
-            elif failure := runner.finish(resize, context, step.claim, change):
+                continue
+            try:
+                failure = runner.finish(resize, context, step.claim, change)
+            except Refused as error:  # such as by an operation that came in between
+                report.failed[guest] = str(error)
+                continue
+            if failure:
                 left = [f"not undone: {part}" for part in failure.not_undone]
                 report.failed[guest] = "; ".join([failure.error, *left])
             else:

@@ -101,6 +101,7 @@ class Maintain(Operation[MaintenancePlan, MaintenanceResult]):
     options: MaintenanceOptions
     overrides: Collection[str] = ()
     name = "maintain"
+    moves_any_guest = True
 
     def unfinished(self, context: Context) -> str:
         """Name the nodes of an earlier maintenance."""

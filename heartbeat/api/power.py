@@ -93,6 +93,7 @@ class Sleep(Power[float]):
     """A person switches a host off."""
 
     node: str
+    moves_any_guest = True
 
     def plan(self, context: Context) -> Plan[float]:
         """Ask the forecast, the host and its fence device."""

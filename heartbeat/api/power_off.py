@@ -9,11 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from vmha.heartbeat.api.guest_operation import (
-    GuestOutcome,
-    GuestPlan,
-    StopGuest,
-)
+from vmha.heartbeat.api.guest_operation import GuestOutcome, GuestPlan
+from vmha.heartbeat.api.roles import StopGuest
 from vmha.heartbeat.cluster.observed import STOPPING, Observed
 from vmha.heartbeat.domain.power_off import PowerOff, obstacle
 from vmha.heartbeat.domain.waiting import WaitProgress
@@ -121,4 +118,20 @@ class PowerOffGuest(StopGuest):
         is_node_lost = host is None or host.is_unclean or not host.is_online
         if has_failed or is_node_lost or self._is_stopping(observed):
             return f"{guest} was not seen to stop"
+        if _runs_on(plan.view.state, observed, guest):
+            return (
+                f"the command that was stopping {guest} has ended, so repeat this one"
+            )
         return ""
+
+
+def _runs_on(before: Observed, after: Observed, guest: str) -> bool:
+    """Return whether no stop has followed the wait for a guest's shutdown."""
+    state = after.resources.get(guest)
+    if state is None or state.activity == "starting":
+        return False
+    has_restarted = any(
+        start.resource == guest and start not in before.starts for start in after.starts
+    )
+    was_waited_for = before.resources[guest].shuts_down
+    return was_waited_for and bool(after.where(guest)) and not has_restarted

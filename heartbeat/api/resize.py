@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from vmha.heartbeat.apply import guest_entry
 from vmha.heartbeat.guests.resize.cards import KINDS, MODELS, NewCard
-from vmha.heartbeat.guests.resize.change import HardwareRequest
+from vmha.heartbeat.guests.resize.change import (
+    EVERY_CARD,
+    DeviceRequest,
+    HardwareRequest,
+)
 from vmha.heartbeat.guests.resize.execute import (
     Pacemaker,
     undo_last,
@@ -16,8 +20,10 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import Consent, Outcome
 
 __all__ = [
+    "EVERY_CARD",
     "KINDS",
     "MODELS",
+    "DeviceRequest",
     "Failure",
     "HardwareRequest",
     "NewCard",

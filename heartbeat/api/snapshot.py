@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache, partial
 from typing import NamedTuple
 
@@ -29,11 +29,12 @@ from vmha.heartbeat.domain.relay import (
     other_node,
 )
 from vmha.heartbeat.domain.snapshot import NAME, Snapshot, problems
+from vmha.heartbeat.operation.claim import Claimed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
 from vmha.heartbeat.render import guest_nodes
-from vmha.heartbeat.snapshot import container, listing, running
+from vmha.heartbeat.snapshot import barrier, container, listing, running, stopped
 from vmha.heartbeat.snapshot.reverting import Reverting
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import moment, stamp
@@ -53,14 +54,14 @@ class SnapshotRequest(NamedTuple):
 def create(
     context: Context, request: SnapshotRequest, consent: Consent
 ) -> DiskOutcome[running.NewSnapshot]:
-    """Make a snapshot of a running guest; --yes accepts a longer standstill."""
+    """Make a snapshot; --yes accepts a longer standstill."""
     return CreateSnapshot(request, consent).run(context)
 
 
 def delete(
     context: Context, request: SnapshotRequest, consent: Consent
 ) -> DiskOutcome[Snapshot]:
-    """Delete a snapshot of a running guest."""
+    """Delete a snapshot."""
     return DeleteSnapshot(request, consent).run(context)
 
 
@@ -74,7 +75,33 @@ def revert(
 def expire(context: Context) -> tuple[dict[str, list[str]], dict[str, str]]:
     """Delete this node's expired snapshots; return them and the failures by guest."""
     require_root(context, "snapshot")
-    return running.expire(context.now_s())
+    deleted, failures = running.expire(context.now_s())
+    return deleted, {**failures, **_release_all(context)}
+
+
+def release(context: Context, guest: str, node: str = "") -> bool:
+    """Let a guest start again after a killed command; return whether it was held."""
+    require_root(context, "snapshot")
+    named_guests(configuration(context), [guest])
+    return barrier.release(context, guest, node)
+
+
+def _release_all(context: Context) -> dict[str, str]:
+    """Release the guests of killed commands, and return the failures by guest."""
+    try:
+        cib = configuration(context)
+    except AgentError:  # snapshots expire also without Pacemaker
+        return {}
+    failures = {}
+    for guest in named_guests(cib, ()):
+        try:
+            if barrier.writer(cib, guest) and barrier.release(context, guest):
+                context.notice(f"{guest} can start again: its snapshot was interrupted")
+        except Claimed:  # perhaps by the command itself; the next run tries again
+            continue
+        except AgentError as error:
+            failures[guest] = str(error)
+    return failures
 
 
 def snapshots(
@@ -123,6 +150,16 @@ class _SnapshotOperation(DiskOperation[Result]):
         node = "" if runs_here(guest) else other_node(context, guest)
         return Route(node, [*self.name.split(), guest, self._name, *flags])
 
+    def _opened(
+        self, context: Context
+    ) -> AbstractContextManager[
+        running.RunningGuest | running.Container | stopped.StoppedGuest
+    ]:
+        guest = self.guest
+        if runs_here(guest) or context.state(context.deadline()).where(guest):
+            return running.opened(guest, self._others, self._is_node)
+        return nullcontext(stopped.opened(context, guest, self._others, self._is_node))
+
     def _files(
         self, context: Context, route: Route, definition: Document
     ) -> list[dict[str, str]]:
@@ -162,14 +199,17 @@ class CreateSnapshot(_SnapshotOperation[running.NewSnapshot]):
             flags += ["--for", f"{self._kept_h}h"]
         route = self._open(context, *flags)
         if self.consent.is_dry_run and not route.node:
-            with running.opened(self.guest, self._others, self._is_node) as guest:
+            with self._opened(context) as guest:
                 guest.check(self._name, self._parameters, self._is_patient)
-        return self._planned(route, name=self._name, kept_h=self._kept_h)
+        is_stopped = not (route.node or runs_here(self.guest))
+        return self._planned(
+            route, name=self._name, kept_h=self._kept_h, is_stopped=is_stopped
+        )
 
     def _work(self, context: Context) -> running.NewSnapshot:
         kept_s = self._kept_h * durations.HOUR
         ends_s = float(int(context.now_s()) + kept_s)  # stored in whole seconds
-        with running.opened(self.guest, self._others, self._is_node) as guest:
+        with self._opened(context) as guest:
             return guest.create(
                 self._name, ends_s, self._parameters, self._is_patient, context.notice
             )
@@ -184,7 +224,7 @@ class DeleteSnapshot(_SnapshotOperation[Snapshot]):
         """Check the request; a dry run also looks for the snapshot."""
         route = self._open(context)
         if self.consent.is_dry_run and not route.node:
-            with running.opened(self.guest) as guest:
+            with self._opened(context) as guest:
                 self._among(guest.snapshots())
         files = []
         if self.consent.is_dry_run:
@@ -195,7 +235,7 @@ class DeleteSnapshot(_SnapshotOperation[Snapshot]):
         return self._planned(route, "", loses, name=self._name, files=files)
 
     def _work(self, context: Context) -> Snapshot:
-        with running.opened(self.guest) as guest:
+        with self._opened(context) as guest:
             wanted = self._among(guest.snapshots())
             guest.delete(wanted)
         return wanted
@@ -205,6 +245,7 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
     """Stops a guest and reverts its disks; the same command resumes a killed one."""
 
     name = "snapshot revert"
+    claims_later = True
 
     def plan(self, context: Context) -> Plan[Route]:
         """Find the snapshot, and what else the guest's stop affects."""
@@ -215,7 +256,7 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
         command = f"{self.name} {guest} {self._name}"
         downtime = Downtime(context, guest)
         say = context.progress
-        stopped = partial(downtime.stopped, command=command)
+        kept_stopped = partial(downtime.stopped, command=command)
         self._reverting: Reverting | container.Reverting
         if folders.is_container(definition):
             taken = self._others()
@@ -223,13 +264,13 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
             own, left_out = folders.chosen(definition, taken)
             uuid = declared_uuid(definition)
             self._reverting = container.Reverting(
-                own, uuid, taken, stopped, is_held, say
+                own, uuid, taken, kept_stopped, is_held, say
             )
             if left_out and (self._is_reviewed or not route.node):
                 context.notice(f"warning: not reverted: {', '.join(left_out)}")
         else:
             paths = [disk.source for disk in disks.chosen(definition)[0]]
-            self._reverting = Reverting(paths, stopped, say)
+            self._reverting = Reverting(paths, kept_stopped, say)
         if self.consent.is_dry_run:
             self._reverting.check(self._wanted)
         self._warn_of_stop(context, route.node)

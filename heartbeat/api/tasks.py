@@ -1,4 +1,4 @@
-"""Detached operations: start one here; list, follow and cancel those of any node.
+"""Tasks: detach an operation here; list, follow and cancel those of any node.
 
 Only the list needs Pacemaker, for the names of the nodes.
 """
@@ -35,7 +35,7 @@ def detach(context: Context, program: Sequence[str], command: Sequence[str]) -> 
     if context.is_saved:  # the task would not inherit it
         raise Refused("--detach works on the running cluster, not on a saved CIB")
     try:
-        return tasks.start(_nodes(context), program, command)
+        return tasks.start(_nodes(context), program, command, context.user)
     except OSError as error:
         raise Refused(f"the task cannot be stored: {error}") from error
 

@@ -17,6 +17,7 @@ from vmha.heartbeat.apply import (
     guest_nodes,
     outside_group,
     passwords,
+    sizes,
     succession,
     watchdog,
 )
@@ -30,6 +31,8 @@ from vmha.heartbeat.records.revisions import Superseded, named
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from vmha.heartbeat.apply.proposal import WhenReady
 
 
@@ -37,11 +40,13 @@ class Scope(NamedTuple):
     """Whether resources of others are taken over, and missing guests removed.
 
     ``when_ready`` shows the forecast a storage that will be made before the change.
+    ``amended`` adds to the CIB what no file says, such as that a new guest is stopped.
     """
 
     adopt: bool = False
     remove: bool = False
     when_ready: WhenReady = as_it_is
+    amended: Callable[[etree._Element], etree._Element] = as_it_is
 
 
 def compared(
@@ -55,7 +60,10 @@ def compared(
     if draft.revision not in (None, named(live)):
         raise Overtaken
     proposal = _configured(context, live, draft, scope, deadline)
-    for warning in sites.warnings(draft.file):
+    warnings = [*sites.warnings(draft.file)]
+    if draft.unedited is None:  # else a command has written the sizes
+        warnings += sizes.warnings(proposal, draft.file)
+    for warning in warnings:
         context.notice(f"warning: {warning}")
         proposal = proposal._replace(warnings=(*proposal.warnings, warning))
     if (revision := cluster_file.basis(context, draft)) is None:

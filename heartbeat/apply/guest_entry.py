@@ -8,7 +8,7 @@ revert somebody's change.
 from __future__ import annotations
 
 import copy as copying
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from lxml import etree
@@ -31,14 +31,14 @@ from vmha.heartbeat.render.marks import PREFIX, is_own
 from vmha.heartbeat.render.model import GuestEntry
 
 AMENDS_S = 120.0
-Edit = Callable[[Draft, GuestEntry, Configuration], tuple[str, Amendment]]
+Edit = Callable[[str, Draft, GuestEntry, Configuration], tuple[str, Amendment]]
 
 
 def update(context: Context, guest: str, **sizes: int) -> None:
     """Set ``cpu`` and ``memory_mib``; by default to what Pacemaker counts now."""
 
     def edit(
-        draft: Draft, entry: GuestEntry, cib: Configuration
+        guest: str, draft: Draft, entry: GuestEntry, cib: Configuration
     ) -> tuple[str, Amendment]:
         cpu, needed_mib = size(cib, guest)
         memory_mib = needed_mib - draft.file.policy.guest_overhead_mib
@@ -46,14 +46,14 @@ def update(context: Context, guest: str, **sizes: int) -> None:
         new = {key: n for key, n in wanted.items() if n != getattr(entry, key)}
         return succession.with_sizes(draft.text, guest, new), Amendment(guest, wanted)
 
-    _amend(context, guest, guest, edit)
+    _amend(context, guest, [guest], edit)
 
 
-def copy(context: Context, original: str, name: str) -> None:
-    """Add the entry of a guest whose resource was made after that of ``original``."""
+def copy(context: Context, original: str, *names: str) -> None:
+    """Add the entries of guests whose resources were made after ``original``."""
 
     def edit(
-        draft: Draft, entry: GuestEntry, cib: Configuration
+        name: str, draft: Draft, entry: GuestEntry, cib: Configuration
     ) -> tuple[str, Amendment]:
         parameters = cib.parameters(name) or {}
         (cpu, memory_mib) = size(cib, name)
@@ -73,6 +73,7 @@ def copy(context: Context, original: str, name: str) -> None:
             cluster_node=None,
             replica=None,
             answers=cib.meta(name).get(recovery.ANSWERS),
+            tags=(),
             runs_on=None,
             start_order=None,
             start_delay_s=0,
@@ -82,36 +83,43 @@ def copy(context: Context, original: str, name: str) -> None:
         text = succession.with_guest(draft.text, guest, draft.file, original)
         return text, Amendment(name)
 
-    _amend(context, original, name, edit)
+    _amend(context, original, names, edit)
 
 
-def _amend(context: Context, known: str, guest: str, edit: Edit) -> None:
-    """Change the entry of ``guest``, if the cluster's file has the guest ``known``."""
+def _amend(context: Context, known: str, guests: Sequence[str], edit: Edit) -> None:
+    """Change the entries of ``guests``, if the cluster's file has ``known``."""
     if (store := context.revisions) is None:
         return
     deadline = context.deadline(AMENDS_S)
-    adopt = " --adopt" if guest != known else ""
+    adopt = "" if known in guests else " --adopt"
+    names = ", ".join(guests)
+    subject = f"{names} is" if len(guests) == 1 else f"{names} are"
     outcome = ""
 
     def amended(live: etree._Element) -> etree._Element:
         nonlocal outcome
         if not named(live):
-            outcome = f"If you keep a cluster file, update {guest} there too."
+            outcome = f"If you keep a cluster file, update {names} there too."
             return live
         revision = store.get(named(live), live)
         draft = Draft(revision.text, reading.parse(revision.text, NAME))
         entry = next((g for g in draft.file.guests if g.name == known), None)
         if entry is None:
             return live
-        text, amendment = edit(draft, entry, Configuration(live))
-        after = _following(live, draft.changed(text), amendment, deadline)
+        cib = Configuration(live)
+        text = draft.text
+        amendments = []
+        for guest in guests:
+            text, amendment = edit(guest, Draft(text, draft.file), entry, cib)
+            revision = succession.amended(revision, text, amendment)
+            amendments.append(amendment)
+        after = _following(live, draft.changed(text), amendments, deadline)
         if text == draft.text and (after is None or not differing(live, after)):
             return live
-        outcome = f"{guest} is updated in {NAME}."
+        outcome = f"{subject} updated in {NAME}."
         if after is None:
             after = live
             outcome += f" The cluster differs from it: see vmha diff{adopt}"
-        revision = succession.amended(revision, text, amendment)
         checksum = cluster_file.spread(context, revision, live)
         cluster_file.await_idle(context, deadline)
         return naming(after, checksum)
@@ -120,18 +128,22 @@ def _amend(context: Context, known: str, guest: str, edit: Edit) -> None:
         context.cluster.amend(amended, deadline)
     except (AgentError, CannotDo, BadClusterFile, editing.Unfit) as error:
         way = f"vmha edit{adopt}"
-        outcome = f"warning: {guest} is not updated in {NAME} ({error}): run {way}"
+        outcome = f"warning: {subject} not updated in {NAME} ({error}): run {way}"
     if outcome:
         context.notice(outcome)
 
 
 def _following(
-    live: etree._Element, draft: Draft, amendment: Amendment, deadline: Deadline
+    live: etree._Element,
+    draft: Draft,
+    amendments: Sequence[Amendment],
+    deadline: Deadline,
 ) -> etree._Element | None:
     """Return the CIB with the draft applied; None if that does more than amend it."""
     base = copying.deepcopy(live)
-    guest = amendment.guest
-    if not amendment.sizes:  # the file's constraints replace the clone's copies
+    resources = {f"resource {amendment.guest}" for amendment in amendments}
+    clones = [amendment.guest for amendment in amendments if not amendment.sizes]
+    for guest in clones:  # the file's constraints replace the clone's copies
         for section in base.iterfind("configuration/constraints"):
             own = [str(c.get("id")).removeprefix(PREFIX) for c in section if is_own(c)]
             copies = {f"{guest}-{ident}" for ident in own}
@@ -142,7 +154,7 @@ def _following(
         (subject, fact)
         for subject, fact in differing(base, new.cib) - differing(old.cib, new.cib)
         # Of a guest whose size is only in its definition, both files are alike.
-        if not (subject == f"resource {guest}" and fact.endswith(" timeout"))
+        if not (subject in resources and fact.endswith(" timeout"))
     ]
     if foreign or new.conflicts or proposed(live, new.cib, deadline).actions:
         return None

@@ -163,6 +163,7 @@ def propose(
     adopt: bool = False,
     remove: bool = False,
     when_ready: WhenReady = as_it_is,
+    amended: Callable[[etree._Element], etree._Element] = as_it_is,
     progress: Progress = _silent,
     completes: bool = True,
 ) -> Proposal:
@@ -173,6 +174,7 @@ def propose(
     if any(guest.lockstep for guest in file.guests):
         lockstep.check_schema(live)
     to_be = applied(live, file, deadline, adopt, remove, completes)
+    to_be = to_be._replace(cib=amended(to_be.cib))
     found = changes(live, to_be.cib)
     kept = (*to_be.kept, *replaced_devices(to_be.cib))
     if not found:

@@ -7,7 +7,7 @@ like the original's, which the file may not have; ``guest_entry`` enters it afte
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from lxml import etree
@@ -137,9 +137,20 @@ class SingleChange(ConfigurationChange):
 
 @dataclass
 class CopyChange(SingleChange):
-    """Adds a guest that is made from a backup. ``vmha undo`` does not count it."""
+    """Adds a guest that is made from a backup. ``vmha undo`` does not count it.
+
+    ``changed`` may add ``further`` guests in the same step.
+    """
 
     name = "clone"
+    further: Sequence[str] = ()
+
+    def _worst(self, then: Forecast) -> str:
+        """Return a new guest that could not start, or else the first one."""
+        if not self.further:
+            return self.guest
+        down = then.outcome(then.now).down()
+        return next((name for name in self.further if name in down), self.guest)
 
     def plan(self, context: Context) -> ChangePlan:
         """Give the objections the code that these commands have for them."""
@@ -153,7 +164,7 @@ class CopyChange(SingleChange):
         self, context: Context, now: Forecast, then: Forecast
     ) -> Iterator[str]:
         progress = context.forecast_progress
-        return newcomer.objections(now, then, self.guest, progress=progress)
+        return newcomer.objections(now, then, self._worst(then), progress=progress)
 
     def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
         """Make the change; it is no failure if only Pacemaker's answer is lost.
@@ -183,7 +194,7 @@ class CopiedChange(CopyChange):
     """The same once its disks are written, which may have taken hours.
 
     The forecast no longer refuses it. Unless ``is_forced``, a guest that could not
-    start or would displace another one is added as stopped.
+    start or would displace another one is added as stopped, and so are those with it.
     """
 
     is_forced: bool = False
@@ -195,9 +206,11 @@ class CopiedChange(CopyChange):
         harms: tuple[str, ...] = ()
         if not self.is_forced:
             then = view.forecast.of(self.when_ready(after))
-            harms = tuple(newcomer.harms(view.forecast, then, self.guest, tolerate=0))
+            worst = self._worst(then)
+            harms = tuple(newcomer.harms(view.forecast, then, worst, tolerate=0))
         if harms:
-            after = with_meta(after, self.guest, {"target-role": "Stopped"})
+            for name in (self.guest, *self.further):
+                after = with_meta(after, name, {"target-role": "Stopped"})
         proposal = proposed(
             view.document, after, view.deadline, context.progress, self.when_ready
         )
@@ -207,10 +220,10 @@ class CopiedChange(CopyChange):
         """Make the change, and say why the guest does not start."""
         super().change(context, proposal, deadline)
         for harm in proposal.warnings:
-            context.notice(
-                f"warning: {self.guest} stays stopped until vmha start {self.guest}: "
-                f"{harm}"
-            )
+            for name in (self.guest, *self.further):
+                context.notice(
+                    f"warning: {name} stays stopped until vmha start {name}: {harm}"
+                )
 
 
 def _with_guest(draft: Draft, guest: GuestEntry) -> Draft:

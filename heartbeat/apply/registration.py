@@ -89,17 +89,21 @@ class Registration:
         self,
         change: Callable[[], ConfigurationChange],
         agreed: Proposal | None = None,
+        further: Sequence[Registration] = (),
     ) -> None:
         """Add the resource, after a new plan: the copy may have taken hours.
 
-        It must touch nothing that an ``agreed`` plan did not show. Raises Refused.
+        It must touch nothing that an ``agreed`` plan did not show. The same change adds
+        the ``further`` guests. Raises Refused.
         """
         context = self._context
         for _ in range(TRIES):
             self.await_calm()
             try:
-                self._require_unused_name(self._cib())
-                self._allocation.keep()  # it takes time, in which a plan ages
+                cib = self._cib()
+                for guest in (self, *further):
+                    guest._require_unused_name(cib)
+                    guest._allocation.keep()  # it takes time, in which a plan ages
                 current = change()
                 plan = current.plan(context)
             except AgentError:
@@ -110,7 +114,8 @@ class Registration:
             if agreed and (unseen := _subjects(plan.details) - _subjects(agreed)):
                 raise Refused(f"{min(unseen)} has changed meanwhile: try again")
             current.look_again(context, plan)
-            self._is_offered = True
+            for guest in (self, *further):
+                guest._is_offered = True
             with suppress(Moved, Migrating, cluster_file.Overtaken):
                 current.execute(context, plan)
                 return

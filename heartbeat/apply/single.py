@@ -20,10 +20,16 @@ from vmha.heartbeat.cluster import conventions, lockstep, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import guest_nodes, health, mirror, recovery, rendering
-from vmha.heartbeat.render.configuration import Colocation, HostsOnly, InGroup, Order
+from vmha.heartbeat.render.configuration import (
+    Colocation,
+    HostsOnly,
+    InGroup,
+    Location,
+    Order,
+)
 from vmha.heartbeat.render.marks import MARK, PREFIX
 from vmha.heartbeat.render.model import GuestEntry
-from vmha.heartbeat.render.scores import INFINITY
+from vmha.heartbeat.render.scores import INFINITY, PREFER
 
 ROUTE = ("migration_user", "migration_network_suffix")
 
@@ -64,6 +70,9 @@ def added(
     if guest.host_group:
         rule = InGroup(f"{guest.name}-group", guest.name, guest.host_group)
         _section(after, "constraints").append(writing.constraint_element(rule))
+    for rank, node in enumerate(reversed(guest.prefer), start=1):
+        home = Location(f"{guest.name}-prefers-{node}", guest.name, node, PREFER * rank)
+        _section(after, "constraints").append(writing.constraint_element(home))
     for mount in guest.after:
         order = Order(f"{guest.name}-after-{mount}", mount, guest.name)
         place = Colocation(f"{guest.name}-with-{mount}", guest.name, mount, INFINITY)

@@ -20,11 +20,12 @@ Invariants:
 
 Rooms:
 
-- ``create``    copies a running guest, and deletes the copies that are not kept
+- ``create``    copies a guest, and deletes the copies that are not kept
 - ``restore``   gives a guest the disks of a copy
 - ``offsite``   copies in restic's repository, there and back
 - ``drills``    boots a copy where it reaches nobody
 - ``clone``     makes a new guest from a copy
+- ``files``     lists and extracts single files
 
 What they share:
 

@@ -95,6 +95,12 @@ def check_chain(folder: Path, name: str, say: Say = _quiet) -> None:
         pass
 
 
+def check_present(folder: Path, name: str) -> None:
+    """Raise Refused if a chain lacks a file, or an image builds on a foreign one."""
+    for copy in reversed(_chain(folder, name)):
+        _refuse(folder, copy, _missing(copy, folder / copy.name))
+
+
 def definition(copy: Copy, place: Path) -> str:
     """Return the definition in a copy; raises Refused if it is damaged, or OSError."""
     content = (place / DEFINITION).read_bytes()

@@ -12,5 +12,5 @@ every capability. Decides nothing.
 For operations: ``arming`` changes a node with a timer that repairs it,
 ``interruption`` lets a signal wait, ``locks`` has the file locks, ``failures`` removes
 those that an operation has caused. ``precedence`` has a replica's cycle give way.
-``clock`` compares the nodes' clocks. ``bridges`` says which ports lead out of a node.
+``clock`` compares the nodes' clocks.
 """

@@ -40,11 +40,14 @@ FOR_PROCESS = 'while [ -e "$1" ] && kill -0 {pid} 2>/dev/null; do sleep 1; done'
 THEN = '[ ! -e "$1" ] || exec /bin/sh "$1"'
 BY_TIMER = "--on-active={hold_s} --timer-property=AccuracySec=100ms"
 
+# The command before this one may just be removing the empty folder.
 KEEP = """\
 set -eu
 {path}
 umask 077
-mkdir -p {folder}
+for _ in 1 2 3 4 5; do
+    if mkdir -p {folder} && touch {file}; then break; fi
+done
 exec 9>{file}
 flock 9
 cat >&9 <<'END-OF-REPAIR'

@@ -8,6 +8,7 @@ one in CIB_file.
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Iterator, Mapping
 from html import unescape
 from typing import NamedTuple
@@ -74,6 +75,7 @@ class ResourceState(NamedTuple):
     A lockstep guest is Started where it is promoted, and nowhere else. ``halves`` are
     the nodes of all its instances, ``unpromoted`` those of the healthy other ones.
     ``runs_elsewhere``: its stop is under way, but not on each of its nodes.
+    ``shuts_down``: a command waits for its shutdown, and will order its stop then.
     """
 
     id: str
@@ -87,10 +89,13 @@ class ResourceState(NamedTuple):
     halves: tuple[str, ...] = ()
     unpromoted: tuple[str, ...] = ()
     runs_elsewhere: bool = False
+    shuts_down: bool = False
 
     @property
     def activity(self) -> str:
-        """Return what Pacemaker does with it now, such as stopping; or ""."""
+        """Return what is being done with it now, such as stopping; or ""."""
+        if self.shuts_down and not self.pending:
+            return STOPPING
         return "migrating" if self.runs_elsewhere else self.pending.lower()
 
 
@@ -257,12 +262,29 @@ def _observed(root: etree._Element) -> Observed:
         str(said.get("version", "")),
         said.get("with_quorum") == "true",
         {node.name: node for node in nodes if not node.guest},
-        {**_merged(resources), **guests},
+        _with_shutdowns(root, {**_merged(resources), **guests}),
         tuple(_failure(e) for e in root.iterfind("failures/failure")),
         tuple(sorted(map(_fencing, root.iterfind(".//fence_event")), key=_newest)),
         tuple(_starts(root, paired)),
         tuple(node for node in nodes if node.guest),
     )
+
+
+def _with_shutdowns(
+    root: etree._Element, resources: dict[str, ResourceState]
+) -> dict[str, ResourceState]:
+    """Mark the guests whose own node says that they shut down."""
+    for node in root.iterfind("node_attributes/node"):
+        for attribute in node.iterfind("attribute"):
+            name = str(attribute.get("name"))
+            if not name.startswith(pacemaker.STOPPING_ATTRIBUTE):
+                continue
+            state = resources.get(name.removeprefix(pacemaker.STOPPING_ATTRIBUTE))
+            until = str(attribute.get("value"))
+            is_current = until.isdecimal() and int(until) > time.time()
+            if is_current and state and state.nodes == (node.get("name"),):
+                resources[state.id] = state._replace(shuts_down=True)
+    return resources
 
 
 def _of_halves(halves: list[ResourceState]) -> ResourceState:

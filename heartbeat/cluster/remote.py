@@ -10,6 +10,7 @@ import shlex
 
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import Refused, Unreachable
+from vmha.heartbeat.cluster import caller
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -100,7 +101,10 @@ class Nodes:
         relayed command does the sentence begin with the node.
         """
         _refuse_if_saved(node, self._caller)
-        ssh = words(node, shlex.join(["vmha", *command]))
+        argv = ["vmha", *command]
+        if progress is not None:
+            argv = ["env", *caller.assignments(self._caller), *argv]
+        ssh = words(node, shlex.join(argv))
         try:
             result = process.run(ssh, deadline, self.environ, stdin, progress)
             _check_login(result, "it")

@@ -177,6 +177,7 @@ def _guest(
         replica=sites.replica(guest, of_class.replica),
         recovery=guest.get("recovery", of_class.recovery),
         answers=guest.get("answers"),
+        tags=tuple(guest.get("tags", ())),
     )
 
 

@@ -214,6 +214,7 @@ def _guest(guest: GuestEntry, classes: Mapping[str, GuestClass]) -> Fields:
         or None,
         recovery=None if guest.recovery == known.recovery else guest.recovery,
         answers=guest.answers,
+        tags=list(guest.tags) or None,
         options=guest.options or None,
         backup=None if guest.backup == known.backup else _backup(guest.backup),
     )

@@ -111,6 +111,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             f"Done. {old} stays for {duration(rest_s, exact=True)}. Update other "
             "references to it: in DNS, in /etc/hosts, in the settings of services."
         )
+        streams.line(
+            f"vmha list may show {old} until then. To remove it sooner: "
+            f"vmha address {guest} {old} {arguments.new} --release"
+        )
     else:
         streams.say(f"not confirmed: {guest} has {old} as before")
     return 0 if answer["done"] or (arguments.dry_run and not refused) else terminal.NO

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import amounts, clone, consent, disks, terminal
+from vmha.heartbeat.command import (
+    amounts,
+    backup_files,
+    clone,
+    consent,
+    disks,
+    terminal,
+)
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.records.trials import FAILED
 from vmha.heartbeat.text.durations import DAY, HOUR, duration
@@ -21,7 +28,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.render.model import Backup
 
 DESCRIPTION = """\
-Back up running guests without stopping them, verify the backups, and restore them. Set
+Back up guests, whether running or stopped, verify the backups, and restore them. Set
 the folder and the schedule in the cluster file (backup:), or in the guests' meta
 attributes vmha-backup-*.
 
@@ -36,11 +43,14 @@ EXAMPLES = """\
   vmha backup verify
   vmha backup restore db1 --at '2026-12-16 20:00+01:00'
   vmha backup restore db1 --as db1-check
+  vmha backup files db1 /etc
+  vmha backup extract db1 /etc/hosts --to /srv/rescued
   vmha backup send db1
   vmha backup drill db1"""
 CREATE, LIST, VERIFY = "create", "list", "verify"
 SEND, FETCH = "send", "fetch"
 RESTORE, CONFIRM, REVERT = "restore", "confirm", "revert"
+FILES, EXTRACT = "files", "extract"
 DRILL = "drill"
 ACTIONS = {
     CREATE: "back up guests now",
@@ -51,9 +61,12 @@ ACTIONS = {
     RESTORE: "stop a guest, restore its disks, start it; its previous disks are kept",
     CONFIRM: "accept a restore: delete the guest's previous disks",
     REVERT: "undo a restore: the guest gets its previous disks back",
+    FILES: "list a folder in a backup, or its file systems",
+    EXTRACT: "copy files and folders from a backup into a new folder on this node",
     DRILL: "test the newest backups: boot them in an isolated network",
 }
 OF_ONE = (RESTORE, CONFIRM, REVERT)
+OF_FILES = {FILES: backup_files.add_files, EXTRACT: backup_files.add_extract}
 COLUMNS = ("time", "copy", "size", "file systems", "state", "kept")
 FOREIGN = ("time", "cluster", "UUID", "size", "state")
 RESULTS = {
@@ -73,6 +86,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", metavar="ACTION", required=True)
     for name, summary in ACTIONS.items():
         action = actions.add_parser(name, help=summary, description=summary)
+        if name in OF_FILES:
+            OF_FILES[name](action)
+            continue
         if name in OF_ONE:
             action.add_argument("guests", metavar="GUEST", nargs=1, help="the guest")
             consent.add(action)
@@ -141,6 +157,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Carry out one action; 1 if something failed or is too old."""
     actions = {CREATE: _create, LIST: _list, VERIFY: _verify, DRILL: _drill}
     actions |= {SEND: _transfer, FETCH: _transfer, **dict.fromkeys(OF_ONE, _restore)}
+    actions |= {FILES: backup_files.run_files, EXTRACT: backup_files.run_extract}
     context = terminal.context(
         arguments, streams, lambda plan: disks.show_files(plan, streams)
     )
@@ -312,11 +329,14 @@ def _foreign_row(copy: Copy, flaw: str) -> tuple[str, ...]:
 def _row(copy: Copy, flaw: str, why: str) -> tuple[str, ...]:
     state = flaw or "verified"
     state += ", off site" if copy.offsite_s else ""
+    frozen = "not frozen"
+    if copy.frozen_s is not None:
+        frozen = f"frozen {duration(copy.frozen_s)}"
     return (
         moment(copy.at_s),
         _content(copy).replace(f" since {copy.parent}", ""),  # the name is too wide
         size(copy.size_bytes),
-        "not frozen" if copy.frozen_s is None else f"frozen {duration(copy.frozen_s)}",
+        "stopped" if copy.was_stopped else frozen,
         state,
         why,
     )
@@ -346,7 +366,7 @@ def _content(copy: Copy) -> str:
 
 def _summary(copy: Copy) -> str:
     """Return what was copied, as a phrase."""
-    frozen = "crash-consistent (not frozen)"
+    frozen = "at rest" if copy.was_stopped else "crash-consistent (not frozen)"
     if copy.frozen_s is not None:
         frozen = f"frozen for {duration(copy.frozen_s)}"
     state = copy.damage or "verified"

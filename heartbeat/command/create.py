@@ -29,10 +29,12 @@ After vmha setup --mirror, its disks are mirrored instead, unless you give --sto
 
 If it fails, it deletes what it has made. If it was killed, run it again on any node.
 
-Exit codes: 0 the guest runs; 1 refused, or it does not start; 2 it was not made."""
+Exit codes: 0 the guest runs, or is made with --no-start; 1 refused, or it does not
+start; 2 it was not made."""
 EXAMPLES = """\
   vmha create db1 --image debian.qcow2 --memory 8G --disk 40G --ssh-key id_ed25519.pub
   vmha create win1 --iso /srv/guests/windows-11.iso --disk 100G
+  vmha create web1 --image debian.qcow2 --network br0,vlan=20 --node node2
   vmha create wiki --from wiki.ova"""
 ANSWERS_S = 120
 
@@ -64,6 +66,10 @@ def add(parser: argparse.ArgumentParser) -> None:
     text = "a class of the cluster file"
     parser.add_argument("--class", dest="guest_class", metavar="CLASS", help=text)
     parser.add_argument("--host-group", metavar="GROUP", help=HOST_GROUP)
+    text = "start it on this node, which it then prefers"
+    parser.add_argument("--node", action=Once, metavar="NODE", help=text)
+    text = "leave it stopped, until vmha start"
+    parser.add_argument("--no-start", action="store_true", help=text)
     add_answers(parser)
     text = "the cluster file (default: ./vmha.yaml, else the cluster's own)"
     parser.add_argument("--file", metavar="PATH", help=text)
@@ -86,7 +92,7 @@ def _add_hardware(parser: argparse.ArgumentParser) -> None:
     )
     text = "the shared folder for its files (default: that of the other guests)"
     parser.add_argument("--storage", "--disks", metavar="FOLDER", help=text)
-    text = "a bridge, a network of libvirt, or none; repeat it for more cards"
+    text = "BRIDGE, BRIDGE,vlan=TAG, a network of libvirt, or none; once for each card"
     parser.add_argument("--network", metavar="NAME", action="append", help=text)
     text = "chooses the hardware (default: windows for an ISO of Microsoft)"
     parser.add_argument("--os", type=str.lower, choices=("linux", "windows"), help=text)
@@ -135,6 +141,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Make the guest; 1 if that is refused, or it does not start."""
     from vmha.heartbeat.api import create as api
 
+    if arguments.no_start and arguments.wait:
+        raise BadUsage("with --no-start there is nothing to wait for", "--wait")
     options = api.Options(
         arguments.name,
         arguments.cpu,
@@ -150,6 +158,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         answers=arguments.answers,
         file=arguments.file,
         address=(arguments.address or "").rpartition("/")[0],
+        node=arguments.node or "",
+        starts=not arguments.no_start,
     )
     is_seeded = arguments.ssh_key or arguments.user_data or arguments.address
     wait_s = ANSWERS_S if arguments.wait is None and is_seeded else arguments.wait
@@ -169,14 +179,19 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if outcome.result is None:
         return disks.dry_run(outcome.plan, arguments, streams)
     design, seen, risk, copies = outcome.result
-    text = sentence(outcome.result, bool(wait_s and design.machine.cards))
+    is_done = bool(seen.node) or not options.starts
+    if options.starts:
+        has_waited = bool(wait_s and design.machine.cards)
+        text = sentence(outcome.result, has_waited, options.address)
+    else:
+        text = f"{options.name} is made, and stopped until vmha start {options.name}"
     if arguments.json:
-        verdict = {"done": bool(seen.node), "survives": not risk, "risk": risk}
+        verdict = {"done": is_done, "survives": not risk, "risk": risk}
         facts = {**api.described(design), **seen._asdict(), "sentence": text}
         streams.json({**verdict, **facts, "mirrored_to": copies})
     else:
-        (streams.line if seen.node else streams.say)(text)
-    return 0 if seen.node else terminal.NO
+        (streams.line if is_done else streams.say)(text)
+    return 0 if is_done else terminal.NO
 
 
 def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
@@ -193,7 +208,8 @@ def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
             f"  disk: {size(disk.size_bytes)}, {disk.bus}, {files.disk(number)}"
         )
     for card in machine.cards:
-        streams.line(f"  card: {card.mac}, {card.model}, {card.network}")
+        tag = f", VLAN {card.vlan}" if card.vlan else ""
+        streams.line(f"  card: {card.mac}, {card.model}, {card.network}{tag}")
     for path in plan.offer.reads:
         shown = path if path.isprintable() else repr(path)
         streams.line(f"  reads: {shown} on {plan.node}")
@@ -204,7 +220,7 @@ def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
         difference.show(plan.proposal, streams, is_verbose)
 
 
-def sentence(created: Created, has_waited: bool) -> str:
+def sentence(created: Created, has_waited: bool, expected: str = "") -> str:
     """Return what was observed of the guest, and what the forecast says."""
     name = created.design.machine.name
     seen = created.arrival
@@ -220,6 +236,8 @@ def sentence(created: Created, has_waited: bool) -> str:
         more = f" To install it: vmha console {name} --vnc"
     elif seen.address:
         more = f" Its address {seen.address} does not answer a ping."
+    elif has_waited and expected:
+        more = f" It has not been seen at {expected} yet: see vmha console {name}"
     elif has_waited:
         more = f" Its address is not known yet: see vmha list, or vmha console {name}"
     if created.risk:

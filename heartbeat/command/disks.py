@@ -37,6 +37,23 @@ def show_files(plan: Plan[Any], streams: Streams) -> None:
         streams.line(f"Any snapshots in {path} go too: it cannot be read")
 
 
+def _show_steps(plan: Plan[Any], streams: Streams) -> None:
+    """Print what a dry run would have done; a real run has its question for that."""
+    facts: dict[str, Any] = dict(plan.facts)
+    node, words = plan.details
+    for note in facts.get("unrestored", ()):
+        streams.line(f"The {note}.")
+    if "steps" not in facts:
+        where = f"{node} would check the disks and" if node else "This node would"
+        streams.line(f"{where} run: vmha {shlex.join(words)}")
+        return
+    streams.line(
+        f"Steps on {node}, which first checks the disks:" if node else "Steps:"
+    )
+    for number, step in enumerate(facts["steps"], 1):
+        streams.line(f"  {number}. {step}")
+
+
 def dry_run(plan: Plan[Any], arguments: argparse.Namespace, streams: Streams) -> int:
     """End a dry run."""
     if arguments.json:
@@ -61,11 +78,9 @@ def ended(
     if outcome.refusals:
         raise Refused(outcome.refusals[0].text)  # these subcommands exit with 2
     result = outcome.result
-    (node, words) = outcome.plan.details
     if result is None:
         if not arguments.json:
-            where = f"{node} would check the disks and" if node else "This node would"
-            streams.line(f"{where} run: vmha {shlex.join(words)}")
+            _show_steps(outcome.plan, streams)
         return dry_run(outcome.plan, arguments, streams)
     if not isinstance(result, Relayed):
         show(result, arguments, streams)

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 DESCRIPTION = """\
 Show what happened to nodes and guests, and how long each guest was down. With --last,
 --stages or --json, each incident has its stages, with the seconds since the first one,
-and its cause. All nodes are asked over ssh, and their clocks are compared.
+and its cause. Each operation of vmha is listed with its user. All nodes are asked over
+ssh, and their clocks are compared.
 
 It also works if nothing was prepared. Times are then less exact, because some logs have
 whole seconds only: "about", or ± with the largest error.
@@ -75,17 +76,20 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 def _show(history: History, arguments: argparse.Namespace, streams: Streams) -> None:
     from vmha.heartbeat.command.tables import paragraph
+    from vmha.heartbeat.history.operations import RecordedOperation
 
     is_whole = bool(arguments.last or arguments.stages)
-    for incident in history.incidents:
+    entries: list[Incident | RecordedOperation] = [*history.operations]
+    entries += history.incidents
+    for incident in sorted(entries, key=lambda entry: entry.at_s):
         streams.line(f"{times.moment(incident.at_s)}  {incident.sentence}")
-        if is_whole:
+        if is_whole and not isinstance(incident, RecordedOperation):
             for line in stages(incident):
                 streams.line(line)
             if incident.cause:
                 paragraph(streams, f"Cause: {incident.cause}")
             streams.line()
-    if not history.incidents:
+    if not entries:
         what = f"No {arguments.last} is" if arguments.last else "Nothing is"
         streams.line(f"{what} recorded since {times.moment(history.since_s)}.")
         if arguments.last not in (None, "drill"):

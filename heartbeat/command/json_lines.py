@@ -6,26 +6,14 @@ Used by ``main`` for every subcommand. docs/scripting.md is the contract.
 from __future__ import annotations
 
 import io
-import json
-import time
 from typing import Any
 
+from vmha.heartbeat.command.event_line import EXIT_CODES, REFUSED, line_of, result_code
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.operation import events
 from vmha.heartbeat.operation.events import Event
 
 FLAG = "--json-lines"
-VERSION = 1
-REFUSED = "refused"
-EXIT_CODES = {
-    "ok": 0,
-    "problems": 1,
-    REFUSED: 1,
-    "error": 2,
-    "defect": 3,
-    "interrupted": 130,
-    "terminated": 143,
-}
 
 
 class EventStreams(Streams):
@@ -47,18 +35,9 @@ class EventStreams(Streams):
     def event(self, event: Event) -> None:
         """Write one event at once."""
         self._is_refused |= event.kind == events.REFUSAL
-        line = {
-            "version": VERSION,
-            "command": self._command,
-            "at_s": event.at_s or round(time.time(), 3),
-            "event": event.kind,
-            "code": event.code,
-            "text": event.text,
-            "facts": dict(event.facts),
-        }
         try:
             if not self._is_broken:
-                self._lines.write(json.dumps(line) + "\n")
+                self._lines.write(line_of(self._command, event))
                 self._lines.flush()
         except OSError:
             # A closed pipe or a full disk must not end a change or its repair half-way.
@@ -82,8 +61,7 @@ class EventStreams(Streams):
 
     def end(self, exit_code: int) -> int:
         """Write the result, and return the exit code that the table has for it."""
-        names = (name for name, number in EXIT_CODES.items() if number == exit_code)
-        code = next(names, "error")
+        code = result_code(exit_code)
         if self._is_refused and code in ("problems", "error"):
             code = REFUSED
         self.result_code = code

@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import consent, terminal
+from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.command import consent, selection, terminal
 from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from vmha.heartbeat.api.lifecycle import GuestOutcome, GuestPlan
     from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operation.runner import Consent, Plan
 
+    OfOne = Callable[[Context, str, Consent], GuestOutcome]
+    OfAll = Callable[[Context, Sequence[str], Consent], list[GuestOutcome]]
+
 EXIT_CODES = """\
 Exit codes: 0 done, or nothing to do; 1 refused, or it went otherwise; 2 an unknown
-name, another operation runs, or the cluster does not answer."""
+name, its turn did not come, or the cluster does not answer."""
 FORECASTS = {
     "start": "{0} will start on {2}.",
     "stop": "{0} will stop.",
@@ -29,7 +34,13 @@ FORECASTS = {
 
 def add(parser: argparse.ArgumentParser, forced: str) -> None:
     """Declare the arguments; ``forced`` is what --force accepts."""
-    parser.add_argument("guest", metavar="GUEST", help="the guest's resource")
+    parser.add_argument("guests", metavar="GUEST", nargs="*", help="their resources")
+    add_options(parser, forced)
+
+
+def add_options(parser: argparse.ArgumentParser, forced: str) -> None:
+    """Declare all but the guests' names."""
+    selection.add(parser)
     consent.add(parser)
     parser.add_argument("--force", action="store_true", help=f"accept that {forced}")
     parser.add_argument("--dry-run", action="store_true", help="only the forecast")
@@ -37,39 +48,112 @@ def add(parser: argparse.ArgumentParser, forced: str) -> None:
 
 
 def run(
-    operation: Callable[[Context, str, Consent], GuestOutcome],
+    operation: OfOne,
     arguments: argparse.Namespace,
     streams: Streams,
+    together: OfAll | None = None,
 ) -> int:
-    """Show the forecast, carry the operation out, and say where the guest is."""
-    allowed = terminal.consent(arguments, streams)
+    """Show the forecast, carry the operation out, and say where the guests are.
 
-    def show(plan: Plan[GuestPlan]) -> None:
-        own = plan.details
-        if own.action and all(r.override in allowed.overrides for r in plan.refusals):
-            first = (own.guest, own.action, own.source, own.target)
-            for name, action, source, target in (first, *own.others):
+    Without ``together``, several guests take turns until one fails.
+    """
+    allowed = terminal.consent(arguments, streams)
+    context = terminal.context(
+        arguments, streams, lambda plan: _show_plan(plan, allowed, streams)
+    )
+    if len(arguments.guests) == 1 and not selection.is_used(arguments):
+        outcome = operation(context, arguments.guests[0], allowed)
+        if arguments.json:
+            streams.json(_answer(outcome))
+        else:
+            _show_outcome(outcome, streams)
+        return terminal.NO if _has_failed(outcome) else 0
+    if not (arguments.guests or selection.is_used(arguments)):
+        raise BadUsage("name a GUEST, or give --class or --tag")
+    guests = selection.guests(context, arguments)
+    context.names = guests
+    if together:
+        outcomes = together(context, guests, allowed)
+        if not arguments.json:
+            for outcome in outcomes[:1] if outcomes[0].refusals else outcomes:
+                _show_outcome(outcome, streams)
+    else:
+        outcomes = _in_turn(operation, context, guests, arguments, streams)
+    skipped = guests[len(outcomes) :]
+    if arguments.json:
+        answers = [_answer(outcome) for outcome in outcomes]
+        is_done = not skipped and all(answer["done"] for answer in answers)
+        streams.json({"done": is_done, "guests": answers, "skipped": skipped})
+    elif skipped:
+        streams.line(f"Not begun: {', '.join(skipped)}.")
+    return terminal.NO if any(map(_has_failed, outcomes)) else 0
+
+
+def _in_turn(
+    operation: OfOne,
+    context: Context,
+    guests: Sequence[str],
+    arguments: argparse.Namespace,
+    streams: Streams,
+) -> list[GuestOutcome]:
+    allowed = terminal.consent(arguments, streams)
+    outcomes: list[GuestOutcome] = []
+    for guest in guests:
+        try:
+            outcome = operation(context, guest, allowed)
+        except AgentError:
+            streams.say(f"not finished: {', '.join(guests[len(outcomes) :])}")
+            raise
+        outcomes.append(outcome)
+        if not arguments.json:
+            _show_outcome(outcome, streams)
+        is_only_down = [refusal.code for refusal in outcome.refusals] == ["not-running"]
+        if _has_failed(outcome) and not (is_only_down or allowed.is_dry_run):
+            break
+    return outcomes
+
+
+def _show_plan(
+    plan: Plan[GuestPlan | list[GuestPlan]], allowed: Consent, streams: Streams
+) -> None:
+    if plan.is_empty or any(r.override not in allowed.overrides for r in plan.refusals):
+        return
+    for own in plan.details if isinstance(plan.details, list) else [plan.details]:
+        for name, action, source, target in own.effects:
+            if action:
                 place = target or "a free node, and stop again"
                 streams.line(FORECASTS[action].format(name, source, place))
-            if plan.loses:
-                streams.line(plan.loses)
+    if plan.loses:
+        streams.line(plan.loses)
 
-    guest = arguments.guest
-    outcome = operation(terminal.context(arguments, streams, show), guest, allowed)
+
+def _has_failed(outcome: GuestOutcome) -> bool:
+    return bool(outcome.refusals or (outcome.result and outcome.result.problem))
+
+
+def _node(outcome: GuestOutcome) -> str | None:
+    return outcome.result.node if outcome.result else outcome.plan.details.source
+
+
+def _answer(outcome: GuestOutcome) -> dict[str, object]:
+    result = outcome.result
+    has_ended = outcome.plan.is_empty or result is not None
+    return {
+        **outcome.plan.facts,
+        "done": has_ended and not _has_failed(outcome),
+        "node": _node(outcome),
+        "took_s": result and result.took_s,
+        "problem": result.problem if result else "",
+        "refusals": [refusal.as_json() for refusal in outcome.refusals],
+    }
+
+
+def _show_outcome(outcome: GuestOutcome, streams: Streams) -> None:
     plan, result = outcome.plan, outcome.result
-    has_failed = bool(outcome.refusals or (result and result.problem))
-    node = result.node if result else plan.details.source
+    guest = plan.details.guest
+    node = _node(outcome)
     state = f"{guest} runs on {node}" if node else f"{guest} is stopped"
-    if arguments.json:
-        ending = {
-            "done": not has_failed and (plan.is_empty or result is not None),
-            "node": node,
-            "took_s": result and result.took_s,
-            "problem": result.problem if result else "",
-            "refusals": [refusal.as_json() for refusal in outcome.refusals],
-        }
-        streams.json({**plan.facts, **ending})
-    elif outcome.refusals:
+    if outcome.refusals:
         terminal.refused(outcome.refusals, streams)
     elif result and result.problem:
         streams.line(f"{result.problem}: vmha status {guest} says more.")
@@ -79,4 +163,3 @@ def run(
         streams.line(f"{state}, after {duration(result.took_s)}.")
     elif plan.is_empty:
         streams.line(f"{state} already.")
-    return terminal.NO if has_failed else 0

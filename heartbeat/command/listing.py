@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from vmha.heartbeat.command import terminal
+from vmha.heartbeat.command import selection, terminal
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import MIB, size
@@ -33,6 +33,7 @@ UNKNOWN = "unknown"
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
     parser.add_argument("guests", metavar="GUEST", nargs="*", help="default: all")
+    selection.add(parser)
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
@@ -41,7 +42,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api import listing
 
     context = terminal.context(arguments, streams)
-    guests = listing.guests(context, arguments.guests)
+    names = arguments.guests
+    if selection.is_used(arguments):
+        names = selection.guests(context, arguments)
+    guests = listing.guests(context, names)
     if arguments.json:
         streams.json({"guests": [guest.as_json() for guest in guests]})
     elif guests:

@@ -19,10 +19,12 @@ from typing import NoReturn, TextIO
 
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.version import VERSION
+from vmha.heartbeat.cluster import caller
 from vmha.heartbeat.cluster.interruption import Terminated, terminate
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.errors import lines as lines_of
 from vmha.heartbeat.command import json_lines, offline, table
+from vmha.heartbeat.command.recording import Recording
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.records import unproven
@@ -78,9 +80,9 @@ def run(words: Sequence[str], streams: Streams) -> int:
     """Run one command line and return its exit code."""
     rest = _without(json_lines.FLAG, words)
     if len(rest) == len(words) or _asks_help(words) or words[0] == "--complete":
-        return _caught(words, streams)
+        return _recorded(words, streams)
     events = json_lines.EventStreams(streams, words[0])
-    return events.end(_caught(rest, events))
+    return events.end(_recorded(rest, events))
 
 
 def _without(flag: str, words: Sequence[str]) -> list[str]:
@@ -98,13 +100,23 @@ def _as_task(ident: str, streams: Streams) -> int:
 
     def written(words: Sequence[str], lines: TextIO) -> tuple[str, int]:
         streams.out = lines
+        streams.environ = {**streams.environ, caller.USER: tasks.user_of(ident)}
         events = json_lines.EventStreams(streams, words[0])
-        code = _caught(words, events)
+        code = _recorded(words, events, is_detached=True)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # too late to cancel
         code = events.end(code)
         return events.result_code, code
 
     return tasks.execute(ident, written)
+
+
+def _recorded(words: Sequence[str], streams: Streams, is_detached: bool = False) -> int:
+    """Run the subcommand; if it changes something, its user and its end are kept."""
+    recording = Recording(words, is_detached)
+    streams.recording = recording
+    code = _caught(words, streams)
+    recording.end(code)
+    return code
 
 
 def _caught(words: Sequence[str], streams: Streams) -> int:
@@ -174,8 +186,14 @@ def _run_subcommand(
     command: table.Subcommand, words: Sequence[str], streams: Streams
 ) -> int:
     module = import_module(command.module)
-    rest = _without(table.DETACH, words) if command.name in table.LONG else words
-    own, foreign = _separated(rest[1:], getattr(module, "TAKES_COMMAND", False))
+    rest = unshared = words
+    if command.name in table.LONG:
+        rest = _without(table.DETACH, words)
+        unshared = _without(table.NO_QUEUE, rest)
+        _note_caller(streams, waits=len(unshared) == len(rest))
+    elif command in table.INTERNAL:
+        streams.recording = None
+    own, foreign = _separated(unshared[1:], getattr(module, "TAKES_COMMAND", False))
     try:
         arguments = parser_of(command, _asks_help(words)).parse_args(times.joined(own))
     except SystemExit as done:  # --help has been printed
@@ -196,6 +214,16 @@ def _run_subcommand(
     if command not in table.INTERNAL and command.name not in table.BEFORE_FENCING:
         _warn_of_unproven(streams)
     return code
+
+
+def _note_caller(streams: Streams, waits: bool) -> None:
+    """Put into the environment what another node must know to do the work."""
+    environ = dict(streams.environ)
+    if (user := caller.user(environ)) != "root":
+        environ[caller.USER] = user
+    if not waits:
+        environ[caller.NO_QUEUE] = "1"
+    streams.environ = environ
 
 
 def parser_of(command: table.Subcommand, is_for_help: bool = True) -> Parser:
@@ -224,6 +252,8 @@ def _add_shared(parser: argparse.ArgumentParser, is_long: bool) -> None:
     if is_long:
         text = "run without this terminal; see vmha tasks"
         parser.add_argument(table.DETACH, action="store_true", help=text)
+        text = "refuse instead of waiting for another operation"
+        parser.add_argument(table.NO_QUEUE, action="store_true", help=text)
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for below in action.choices.values():

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+from vmha.agents.network import vlan
 from vmha.heartbeat.command import amounts, consent, terminal
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
@@ -24,12 +25,14 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.runner import Plan
 
 DESCRIPTION = """\
-Give a guest more or fewer processors, more or less memory, larger or new disks, another
-ISO, or other cards. vmha first asks Pacemaker's scheduler whether all guests still run
+Give a guest more or fewer processors, more or less memory, other disks, another ISO,
+other network cards, or another boot order. Connect and disconnect its cards.
+
+vmha first asks Pacemaker's scheduler whether all guests still run
 after the loss of a node. Then it changes the running guest, its definition on every
 node, and what Pacemaker counts for it. So the guest has the same hardware after a
 failover. If one of these steps fails, all are undone, also if this command is killed.
-Disks are never made smaller.
+Disks are never made smaller, and a removed disk keeps its data.
 
 What needs a restart of the guest is refused before anything is changed. With
 --next-start, and for a stopped guest, only the definitions change.
@@ -40,11 +43,15 @@ EXAMPLES = """\
   vmha resize web1 --cpu 4 --memory 8192
   vmha resize db1 --disk vda=200G           # or vda=+50G
   vmha resize db1 --new-disk 100G
+  vmha resize db1 --remove-disk vdb         # --attach-disk vdb brings it back
+  vmha resize db1 --boot cdrom,vda
   vmha resize db1 --iso /srv/guests/tools.iso
   vmha resize db1 --memory 64G --next-start
   vmha resize db1 --memory 16G --dry-run    # shows what would happen
-  vmha resize web1 --add-card bridge=lan1
+  vmha resize web1 --add-card bridge=lan1   # or bridge=lan1,vlan=20
+  vmha resize web1 --vlan 52:54:00:12:34:56=30
   vmha resize web1 --remove-card 52:54:00:12:34:56
+  vmha resize web2 --connect                # all cards, as after a clone
   vmha resize web1 --undo                   # after an interruption"""
 
 MOST = 10**8  # MiB, as in a cluster file
@@ -84,6 +91,15 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     _add_drives(parser)
     _add_cards(parser)
+    _add_links(parser)
+    parser.add_argument(
+        "--boot",
+        type=_boot_order,
+        default=(),
+        metavar="DEVICES",
+        help="the boot order from its next start, such as cdrom,vda: names of drives, "
+        "addresses of cards, or disk, cdrom and network for the first of that kind",
+    )
     parser.add_argument(
         "--next-start",
         action="store_true",
@@ -101,7 +117,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--undo", action="store_true", help="undo a change that was interrupted"
     )
     parser.add_argument(
-        "--force", action="store_true", help="accept the objections of the forecast"
+        "--force", action="store_true", help="accept objections, such as the forecast's"
     )
     parser.add_argument("--dry-run", action="store_true", help="change nothing")
     consent.add(parser)
@@ -116,6 +132,20 @@ def _add_drives(parser: argparse.ArgumentParser) -> None:
         default=[],
         metavar="SIZE",
         help="add an empty disk beside its first one, such as 100G; can be repeated",
+    )
+    parser.add_argument(
+        "--remove-disk",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="take a disk away, such as vdb; its data is kept; can be repeated",
+    )
+    parser.add_argument(
+        "--attach-disk",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="give it a removed disk back; can be repeated",
     )
     medium = parser.add_mutually_exclusive_group()
     medium.add_argument(
@@ -135,8 +165,8 @@ def _add_cards(parser: argparse.ArgumentParser) -> None:
         default=[],
         metavar="KIND=NAME",
         help="a new network card: bridge=NAME for a bridge of the nodes, network=NAME "
-        "for a network of libvirt; add ,model=e1000e or ,mac=ADDRESS if wanted; can be "
-        "repeated",
+        "for a network of libvirt; add ,vlan=TAG or ,model=e1000e or ,mac=ADDRESS if "
+        "wanted; can be repeated",
     )
     parser.add_argument(
         "--remove-card",
@@ -145,6 +175,34 @@ def _add_cards(parser: argparse.ArgumentParser) -> None:
         default=[],
         metavar="ADDRESS",
         help="the hardware address (MAC) of a network card; can be repeated",
+    )
+
+
+def _add_links(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--connect",
+        type=_mac,
+        nargs="?",
+        action="append",
+        default=[],
+        metavar="ADDRESS",
+        help="plug in the cable of this card, or of all cards; can be repeated",
+    )
+    parser.add_argument(
+        "--disconnect",
+        type=_mac,
+        action="append",
+        default=[],
+        metavar="ADDRESS",
+        help="unplug the cable of a card, which stays in the guest; can be repeated",
+    )
+    parser.add_argument(
+        "--vlan",
+        type=_vlan,
+        action="append",
+        default=[],
+        metavar="ADDRESS=TAG",
+        help="put a card into this VLAN of its bridge, or into none; can be repeated",
     )
 
 
@@ -188,16 +246,48 @@ def _mac(text: str) -> str:
     )
 
 
+def _boot_order(text: str) -> tuple[str, ...]:
+    names = tuple(name.strip() for name in text.lower().split(","))
+    if not all(names) or len({*names}) < len(names):
+        raise argparse.ArgumentTypeError(
+            f"{text!r} is not a list of different devices, such as cdrom,vda"
+        )
+    return names
+
+
+def _vlan(text: str) -> tuple[str, int]:
+    """Return a card's address and its tag, 0 for none."""
+    address, equals, tag = text.partition("=")
+    if not equals:
+        raise argparse.ArgumentTypeError(
+            f"{text!r} is not ADDRESS=TAG or ADDRESS=none, such as 52:54:00:12:34:56=20"
+        )
+    try:
+        return _mac(address), 0 if tag == "none" else vlan.tag_of(tag)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(f"{error}, or none") from error
+
+
+def _tagged(bridge: str, tag: str) -> str:
+    """Return the bridge of a VLAN."""
+    if not bridge:
+        raise argparse.ArgumentTypeError("vlan= needs bridge=NAME, not a network")
+    try:
+        return vlan.on(bridge, vlan.tag_of(tag)).bridge
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from error
+
+
 def _card(text: str) -> tuple[str, str, str, str]:
     """Return the fields of ``cards.NewCard``."""
     from vmha.heartbeat.api.resize import KINDS, MODELS
 
     given = dict(part.partition("=")[::2] for part in text.split(","))
     kinds = [kind for kind in KINDS if given.get(kind)]
-    if len(kinds) != 1 or {*given} - {*kinds, "model", "mac"}:
+    if len(kinds) != 1 or {*given} - {*kinds, "model", "mac", "vlan"}:
         raise argparse.ArgumentTypeError(
-            f"{text!r} is not bridge=NAME or network=NAME, with model= and mac= if "
-            "wanted, such as bridge=lan1,model=virtio"
+            f"{text!r} is not bridge=NAME or network=NAME, with vlan=, model= and "
+            "mac= if wanted, such as bridge=lan1,model=virtio"
         )
     model, address = given.get("model", MODELS[0]), given.get("mac")
     if model not in MODELS:
@@ -206,6 +296,10 @@ def _card(text: str) -> tuple[str, str, str, str]:
             f"{' or '.join(MODELS)}"
         )
     mac = "" if address is None else _mac(address)
+    if text.count("vlan=") > 1:
+        raise argparse.ArgumentTypeError("a card has one VLAN: add a card for each")
+    if "vlan" in given:
+        given["bridge"] = _tagged(given.get("bridge", ""), given["vlan"])
     return kinds[0], given[kinds[0]], model, mac
 
 
@@ -222,14 +316,16 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     cards = tuple(NewCard(*card) for card in arguments.add_card)
     if asked == HardwareRequest(is_later=asked.is_later) and not cards:
         text = "give at least one of --cpu, --memory, --disk, --add-card, --remove-card"
-        raise BadUsage(f"{text}, --new-disk, --iso, --eject", "--cpu")
+        text += ", --new-disk, --remove-disk, --attach-disk, --iso, --eject, --boot"
+        raise BadUsage(f"{text}, --connect, --disconnect, --vlan", "--cpu")
+    _require_consistent(asked)
     failed = partial(_failed, arguments, streams)
     request = Resize(arguments.guest, asked, arguments.tolerate, cards, failed)
     outcome = resize(context, request, terminal.consent(arguments, streams))
     plan = outcome.plan
     is_refused = bool(outcome.refusals)
     is_done = not is_refused and (plan.is_empty or not arguments.dry_run)
-    done = _DONE[plan.details.when].format(arguments.guest)
+    done = "\n".join(_done(arguments.guest, plan.facts))
     if outcome.result:
         failed(outcome.result)
     elif arguments.json:
@@ -243,9 +339,45 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     return terminal.NO if outcome.result or is_refused else 0
 
 
-def _asked(arguments: argparse.Namespace) -> HardwareRequest:
-    from vmha.heartbeat.api.resize import HardwareRequest
+def _done(guest: str, facts: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the lines that end a change."""
+    yield _DONE[facts["when"]].format(guest)
+    if facts["boot"] and facts["when"] == "now":
+        yield f"The boot order holds from its next start: vmha restart {guest}"
+    for name, source in facts["removed_disks"].items():
+        yield f"The data of {name} stays in {source}"
+        yield f"To get it back: vmha resize {guest} --attach-disk {name}"
 
+
+def _require_consistent(asked: HardwareRequest) -> None:
+    """Raise BadUsage if two options want opposite things of one device."""
+    devices = asked.devices
+    changed_disks = (*devices.attached_disks, *asked.disks, *devices.boot)
+    changed_cards = (*devices.connected, *devices.disconnected, *devices.boot)
+    for flag, names, others in (
+        ("--remove-disk", devices.removed_disks, changed_disks),
+        ("--remove-card", asked.removed, (*changed_cards, *devices.vlans)),
+        ("--disconnect", devices.disconnected, devices.connected),
+    ):
+        if both := {*names} & {*others}:
+            text = f"{flag} {min(both)} contradicts another option: leave one out"
+            raise BadUsage(text, flag)
+    if devices.attached_disks and asked.new_disks:  # they could get the same slot
+        text = "use --attach-disk first, and --new-disk in a second command"
+        raise BadUsage(text, "--new-disk")
+
+
+def _asked(arguments: argparse.Namespace) -> HardwareRequest:
+    from vmha.heartbeat.api.resize import EVERY_CARD, DeviceRequest, HardwareRequest
+
+    devices = DeviceRequest(
+        removed_disks=tuple(dict.fromkeys(arguments.remove_disk)),
+        attached_disks=tuple(dict.fromkeys(arguments.attach_disk)),
+        connected=tuple(mac or EVERY_CARD for mac in arguments.connect),
+        disconnected=tuple(dict.fromkeys(arguments.disconnect)),
+        boot=arguments.boot,
+        vlans=dict(arguments.vlan),
+    )
     is_added = {name: is_more for name, _, is_more in arguments.disk}
     return HardwareRequest(
         arguments.cpu,
@@ -256,6 +388,7 @@ def _asked(arguments: argparse.Namespace) -> HardwareRequest:
         new_disks=tuple(arguments.new_disk),
         iso="" if arguments.eject else arguments.iso,
         is_later=arguments.next_start,
+        devices=devices,
     )
 
 
@@ -285,7 +418,7 @@ def _show(streams: Streams, plan: Plan[ResizePlan]) -> None:
         change = plan.details.change
         is_later = plan.details.when != "now"
         place = "at its next start" if is_later else f"on {change.node}"
-        lines = [*_edited(plan.facts, is_later), *_lines(change)]
+        lines = [*_edited(plan.facts, is_later), *_devices(plan.facts), *_lines(change)]
         _print(f"{change.guest} {place}", lines, plan.details.takes_s, streams)
     if plan.details.is_unconfirmed:
         streams.line("  (it does not report its memory: check there that it has more)")
@@ -321,8 +454,31 @@ def _edited(facts: Mapping[str, Any], is_later: bool) -> Iterator[str]:
     for name, disk in facts["new_disks"].items():
         yield f"new disk {name}: {size(disk['size_bytes'])} in {disk['path']}"
     if facts["new_disks"]:
-        yield "(earlier snapshots can then not be reverted to, and earlier backups are"
-        yield " restored only as a new guest: they lack the new disk)"
+        yield "(a restore of an earlier backup leaves a new disk as it is; a revert to"
+        yield " an earlier snapshot needs --remove-disk first)"
+
+
+def _devices(facts: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the changes of links, the boot order and removed disks."""
+    is_now = facts["when"] == "now"
+    for verb in ("connected", "disconnected"):
+        yield from (f"network card {mac}: {verb}" for mac in facts[verb])
+    for mac, bridges in facts["bridges"].items():
+        old, new = (vlan.of_bridge(name) or name for name in bridges.values())
+        yield f"network card {mac}: {old} → {new}"
+    if boot := facts["boot"]:
+        before = ", ".join(boot["before"]) or "the default"
+        when = ", from its next start" if is_now else ""
+        yield f"boot order: {before} → {', '.join(boot['after'])}{when}"
+    for name, source in facts["attached_disks"].items():
+        yield f"disk {name}: attached again, with the data in {source}"
+    for name, source in facts["removed_disks"].items():
+        yield f"disk {name}: removed; its data and snapshots stay in {source}"
+    if facts["removed_disks"]:
+        yield "(new backups and snapshots lack a removed disk, and a second site"
+        yield " deletes its replica; take the disk out of the guest's fstab)"
+        if is_now:
+            yield "(unmount it first: a guest also gives up a disk that it still uses)"
 
 
 def _grown(name: str, before: int, after: int) -> str:

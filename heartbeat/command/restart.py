@@ -10,7 +10,7 @@ from vmha.heartbeat.command.streams import Streams
 DESCRIPTION = f"""\
 Shut a guest down and start it again on its node, so that a changed definition takes
 effect. If this command is killed, the guest still starts again. vmha reboot restarts
-only the operating system.
+only the operating system. Several guests restart one after the other.
 
 {lifecycle.EXIT_CODES}"""
 EXAMPLES = """\

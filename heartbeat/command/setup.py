@@ -110,7 +110,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--bridge",
         action="store_true",
-        help="put each node's network card into a bridge for guests",
+        help="put each node's network card or bond into a bridge for guests",
     )
     consent.add(parser)
     parser.add_argument("--dry-run", action="store_true", help="show what is missing")

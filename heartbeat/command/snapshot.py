@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Keep the state of a guest's disks before an update, and revert to it if the update
-fails. A snapshot takes a moment, and the guest keeps running. It does not hinder live
+fails. A snapshot takes a moment; the guest may run or be stopped. It allows live
 migration, and it is deleted automatically when it expires. It is on the same storage
 as the disks: it does not replace a backup.
 
@@ -30,13 +30,14 @@ EXAMPLES = """\
   vmha snapshot list
   vmha snapshot revert db1 before-update"""
 CREATE, LIST, REVERT, DELETE = "create", "list", "revert", "delete"
-EXPIRE = "expire"
+EXPIRE, RELEASE = "expire", "release"
 ACTIONS = {
-    CREATE: "make a snapshot of a running guest",
+    CREATE: "make a snapshot of a guest",
     LIST: "show the snapshots, and when they expire",
     REVERT: "stop a guest, give it the disks of a snapshot, and start it",
     DELETE: "delete a snapshot; the guest keeps its current data",
     EXPIRE: "delete the expired snapshots of the guests on this node",
+    RELEASE: "let a stopped guest start again after a killed create or delete",
 }
 COLUMNS = ("guest", "snapshot", "made", "expires", "disks")
 
@@ -49,6 +50,12 @@ def add(parser: argparse.ArgumentParser) -> None:
         if name == LIST:
             absent = "default: all guests"
             action.add_argument("guests", metavar="GUEST", nargs="*", help=absent)
+        elif name == RELEASE:
+            action.add_argument("guest", metavar="GUEST", help="the guest")
+            only = "only if that command ran on this node"
+            action.add_argument(
+                "--from", metavar="NODE", dest="node", default="", help=only
+            )
         elif name != EXPIRE:
             action.add_argument("guest", metavar="GUEST", help="the guest")
             words = "the snapshot"
@@ -76,12 +83,19 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         if arguments.dry_run and arguments.action == CREATE:
             kept = duration(int(str(plan.facts["kept_h"])) * HOUR, exact=True)
             pause = f"{arguments.guest} pauses while its snapshot is made"
+            if plan.facts["is_stopped"]:
+                pause = f"{arguments.guest} cannot start while its snapshot is made"
             streams.line(f"{pause}. The snapshot is kept for {kept}.")
         disks.show_files(plan, streams)
 
     context = terminal.context(arguments, streams, show)
     if arguments.action == EXPIRE:
         return _expired(*api.expire(context), arguments.json, streams)
+    if arguments.action == RELEASE:
+        _released(
+            api.release(context, arguments.guest, arguments.node), arguments, streams
+        )
+        return 0
     if arguments.action == LIST:
         return _list(*api.snapshots(context, arguments.guests), arguments.json, streams)
     kept = getattr(arguments, "kept", None)
@@ -101,7 +115,12 @@ def _created(
     snapshot = made.snapshot
     if arguments.json:
         state = {"stood_s": round(made.stood_s, 2), "is_frozen": made.is_frozen}
+        state["was_stopped"] = made.was_stopped
         streams.json({"guest": guest, **snapshot._asdict(), **state})
+    elif made.was_stopped:
+        streams.line(
+            f"{guest}: snapshot {snapshot.name}, until {moment(snapshot.ends_s)}"
+        )
     else:
         streams.line(
             f"{guest}: snapshot {snapshot.name}, until {moment(snapshot.ends_s)}; the "
@@ -116,6 +135,17 @@ def _deleted(
         streams.json({"guest": arguments.guest, "deleted": snapshot.name})
     else:
         streams.line(f"{arguments.guest}: snapshot {snapshot.name} is deleted")
+
+
+def _released(was_held: bool, arguments: argparse.Namespace, streams: Streams) -> None:
+    guest = arguments.guest
+    if arguments.json:
+        streams.json({"guest": guest, "released": was_held})
+    elif was_held:
+        streams.line(f"{guest} can start again")
+    else:
+        of_node = f" of {arguments.node}" if arguments.node else ""
+        streams.line(f"no snapshot create or delete{of_node} holds {guest}")
 
 
 def _reverted(

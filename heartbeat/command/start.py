@@ -10,12 +10,14 @@ from vmha.heartbeat.command.streams import Streams
 DESCRIPTION = f"""\
 Start a guest on the node that Pacemaker chooses, and wait until it runs. It is refused
 if no node can run the guest, or if another guest would have to stop or restart. A guest
-that is down after failed starts is tried again on all nodes.
+that is down after failed starts is tried again on all nodes. Several guests start side
+by side.
 
 {lifecycle.EXIT_CODES}"""
 EXAMPLES = """\
   vmha start web1
-  vmha start web1 --dry-run"""
+  vmha start web1 web2 --dry-run
+  vmha start --tag shop"""
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -25,6 +27,6 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Start the guest."""
-    from vmha.heartbeat.api.lifecycle import start
+    from vmha.heartbeat.api.lifecycle import start, start_all
 
-    return lifecycle.run(start, arguments, streams)
+    return lifecycle.run(start, arguments, streams, start_all)

@@ -20,6 +20,7 @@ from vmha.heartbeat.operation import events
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from vmha.heartbeat.command.recording import Recording
     from vmha.heartbeat.operation.context import Context
 
 NARROWEST = 40
@@ -38,6 +39,7 @@ class Streams:
     """
 
     has_events = False
+    recording: Recording | None = None
 
     def __init__(
         self,

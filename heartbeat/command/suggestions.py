@@ -24,6 +24,7 @@ ELSEWHERE = {
     "kill": POWER_OFF,
     "migrate": "to move a guest: vmha move GUEST NODE",
     "poweroff": POWER_OFF,
+    "rename": "to copy a guest under another name: vmha clone GUEST NAME",
     "replica": "to see the replicas at a second site: vmha site",
     "restore": "to read how a backup is restored: vmha backup restore --help",
     "template": "to copy a guest: vmha clone GUEST NAME",

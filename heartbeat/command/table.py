@@ -36,6 +36,7 @@ _WITH_SAVED = {
     **dict.fromkeys(("backup", "snapshot", "site"), OUTSIDE),
 }
 DETACH, AS_TASK = "--detach", "--task"
+NO_QUEUE = "--no-queue"
 LONG = (
     *("start", "stop", "power-off", "restart", "move"),
     *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
@@ -43,7 +44,7 @@ LONG = (
     *("backup", "snapshot", "clone", "create", "setup"),
     *("shutdown", "startup", "mirror", "site"),
 )
-"""These take DETACH. The task's process is ``vmha --task ID``."""
+"""These take DETACH and NO_QUEUE. The task's process is ``vmha --task ID``."""
 BEFORE_FENCING = ("setup", "install-agents")
 """These run before fencing can be proven, so they do not warn that it is not."""
 
@@ -73,7 +74,7 @@ GUESTS: tuple[Subcommand, ...] = (
     ),
     Subcommand("show", "one guest: disks, interfaces, firmware, load, policy, backups"),
     Subcommand("create", "make a guest from an image or an ISO, or bring one in"),
-    Subcommand("clone", "make a new guest from a backup of another one"),
+    Subcommand("clone", "make new guests from a template or another guest"),
     Subcommand("add", "add a guest that already has a libvirt definition"),
     Subcommand("remove", "remove a guest from the cluster"),
     Subcommand("start", "start a guest where Pacemaker places it"),
@@ -112,7 +113,7 @@ NODES: tuple[Subcommand, ...] = (
     Subcommand("startup", "start the cluster again as it was"),
     Subcommand("ups", "whether the UPS is ready; shut down on battery"),
     Subcommand("unblock", "start the guests although other nodes do not come back"),
-    Subcommand("tasks", "list, follow or cancel operations that run with --detach"),
+    Subcommand("tasks", "who ran which operation; follow or cancel one"),
 )
 
 DATA: tuple[Subcommand, ...] = (
@@ -150,6 +151,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-account", "make the account for fencing on this node's BMC"),
     Subcommand("node-boot", "delay Pacemaker until the other nodes have booted"),
     Subcommand("node-clock", "record whether this node's clock has been set"),
+    Subcommand("node-copy", "copy a guest of this node for vmha clone"),
     Subcommand("node-facts", "print this node's data for vmha check"),
     Subcommand("node-fence", "this node's part in the fencing of a guest"),
     Subcommand("node-guests", "print this node's data for vmha list"),

@@ -15,7 +15,7 @@ from vmha.heartbeat.operation.events import REFUSAL, Event
 from vmha.heartbeat.text.times import moment
 
 DESCRIPTION = """\
-List the operations that were started with --detach on any node. With TASK, show its
+List the operations of all nodes, with the user who ran each. With TASK, show its
 progress from the beginning and wait for its result; Ctrl-C does not end the task.
 
 Exit codes: 1 if the list may be incomplete. With TASK, that of the task; 2 if it is
@@ -50,8 +50,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         streams.json({"tasks": [task._asdict() for task in every], "unknown": unknown})
         return terminal.NO if unknown else 0
-    rows = [(t.id, t.state, moment(t.started_s), shlex.join(t.command)) for t in every]
-    columns = ("task", "state", "started", "command")
+    rows = [
+        (t.id, t.state, moment(t.started_s), t.user or "-", shlex.join(t.command))
+        for t in every
+    ]
+    columns = ("task", "state", "started", "user", "command")
     tables.show(streams, tables.Table("", columns, rows))
     for node, reason in unknown.items():
         streams.line(f"Tasks of {node} may be missing: {reason}")

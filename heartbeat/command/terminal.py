@@ -5,7 +5,9 @@ Gives a subcommand its ``Context`` and ``Consent``, and prints refusals.
 
 from __future__ import annotations
 
+from vmha.heartbeat.cluster import caller
 from vmha.heartbeat.command.consent import is_given
+from vmha.heartbeat.command.recording import names_in
 from vmha.heartbeat.operation import events
 
 TYPE_CHECKING = False
@@ -21,6 +23,9 @@ if TYPE_CHECKING:
 
 NO = 1
 """The exit code if a subcommand has refused, failed or found problems."""
+QUEUE_S = 3600.0
+OF_SERVICES = ("timer", "due", "automatic", "service")
+"""The options of vmha's systemd units. These try again later, and have no user."""
 
 
 def context(
@@ -34,7 +39,13 @@ def context(
     is_json = getattr(arguments, "json", False)
     is_described = streams.has_events and getattr(arguments, "dry_run", False)
 
+    is_service = any(getattr(arguments, name, None) is True for name in OF_SERVICES)
+    is_service |= getattr(arguments, "action", None) == "expire"  # of snapshots
+    recording = None if is_service else streams.recording
+
     def show(event: events.Event) -> None:
+        if recording:
+            recording.add(event)
         if event.kind == events.PLAN and not is_json:
             show_plan(event.subject)
         elif event.kind == events.PLAN and is_described:
@@ -43,7 +54,13 @@ def context(
         elif not (is_json and event.code == events.STAGE) or streams.has_events:
             streams.event(event)
 
-    return (streams.make_context or Context)(streams.environ, show)
+    made = (streams.make_context or Context)(streams.environ, show)
+    made.names = names_in(arguments)
+    is_patient = not (made.is_saved or streams.environ.get(caller.NO_QUEUE))
+    made.queue_s = QUEUE_S if recording and is_patient else 0.0
+    if recording:
+        recording.attach(made, arguments)
+    return made
 
 
 def consent(arguments: Namespace, streams: Streams) -> Consent:

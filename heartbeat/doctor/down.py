@@ -52,7 +52,11 @@ def _of_failures(guest: Resource, now: ObservedPlacement, free: list[str]) -> st
     if free or not failures:
         return ""
     last = max(failures, key=lambda failure: recorded(failure.when))
-    remedy = after_failure(guest.id, guest.id in now.rules.retried)
+    remedy = f"remove the cause, then run vmha start {guest.id}"
+    is_retried = guest.id in now.rules.retried
+    own = now.cib.configuration.guests("vmha", "VirtualMachine")
+    if is_retried or guest.id not in own:
+        remedy = after_failure(guest.id, is_retried)
     return f"{last.sentence}; {remedy}"
 
 
@@ -84,8 +88,8 @@ def why_held(guest: Resource) -> str:
     command = guest.meta.get(marks.EXCHANGE)
     remedy = f"run vmha {command}" if command else "repeat it"
     return marks.why_moving(guest.meta) or (
-        "a restore or a revert exchanges its disks, and it cannot start until that has "
-        f"ended; if the command was killed, {remedy}"
+        "a restore, revert or snapshot works on its disks, and it cannot start until "
+        f"that has ended; if the command was killed, {remedy}"
     )
 
 

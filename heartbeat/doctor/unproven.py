@@ -49,7 +49,8 @@ def remedy(node: str) -> str:
     """Return the way out where no device will answer any more."""
     return (
         f"Repair the device, or switch {node} off by hand. Only after somebody has "
-        f"seen that it is off: pcs stonith confirm {node}"
+        f"seen that it is off: vmha unblock --off {node} "
+        f"(or pcs stonith confirm {node})"
     )
 
 

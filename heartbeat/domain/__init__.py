@@ -15,6 +15,7 @@ What it has:
 
 - ``definition``  its disks, interfaces and file systems; pure
 - ``hardware``    those and its firmware, as they are reported; pure
+- ``removed_disks``  the disks that it can get back; pure
 - ``lookup``      the definition with which it starts next
 - ``disks``       which of its disks are copied; pure
 - ``container``   the folders of a container, in the place of images
@@ -28,6 +29,8 @@ What is done with it:
 - ``freeze``      freezes it under a ``guard``, which thaws it if we die
 - ``job``         libvirt's job, which shows its disks of one moment
 - ``export``      copies one disk of that job, and compares the copy
+- ``stopped``     proves that it is stopped, and stays so during a copy
+- ``direct``      opens its images without libvirt
 - ``downtime``    keeps it stopped, under the claim, while its disks change
 - ``waiting``     shows what Pacemaker does while a command waits for it
 - ``power_off``   ends the wait for its shutdown

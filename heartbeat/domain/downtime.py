@@ -13,6 +13,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Callable
 
+from lxml import etree
+
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import GONE, REMEDY, unproven_hosts, why_unproven
@@ -21,6 +23,7 @@ from vmha.heartbeat.cluster import observed, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import ENVIRONMENT
 from vmha.heartbeat.domain.meta import ruled_sets, with_meta
+from vmha.heartbeat.domain.stopped import require_at_rest
 from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
@@ -38,6 +41,8 @@ IDLE_LOOKS = 20
 STARTED, STOPPED = "Started", "Stopped"
 TARGET_ROLE = "target-role"
 NONE = "none"
+RELEASE = "snapshot release"
+"""Begins the mark while a stopped guest gets or loses a snapshot."""
 
 
 class Downtime:
@@ -79,7 +84,7 @@ class Downtime:
         cib = Configuration(self._context.cluster.read(self._context.deadline()))
         ownership.require_own_disks(cib, self._guest)
         ban = self.ban()
-        if ban and ban.split()[0] != subcommand:
+        if ban and (ban.split()[0] != subcommand or ban.startswith(RELEASE)):
             raise Refused(
                 f"the disks of {self._guest} are being exchanged; if that command was "
                 f"killed, finish it first: vmha {ban}; if that fails, use a backup: "
@@ -100,6 +105,10 @@ class Downtime:
         context = self._context
         with claimed(context, "restore", Terms(LONGEST_S)):
             if not context.is_saved:
+                if self._guest in context.shutting_down():  # it would start afterwards
+                    raise Refused(
+                        f"{self._guest} is being stopped: try again after that"
+                    )
                 # No refusal: a guest with a damaged disk may keep Pacemaker busy.
                 context.cluster.settle(context.deadline())
                 name = " ".join(command.split()[:2])
@@ -127,6 +136,23 @@ class Downtime:
         self.check_free(command.split(maxsplit=1)[0])
         self._require_provable()
         self._stop(self._role_before(), command)
+
+    def forbid_start(self, command: str) -> None:
+        """Mark a guest that is stopped already, and keep its role; raises Refused.
+
+        Pacemaker takes the mark only for the very CIB that has proven the stop.
+        """
+
+        def marked(live: etree._Element) -> etree._Element:
+            require_at_rest(Configuration(live), self._guest, command)
+            return with_meta(live, self._guest, {EXCHANGE: command})
+
+        self._context.cluster.amend(marked, self._context.deadline(CHANGES_S))
+
+    def allow_start(self) -> None:
+        """Remove that mark; Pacemaker repeats a start that the agent has refused."""
+        self._set({EXCHANGE: ""})
+        self._forget_failures()
 
     def _require_provable(self) -> None:
         """Stop no guest in vain: a host that is gone would never confirm the stop."""
@@ -177,6 +203,10 @@ class Downtime:
         """Let the guest start; failed starts with its previous disks do not count."""
         if not _is_stopped(self._meta().get(TARGET_ROLE, "")):
             self._set({EXCHANGE: ""})  # the start after the refresh would fail again
+        self._forget_failures()
+        self._set({BEFORE: "", TARGET_ROLE: role, EXCHANGE: ""})
+
+    def _forget_failures(self) -> None:
         with suppress(AgentError):
             seen = self._look()
             if any(one.resource == self._guest for one in seen.failures):
@@ -184,7 +214,6 @@ class Downtime:
                 # Without --force, all resources of its group are refreshed.
                 words = ["crm_resource", "--refresh", "--force", "-r", self._guest]
                 pacemaker.answer(words, self._context.deadline(), self._environ)
-        self._set({BEFORE: "", TARGET_ROLE: role, EXCHANGE: ""})
 
     def _look(self) -> observed.Observed:
         return self._context.state(self._context.deadline())

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import re
+from functools import partial
 from tempfile import TemporaryFile
 from typing import NamedTuple
 
@@ -19,7 +20,7 @@ from vmha.heartbeat.storage.work import Work
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from vmha.heartbeat.storage.progress import Watch
 
@@ -76,11 +77,32 @@ def copy(
 
     The flushed file was equal to the export. Raises Refused or OSError.
     """
+    if export.previous:
+        how = partial(
+            _copy_changes, export=export, target=target, compression=compression
+        )
+        return _checked(how, target, watch)
+    return copy_image(
+        named({"file": export.options}), "raw", target, watch, compression
+    )
+
+
+def copy_image(
+    source: str, kind: str, target: str, watch: Watch, compression: str = ""
+) -> tuple[int, str]:
+    """Do the same for all of an image in the format ``kind``."""
+    return _checked(
+        lambda work: _copy_all(work, source, kind, target, compression), target, watch
+    )
+
+
+def _checked(
+    write: Callable[[Work], str], target: str, watch: Watch
+) -> tuple[int, str]:
     made = []
 
     def task(work: Work) -> None:
-        how = _copy_changes if export.previous else _copy_all
-        checksum = how(work, export, target, compression)
+        checksum = write(work)
         images.check_new(work, target)
         made.append((images.size_bytes(target), checksum))
 
@@ -88,16 +110,15 @@ def copy(
     return made[0]
 
 
-def _copy_all(work: Work, export: Export, target: str, compression: str) -> str:
-    source = named({"file": export.options})
+def _copy_all(work: Work, source: str, kind: str, target: str, compression: str) -> str:
     packed = ["-c", "-o", f"compression_type={compression}"] if compression else []
     work.begin("copying")
     with images.written(target) as cache:
-        words = [*images.CONVERT, "-t", cache, "-f", "raw", "-O", COPIED, *packed]
+        words = [*images.CONVERT, "-t", cache, "-f", kind, "-O", COPIED, *packed]
         work.run([*words, source, target])
         images.pad(target)
     with images.comparing(work, target):
-        words = [*COMPARE, "-f", "raw", "-F", COPIED, source, target]
+        words = [*COMPARE, "-f", kind, "-F", COPIED, source, target]
         return work.run_and_hash(words, target)
 
 

@@ -5,9 +5,12 @@ Source of the format: libvirt's domain XML. It holds no secret of the definition
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from vmha.agents.domainxml.document import Document
+from vmha.agents.network import vlan
+from vmha.heartbeat.domain import removed_disks
 from vmha.heartbeat.domain.definition import Definition, Disk, Filesystem, Interface
 
 BIOS, UEFI = "bios", "uefi"
@@ -56,6 +59,7 @@ class Hardware(NamedTuple):
     boot_order: tuple[str, ...] = ()
     disks: tuple[DiskReport, ...] = ()
     interfaces: tuple[InterfaceReport, ...] = ()
+    removed_disks: Mapping[str, str] = {}  # where their data is, by their names
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs."""
@@ -70,6 +74,7 @@ def of(document: Document) -> Hardware:
     """Return what a definition says."""
     definition = Definition.of(document)
     secure = "os/firmware/feature[@name='secure-boot'][@enabled='yes']"
+    removed = removed_disks.read(definition.root)
     return Hardware(
         machine="".join(document.attributes("os/type", "machine")),
         cpu_model=_cpu_model(document),
@@ -80,6 +85,7 @@ def of(document: Document) -> Hardware:
         boot_order=_boot_order(document, definition),
         disks=(*map(_disk, definition.disks), *map(_folder, definition.filesystems)),
         interfaces=tuple(map(_interface, definition.interfaces)),
+        removed_disks={name: disk.source for name, disk in removed.items()},
     )
 
 
@@ -150,11 +156,15 @@ def _interface(card: Interface) -> InterfaceReport:
     # A running guest on a network has that network's bridge as well.
     named = (card.source(key) for key in ("network", "bridge", "dev", "path"))
     tags = [tag.get("id", "") for tag in card.element.iterfind("vlan/tag")]
+    source = next(filter(None, named), "")
+    if source == card.source("bridge") and (tagged := vlan.of_bridge(source)):
+        source = tagged.parent
+        tags.insert(0, str(tagged.tag))
     return InterfaceReport(
         mac=card.mac,
         model=card.model,
         type="network" if card.source("network") else card.kind,
-        source=next(filter(None, named), ""),
+        source=source,
         vlans=tuple(int(tag) for tag in tags if tag.isdecimal()),
         is_connected=card.element.find("link[@state='down']") is None,
     )

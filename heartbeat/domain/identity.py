@@ -244,6 +244,19 @@ def link_down(definition: str) -> str:
     return written(root)
 
 
+def link_up(definition: str) -> str:
+    """Return the definition without ``link_down``: a template may be a clone.
+
+    If only some cables are unplugged, that is on purpose, and they stay so.
+    """
+    root = parsed(definition)
+    if at(root, "devices/interface[not(link/@state = 'down')]"):
+        return definition
+    for link in at(root, "devices/interface/link"):
+        remove(link)
+    return written(root)
+
+
 def at(root: etree._Element, path: str) -> list[etree._Element]:
     """Return the elements at an XPath."""
     found = root.xpath(path)

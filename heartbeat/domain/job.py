@@ -112,9 +112,13 @@ class Job:
         return files
 
     def begin(self, checkpoint: str, since: str, bitmap: str) -> None:
-        """Begin a new checkpoint; the changes ``since`` another show as ``bitmap``."""
+        """Begin a new checkpoint; the changes ``since`` another show as ``bitmap``.
+
+        Without a ``checkpoint`` the images get no new bitmap.
+        """
         job = disks.backup_xml(self.disks, self.socket, self._files, since, bitmap)
-        self._backups.begin(job, disks.checkpoint_xml(self.disks, checkpoint))
+        recording = disks.checkpoint_xml(self.disks, checkpoint) if checkpoint else ""
+        self._backups.begin(job, recording)
 
     @contextmanager
     def reading(self) -> Iterator[None]:
@@ -141,8 +145,10 @@ class Job:
 class CheckedWatch(Watch):
     """Also calls ``check``, which may raise GaveWay."""
 
-    def __init__(self, what: str, say: Say, check: Callable[[], None]) -> None:
-        super().__init__(what, say)
+    def __init__(
+        self, what: str, say: Say, check: Callable[[], None], folder: str = ""
+    ) -> None:
+        super().__init__(what, say, folder)
         self._check = check
 
     def __call__(self, share: float, done_bytes: int = 0, step: str = "") -> None:

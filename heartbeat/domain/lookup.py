@@ -58,9 +58,15 @@ def definition_of(guest: str, parameters: Mapping[str, str]) -> document.Documen
     volumes are ``resolved``.
     """
     path = parameters.get("config", "")
-    text = read_text(path, Deadline(ANSWERS_S)) if path else _defined(parameters)
+    text = definition_text(parameters)
     uri = parameters.get("hypervisor") or SYSTEM
     return resolved(document.parse(text, path or guest), uri)
+
+
+def definition_text(parameters: Mapping[str, str]) -> str:
+    """Return that definition as it is stored; raises AgentError."""
+    path = parameters.get("config", "")
+    return read_text(path, Deadline(ANSWERS_S)) if path else _defined(parameters)
 
 
 def resolved(definition: document.Document, uri: str) -> document.Document:

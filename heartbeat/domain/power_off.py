@@ -79,7 +79,9 @@ def _handle(
     from vmha.agents.vm.presence.record import POWER_OFF, STOPS, RecordStore
 
     store = RecordStore()
-    if not store.is_held(request.guest, STOPS):
+    if not (
+        store.is_held(request.guest, STOPS) or store.is_shutting_down(request.guest)
+    ):
         return PowerOffAnswer(is_stopping=False)
     try:
         store.mark(request.guest, POWER_OFF)

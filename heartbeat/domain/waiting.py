@@ -1,7 +1,7 @@
 """What a command shows while it waits for Pacemaker to stop or start guests.
 
-Pacemaker begins no new transition while an action runs. So one guest that ignores the
-power button delays the commands for all others, and each of them names it.
+Pacemaker begins no new transition while an action runs. So the stop of a guest that
+ignores the power button delays the commands for all others, and each of them names it.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain import inventory, removed_disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.guest_details import query
 from vmha.heartbeat.domain.inventory import KnownDefinition
@@ -272,6 +272,8 @@ def _whole_inventory(context: Context, cib: Configuration) -> list[KnownDefiniti
 def _files(xml: Document) -> Iterator[tuple[str, str]]:
     """Yield what a guest keeps data in, with the reason why it stays, or ""."""
     definition = Definition.of(xml)
+    for name, removed in removed_disks.read(definition.root).items():
+        yield removed.source, f"it is the removed disk {name}"
     for disk in definition.disks:
         if not disk.has_source:
             continue

@@ -56,6 +56,9 @@ def against(view: ClusterView, guest: str) -> Iterator[Refusal]:
             "or it or its node is in maintenance"
         )
         yield Refusal("unmanaged", text)
+    if state and state.shuts_down:
+        text = f"another command is stopping {guest}: wait until it has stopped"
+        yield Refusal("stopping", text)
     node = view.state.where(guest)
     if view.node_states.get(node or "") == "unclean":
         text = f"{guest} was on {node}, which is lost and not yet proven off"
@@ -70,8 +73,8 @@ def why_held(cib: Configuration, guest: str) -> str:
     command = meta.get(marks.EXCHANGE)
     remedy = f"run vmha {command}" if command else "repeat it"
     return marks.why_moving(meta) or (
-        f"a restore or a revert holds {guest} stopped while it exchanges its disks; if "
-        f"that command was killed, {remedy}"
+        f"a restore, revert or snapshot holds {guest} stopped while it works on its "
+        f"disks; if that command was killed, {remedy}"
     )
 
 
@@ -168,7 +171,9 @@ def restart_steps(guest: str, node: str, until_s: float) -> list[Step]:
     ]
 
 
-def restart(context: Context, guest: str, node: str, limit_s: float) -> bool:
+def restart(
+    context: Context, guest: str, node: str, limit_s: float, powers_off: bool = False
+) -> bool:
     """Stop a guest and start it on a node; return whether it was seen stopped.
 
     A signal waits for the end.
@@ -181,7 +186,7 @@ def restart(context: Context, guest: str, node: str, limit_s: float) -> bool:
     with uninterrupted():
         try:
             take(0)
-            if has_stopped := wait(context, guest, STOPPED, limit_s):
+            if has_stopped := wait(context, guest, STOPPED, limit_s, powers_off):
                 take(1)
                 wait(context, guest, STARTED, limit_s)
         finally:

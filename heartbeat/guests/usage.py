@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain import inventory, removed_disks
 from vmha.heartbeat.domain.definition import Definition, Disk
 from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests import node_files
@@ -37,6 +37,7 @@ class _Image(NamedTuple):
     path: str
     format: str
     is_declared: bool
+    is_removed: bool = False
 
 
 class _NodeUsage(NamedTuple):
@@ -146,6 +147,7 @@ def _of_node(
             if path and image_format not in WITHOUT_BASE:
                 images.append(_Image(guest, path, image_format, _has_whole_chain(disk)))
         paths.update(dict.fromkeys(filter(os.path.isabs, named), _name(guest)))
+        images += _removed_images(guest)
     chains = _chains(context, node, images)
     unreadable = []
     for image, chain in zip(images, chains):
@@ -154,10 +156,27 @@ def _of_node(
                 f"{image.path}, an image of {_name(image.guest)}, cannot be read, so "
                 f"its base is unknown ({' '.join(chain[1:].split())})"
             )
+        elif image.is_removed:  # the image itself may have gone to another guest
+            user = f"{_name(image.guest)} (its removed disk {image.path})"
+            for base in {*files_in(chain)} - {image.path}:
+                paths.setdefault(base, user)
         else:
             paths.update(dict.fromkeys(files_in(chain), _name(image.guest)))
-    known = [(i, i.is_declared or bool(chain)) for i, chain in zip(images, chains)]
+    known = [
+        (i, i.is_declared or bool(chain))
+        for i, chain in zip(images, chains)
+        if not i.is_removed
+    ]
     return _NodeUsage(paths, known, unreadable)
+
+
+def _removed_images(guest: KnownDefinition) -> Iterator[_Image]:
+    """These need their bases until a person deletes them, so they may be missing."""
+    for removed in removed_disks.read(Definition.of(guest.xml).root).values():
+        for disk in removed.definition().disks:
+            image_format = disk.driver("type")
+            if disk.path and image_format not in WITHOUT_BASE:
+                yield _Image(guest, disk.path, image_format, False, is_removed=True)
 
 
 def _chains(context: Context, node: str, images: Sequence[_Image]) -> list[str]:

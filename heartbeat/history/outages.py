@@ -327,10 +327,14 @@ class Life:
     def _explain(self, stop: Event) -> None:
         """The emulator has ended because of this stop, which libvirt reports first."""
         down = self.downs[-1]
-        is_within = stop.began_s - 1.0 <= down.outage.began_s <= stop.at_s + 1.0
+        why, cause = self._why_stopped(stop)
+        # A command may let the guest shut down before it orders the stop.
+        first_s = min(why.at_s, stop.began_s) if why is self._command else stop.began_s
+        is_within = first_s - 1.0 <= down.outage.began_s <= stop.at_s + 1.0
         if is_within and down.outage.cause == ADMIN:
-            why, cause = self._why_stopped(stop)
             began_s = min(stop.began_s, down.outage.began_s)
+            if began_s < stop.began_s:
+                began_s = min(began_s, first_s)
             outage = down.outage._replace(began_s=began_s, cause=cause)
             self.downs[-1] = down._replace(outage=outage, why=why)
 

@@ -26,6 +26,7 @@ from vmha.heartbeat.render import (
     backup,
     guest_nodes,
     health,
+    marks,
     recovery,
     replica,
     throttle,
@@ -250,6 +251,7 @@ def _guest(
         cluster_node=guest_nodes.configured(meta),
         recovery=recovery.policy(meta),
         answers=meta.get(recovery.ANSWERS) or None,
+        tags=marks.tags(meta),
     )
 
 

@@ -20,6 +20,7 @@ from vmha.heartbeat.render import (
     health,
     listener,
     lockstep,
+    marks,
     recovery,
     replica,
     tiebreak,
@@ -41,7 +42,7 @@ CARRIED = frozenset(
         *(MARK, SIZE, ORDER, FORMER_ORDER, AFTER, DELAY, health.EXEMPT),
         *guest_nodes.ATTRIBUTES,
         *replica.ATTRIBUTES,
-        *(recovery.POLICY, recovery.ANSWERS),
+        *(recovery.POLICY, recovery.ANSWERS, marks.TAGS),
         *(guest_clusters.NAME, guest_clusters.KEYS),
     )
 )

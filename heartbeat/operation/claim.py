@@ -4,8 +4,9 @@ Called by every capability that changes where guests run or how large they are. 
 operation sets an attribute of its own node, which all nodes see, and then looks for
 those of others. It goes on only if there is none when its own has come back through
 Corosync, which gives all nodes the same order. So of two operations that begin together
-at least one is refused, and one that runs never is. On one node a locked file does the
-same, and ends with its process.
+at least one is refused, and one that runs never is. The node whose name comes first
+gives the others a moment to withdraw, so that not all are refused. On one node a locked
+file does the same, and ends with its process. ``turn`` waits for the claim.
 
 The attribute is not in the CIB. It goes when the operation ends, when its guard sees
 that the command has died, and when its node leaves the cluster; after its time nobody
@@ -34,17 +35,22 @@ if TYPE_CHECKING:
     from vmha.heartbeat.cluster.remote import Nodes
 
 ATTRIBUTE = "vmha-operation"
+NOTE = "vmha-operation-note"
+"""Who has the claim, for which guests. It counts if it begins like ATTRIBUTE."""
+LONGEST_NAMES = 60
 LOCK = "/run/vmha/operation.lock"
 TAKES_S = 20.0
 SEEN_S = 1.0  # until every node has the attribute
 CLOCKS_S = 600.0  # by which the clocks of two nodes may differ
 # By the guard of a killed process; the next one on this node may hold the lock already.
+# One that waits for its turn has the lock only for an instant.
 # A deletion creates an unknown attribute, and that decides for good if it is private.
-RELEASE = f"flock --nonblock {LOCK} attrd_updater --name {ATTRIBUTE} -D --private"
+RELEASE = f"flock --wait 1 {LOCK} attrd_updater --name {ATTRIBUTE} -D --private"
 RELEASE_S = 8.0
 GUARD_S = 3.0  # that guard has the lock for a moment, which is no reason to refuse
 POLL_S = 0.1
 AGAIN_S = 0.5
+WITHDRAWS_S = 2.0
 
 
 class Terms(NamedTuple):
@@ -54,6 +60,22 @@ class Terms(NamedTuple):
     ident: str = ""
     begun: tuple[str, ...] = ()
     ending: str = ""
+
+
+class Holder(NamedTuple):
+    """The operation that has the claim; what is unknown is ""."""
+
+    node: str
+    operation: str
+    user: str = ""
+    names: str = ""
+
+    @property
+    def description(self) -> str:
+        """Return it for people."""
+        command = f"vmha {self.operation} {self.names}".strip()
+        whose = f" ({self.user})" if self.user else ""
+        return f"{command} on {self.node}{whose}"
 
 
 class Claimed(Refused):
@@ -85,7 +107,11 @@ class Claim:
         return self._file >= 0
 
     def take(
-        self, longest_s: float, guard: Callable[[], None], deadline: Deadline
+        self,
+        longest_s: float,
+        guard: Callable[[], None],
+        deadline: Deadline,
+        note: str = "",
     ) -> None:
         """Take it for at most so long; raises Claimed while another operation runs.
 
@@ -105,12 +131,19 @@ class Claim:
         os.pwrite(self._file, self._what.encode(), 0)
         guard()
         value = f"{round(time.time() + longest_s)}:{self._what}"
+        if note:
+            self._cluster.set_private_attribute(NOTE, f"{value}:{note}", deadline)
         self._cluster.set_private_attribute(ATTRIBUTE, value, deadline)
         deadline.sleep(SEEN_S)
-        found = self._claims_with(value, deadline)
-        if others := rivals(found, self._own, time.time()):
+        patience = deadline.part(WITHDRAWS_S)
+        while True:
+            others = rivals(self._claims_with(value, deadline), self._own, time.time())
+            if not others:
+                return
             node = min(others)
-            raise Claimed(node, others[node])
+            if node < self._own or patience.expired():
+                raise Claimed(node, others[node])
+            patience.sleep(AGAIN_S)
 
     def _claims_with(self, own_value: str, deadline: Deadline) -> dict[str, str]:
         """Return all claims, as soon as this one is among them.
@@ -151,6 +184,43 @@ def rivals(found: Mapping[str, str], own: str, now_s: float) -> dict[str, str]:
     return others
 
 
+def note_of(user: str, names: Sequence[str]) -> str:
+    """Return what those who wait are shown of an operation."""
+    text = " ".join(names)
+    if len(text) > LONGEST_NAMES:
+        text = f"{names[0]} ..."
+    return f"{user}:{text}"
+
+
+def holder(
+    cluster: Cluster, own: str, deadline: Deadline, path: str = LOCK
+) -> Holder | None:
+    """Return who is seen to have the claim. Only ``take`` proves that nobody has."""
+    try:
+        claims = cluster.attribute_of_all(ATTRIBUTE, deadline)
+    except AgentError:  # also if no claim has ever arrived
+        return None
+    # Without its lock, this node's attribute is that of a command that has died.
+    ignored = "" if own in claims and _is_locked(path) else own
+    operations = rivals(claims, ignored, time.time())
+    if not operations:
+        return None
+    node = min(operations)
+    note = ""
+    with contextlib.suppress(AgentError):  # an older vmha writes none
+        note = cluster.attribute_of_all(NOTE, deadline).get(node, "")
+    if not note.startswith(f"{claims[node]}:"):
+        return Holder(node, operations[node])
+    user, _, names = note.removeprefix(f"{claims[node]}:").partition(":")
+    return Holder(node, operations[node], user, names)
+
+
+def _is_locked(path: str) -> bool:
+    with contextlib.suppress(OSError), open(path, "rb") as file:
+        return not try_lock(file)
+    return False
+
+
 @contextlib.contextmanager
 def held(
     what: str,
@@ -159,6 +229,7 @@ def held(
     ident: str = "",
     begun: Sequence[str] = (),
     ending: str = "",
+    note: str = "",
 ) -> Iterator[None]:
     """Hold the claim for at most so long; raises Claimed while another one is held.
 
@@ -176,7 +247,7 @@ def held(
 
     claim = Claim(pacemaker.Cluster({}), nodes.own, what)
     try:
-        claim.take(longest_s, guard, Deadline(TAKES_S))
+        claim.take(longest_s, guard, Deadline(TAKES_S), note)
         yield
     finally:
         with uninterrupted():

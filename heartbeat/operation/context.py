@@ -15,21 +15,22 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol import events as history
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import transition
+from vmha.heartbeat.cluster import caller, transition
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.operation.events import NOTICE, PROGRESS, STAGE, WORKING, Event
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
     from contextlib import AbstractContextManager
     from typing import Any, NamedTuple
 
     from vmha.heartbeat.cluster.mirrors import GuestMirror
     from vmha.heartbeat.cluster.observed import Observed
     from vmha.heartbeat.corosync.quorum import Quorum
-    from vmha.heartbeat.operation.claim import Terms
+    from vmha.heartbeat.operation.claim import Holder, Terms
+    from vmha.heartbeat.operation.tasks import ForegroundTask
     from vmha.heartbeat.operation.view import ClusterView
     from vmha.heartbeat.records.revisions import Revisions
 
@@ -41,6 +42,10 @@ class Context:
     """The running cluster, or the saved one that CIB_file names in ``environ``.
 
     ``report`` gets each event. Whatever asks the cluster raises AgentError.
+
+    For a person, the command also sets ``queue_s``, how long an operation waits for its
+    turn; ``names``, what their command line names; and ``begin``, which is called
+    before a change. ``end_claim`` lets other operations begin before this one ends.
     """
 
     def __init__(
@@ -54,6 +59,23 @@ class Context:
         self.is_root = os.geteuid() == 0
         self.cluster = Cluster(environ, self.progress)
         self.tools = pacemaker.Cluster(environ)
+        self.queue_s = 0.0
+        self.names: Sequence[str] = ()
+        self.begin: Callable[[], None] = lambda: None
+        self.end_claim: Callable[[], None] = lambda: None
+
+    @property
+    def user(self) -> str:
+        """Return who has made the request."""
+        return caller.user(self.environ)
+
+    @property
+    def host_name(self) -> str:
+        """Return this node's name, also if Pacemaker is stopped or not installed."""
+        try:
+            return self.nodes.own
+        except AgentError:
+            return os.uname().nodename
 
     @cached_property
     def nodes(self) -> Nodes:
@@ -157,7 +179,27 @@ class Context:
         """Keep all other operations out of the cluster; raises Claimed."""
         from vmha.heartbeat.operation import claim
 
-        return claim.held(name, self.nodes, *terms)
+        note = claim.note_of(self.user, self.names)
+        return claim.held(name, self.nodes, *terms, note=note)
+
+    def holder(self) -> Holder | None:
+        """Return the operation that is seen to have the claim."""
+        from vmha.heartbeat.operation import claim
+
+        return claim.holder(self.tools, self.nodes.own, self.deadline())
+
+    def shutting_down(self) -> list[str]:
+        """Return the guests that a command is stopping, unknown to Pacemaker."""
+        resources = self.state(self.deadline()).resources
+        return sorted(name for name, state in resources.items() if state.shuts_down)
+
+    def foreground_task(self, command: Sequence[str]) -> ForegroundTask | None:
+        """List this process as a task, if vmha is installed here; raises OSError."""
+        from vmha.heartbeat.operation.tasks import ForegroundTask
+
+        if not os.path.isdir(os.path.dirname(history.PATH)):
+            return None
+        return ForegroundTask(self.host_name, command, self.user)
 
     def record(self, kind: str, subject: str, **facts: Any) -> bool:
         """Write an event for ``vmha history``; return whether it is written."""

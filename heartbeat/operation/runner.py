@@ -21,12 +21,17 @@ from vmha.heartbeat.operation.claim import Claimed, Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.events import PLAN, REFUSAL, Event
 from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.turn import Turn
 
 Details = TypeVar("Details")
 Result = TypeVar("Result")
 
 DECLINED = Refusal("declined", "nothing was done")
 PLANNED, REFUSED, EXECUTED = "planned", "refused", "executed"
+BUSY = "not-idle"
+PASSING = (BUSY, "not-whole", "maintenance")
+"""The refusals that another operation causes for as long as it runs."""
+MOST_SETTLINGS = 3
 
 
 class Consent(NamedTuple):
@@ -75,6 +80,10 @@ class Operation(ABC, Generic[Details, Result]):
     name: str
     needs_root = True
     accepts_saved = False  # it then changes the saved CIB, and takes no claim
+    claims_later = (
+        False  # it uses ``claimed``, so it waits for its turn before it plans
+    )
+    moves_any_guest = False  # so it does not begin while one shuts down
 
     @abstractmethod
     def plan(self, context: Context) -> Plan[Details]:
@@ -101,11 +110,83 @@ def run(
 ) -> Outcome[Details, Result]:
     """Plan an operation and, if nothing speaks against it, carry it out.
 
-    Raises Refused if it is not admitted, another one runs, or its plan is outdated.
+    Raises Refused if it is not admitted, its turn does not come, or its plan is
+    outdated. A plan that became outdated while it waited is made and agreed to anew.
     """
     admit(operation, context)
-    _require_finished(operation, context)
-    plan = operation.plan(context)
+    turn = Turn(context)
+    while True:
+        plan = _plan_in_turn(operation, context, consent, turn)
+        if outcome := _propose(operation, context, consent, plan):
+            return outcome
+        waits = turn.waits
+        with ended_by_hangup(), claimed(context, operation.name, plan.claim, turn):
+            _require_finished(operation, context)
+            has_waited = turn.waits > waits
+            try:
+                new = _shutdowns(operation, context) or operation.look_again(
+                    context, plan
+                )
+            except Refused as error:
+                if has_waited:
+                    continue
+                _report(context, Refusal("outdated", str(error)))
+                raise
+            if has_waited and any(refusal.code == BUSY for refusal in new):
+                continue
+            if refusals := standing(context, new, consent):
+                return Outcome(REFUSED, plan, refusals)
+            context.begin()
+            return Outcome(EXECUTED, plan, result=operation.execute(context, plan))
+
+
+def _plan_in_turn(
+    operation: Operation[Details, Result],
+    context: Context,
+    consent: Consent,
+    turn: Turn,
+) -> Plan[Details]:
+    """Plan; wait first if the obstacle may be the work of another operation."""
+    may_wait = not consent.is_dry_run
+    settlings = 0
+    while True:
+        if may_wait and operation.claims_later:
+            turn.await_holder()
+        if may_wait and operation.moves_any_guest:
+            turn.await_shutdowns()
+        if unfinished := operation.unfinished(context):
+            if may_wait and turn.await_holder():
+                continue
+            raise _refusing(context, Refusal("unfinished", unfinished))
+        plan = operation.plan(context)
+        codes = {refusal.code for refusal in plan.refusals}
+        if not may_wait or plan.claim is None or codes.isdisjoint(PASSING):
+            return plan
+        if turn.await_holder():
+            continue
+        settlings += 1
+        if BUSY not in codes or settlings > MOST_SETTLINGS:
+            return plan
+        if not turn.await_pacemaker():
+            return plan
+
+
+def _shutdowns(
+    operation: Operation[Details, Result], context: Context
+) -> list[Refusal]:
+    guests = context.shutting_down() if operation.moves_any_guest else []
+    return [
+        Refusal(BUSY, f"{name} is shutting down: try again later") for name in guests
+    ]
+
+
+def _propose(
+    operation: Operation[Details, Result],
+    context: Context,
+    consent: Consent,
+    plan: Plan[Details],
+) -> Outcome[Details, Result] | None:
+    """Show the plan; return how the run ends, or None if it is to be carried out."""
     facts = {**plan.facts, "loses": plan.loses} if plan.loses else plan.facts
     context.report(Event(PLAN, operation.name, plan.question, facts, plan))
     if refusals := standing(context, plan.refusals, consent):
@@ -114,16 +195,7 @@ def run(
         return Outcome(PLANNED, plan)
     if plan.question and not consent.agrees(plan.question):
         return Outcome(REFUSED, plan, standing(context, [DECLINED], consent))
-    with _alone(operation, context, plan.claim):
-        _require_finished(operation, context)
-        try:
-            new = operation.look_again(context, plan)
-        except Refused as error:
-            _report(context, Refusal("outdated", str(error)))
-            raise
-        if refusals := standing(context, new, consent):
-            return Outcome(REFUSED, plan, refusals)
-        return Outcome(EXECUTED, plan, result=operation.execute(context, plan))
+    return None
 
 
 Ending = TypeVar("Ending")
@@ -135,9 +207,14 @@ def finish(
     claim: Terms | None,
     way: Callable[[Context], Ending],
 ) -> Ending:
-    """Resume or undo what is in an operation's journal, which has had its consent."""
+    """Resume or undo what is in an operation's journal, which has had its consent.
+
+    It does not wait for a run of the same operation: that is still using the journal.
+    """
     admit(operation, context)
-    with _alone(operation, context, claim):
+    turn = Turn(context, not_for=operation.name)
+    with ended_by_hangup(), claimed(context, operation.name, claim, turn):
+        context.begin()
         return way(context)
 
 
@@ -164,20 +241,18 @@ def _require_finished(operation: Operation[Details, Result], context: Context) -
 
 
 @contextmanager
-def _alone(
-    operation: Operation[Details, Result], context: Context, claim: Terms | None
+def claimed(
+    context: Context, name: str, claim: Terms | None, turn: Turn | None = None
 ) -> Iterator[None]:
-    with ended_by_hangup(), claimed(context, operation.name, claim):
-        yield
+    """Hold the claim; also for an operation that needs it for one step only.
 
-
-@contextmanager
-def claimed(context: Context, name: str, claim: Terms | None) -> Iterator[None]:
-    """Hold the claim; also for an operation that needs it for one step only."""
+    Such a step has no ``turn``: what it has checked would not hold after a wait.
+    """
     with ExitStack() as held:
         if claim is not None and not context.is_saved:
             try:
-                held.enter_context(context.claim(name, claim))
+                (turn or Turn(context, longest_s=0.0)).take(held, name, claim)
+                context.end_claim = held.close
             except Claimed as error:
                 facts = {"node": error.node, "operation": error.what}
                 _report(context, Refusal("claimed", str(error), facts=facts))

@@ -1,4 +1,4 @@
-"""The tasks of this node: command lines that run without a terminal.
+"""The tasks of this node: its operations, with or without a terminal.
 
 A task is a record and a file of events, for root only. Its process locks the events. A
 POSIX lock is not inherited and ends with the process, so a running task without it is
@@ -13,6 +13,7 @@ import re
 import shlex
 import signal
 import time
+from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -29,7 +30,7 @@ SYSTEMD = "/run/systemd/system"  # sd_booted(3)
 STARTING, RUNNING, LOST = "starting", "running", "lost"
 STARTS_S = 60.0
 KEPT_S = 30 * 86400.0
-MOST_KEPT = 100
+MOST_KEPT = 100  # of the detached ones, and as many of the others
 # KillMode: the guard that thaws a guest is a child, and must outlive a killed command.
 # After: at a shutdown the task can still clean up in the cluster.
 BY_SYSTEMD = (
@@ -50,6 +51,8 @@ class Task(NamedTuple):
     pid: int = 0
     ended_s: float | None = None
     exit_code: int | None = None
+    user: str = ""
+    is_detached: bool = True
 
     @property
     def is_active(self) -> bool:
@@ -94,14 +97,45 @@ def path_of(ident: str, suffix: str = ".json") -> Path:
     return FOLDER / f"{split(ident)[1]}{suffix}"
 
 
-def start(nodes: Nodes, program: Sequence[str], command: Sequence[str]) -> Task:
-    """Start ``PROGRAM ID``, which calls ``execute``; raises AgentError, OSError."""
+def _new(node: str, command: Sequence[str], user: str) -> Task:
+    """Return a task that has its file of events, and no record yet."""
     FOLDER.parent.mkdir(parents=True, exist_ok=True)
     FOLDER.mkdir(mode=0o700, exist_ok=True)
     _prune()
     key = os.urandom(4).hex()
-    task = Task(f"{nodes.own}:{key}", list(command), os.getcwd(), time.time())
+    task = Task(f"{node}:{key}", list(command), os.getcwd(), time.time(), user=user)
     path_of(task.id, ".lines").touch(mode=0o600, exist_ok=False)
+    return task
+
+
+class ForegroundTask:
+    """This process as a task. Once it is made, no failed write raises."""
+
+    def __init__(self, node: str, command: Sequence[str], user: str) -> None:
+        task = _new(node, command, user)
+        self._task = task._replace(state=RUNNING, pid=os.getpid(), is_detached=False)
+        self._lines = path_of(task.id, ".lines").open("ab", buffering=0)
+        fcntl.lockf(self._lines, fcntl.LOCK_EX)
+        TASK.save(path_of(task.id), self._task)
+
+    def write(self, line: str) -> None:
+        """Add an event."""
+        with suppress(OSError):
+            self._lines.write(line.encode())
+
+    def end(self, state: str, exit_code: int) -> None:
+        """Record the result; if that fails, the task counts as lost."""
+        task = self._task._replace(state=state, exit_code=exit_code)
+        with suppress(OSError), self._lines:
+            TASK.save(path_of(task.id), task._replace(ended_s=time.time()))
+
+
+def start(
+    nodes: Nodes, program: Sequence[str], command: Sequence[str], user: str = ""
+) -> Task:
+    """Start ``PROGRAM ID``, which calls ``execute``; raises AgentError, OSError."""
+    task = _new(nodes.own, command, user)
+    _, key = split(task.id)
     TASK.save(path_of(task.id), task)
     script = BY_SYSTEMD if os.path.isdir(SYSTEMD) else ALONE
     script = script.format(key=key, command=shlex.join([*program, task.id]))
@@ -131,6 +165,11 @@ def execute(ident: str, run: Callable[[Sequence[str], TextIO], tuple[str, int]])
         os.fsync(lines)
         TASK.save(path, task._replace(state=state, ended_s=time.time(), exit_code=code))
     return code
+
+
+def user_of(ident: str) -> str:
+    """Return who has started a task of this node."""
+    return _load(path_of(ident)).user
 
 
 def listed() -> TaskReport:
@@ -194,10 +233,12 @@ def _is_locked(path: Path) -> bool:
 
 def _prune() -> None:
     ended = [task for task in listed().tasks if not task.is_active]
-    for newer, task in enumerate(reversed(ended)):
+    newer: Counter[bool] = Counter()
+    for task in reversed(ended):
         age_s = time.time() - (task.ended_s or task.started_s)
-        if newer >= MOST_KEPT or age_s > KEPT_S:
+        if newer[task.is_detached] >= MOST_KEPT or age_s > KEPT_S:
             _remove(task)
+        newer[task.is_detached] += 1
 
 
 def _remove(task: Task) -> None:

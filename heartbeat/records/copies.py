@@ -89,7 +89,8 @@ class Copy(NamedTuple):
     was off site; for this ``sent_bytes`` left this site in ``sending_s``.
     ``untidy`` is the ID of its snapshot there, while the older ones are still to be
     deleted.
-    ``left_out`` names the guest's disks that are not in it.
+    ``left_out`` names the guest's disks that are not in it. If the guest
+    ``was_stopped``, its images record no changes from this copy on.
 
     ``cluster`` and ``uuid`` say whose it is (``Owner``). ``checksums`` are those of its
     files that are no disks. They and the ``origins`` are listed by the file's path in
@@ -116,6 +117,7 @@ class Copy(NamedTuple):
     checksums: Mapping[str, str] = {}
     origins: Mapping[str, Origin] = {}
     untidy: str = ""
+    was_stopped: bool = False
 
     @property
     def is_verified(self) -> bool:

@@ -77,6 +77,8 @@ ANSWERED = "answered"
 COMMAND = "command"
 """A subcommand of vmha, named by ``text``, has changed a guest; with the ``result``
 STOP it is about to stop the guest for that, with MIGRATE_TO to move it to ``node``."""
+OPERATION = "operation"
+"""The user ``result`` has begun a change; ``text`` is SUBCOMMAND:NAME NAME..."""
 SHUTDOWN, UPS = "shutdown", "ups"
 """Texts of COMMAND: a person or a power failure shuts the cluster down. SHUTDOWN is
 also the kind of an alert, whose ``subject`` is the phase."""
@@ -188,8 +190,7 @@ def merged(events: Iterable[Event]) -> list[Event]:
 
 
 def _is_same(one: Event, other: Event) -> bool:
-    is_link = one.kind in (LINK_DOWN, LINK_UP)
-    if is_link and one.text != other.text:
+    if one.kind in (LINK_DOWN, LINK_UP, OPERATION) and one.text != other.text:
         return False
     return abs(other.at_s - one.at_s) <= SAME_S + one.error_s + other.error_s
 

@@ -38,6 +38,13 @@ EXCHANGE = "vmha-exchange"
 """The command that exchanges a guest's disks. The agent refuses a start meanwhile."""
 MOVE = "site move"
 """With the guest's name: that command while the guest leaves for another site."""
+TAGS = "vmha-tags"
+"""The words by which commands can select a guest, separated by commas."""
+
+
+def tags(meta: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the tags of a guest with these meta attributes."""
+    return tuple(meta.get(TAGS, "").replace(",", " ").split())
 
 
 def is_moving(meta: Mapping[str, str]) -> bool:

@@ -180,6 +180,7 @@ class GuestEntry:
     lockstep: bool = False
     recovery: str = AUTO
     answers: str | None = None
+    tags: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

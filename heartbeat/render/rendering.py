@@ -25,6 +25,7 @@ from vmha.heartbeat.render import (
     health,
     listener,
     lockstep,
+    marks,
     mirror,
     recovery,
     replica,
@@ -132,6 +133,8 @@ def _settings(file: ClusterFile, guest: GuestEntry) -> dict[str, str]:
     meta = backup.attributes(guest.backup) | guest_nodes.attributes(guest.cluster_node)
     meta |= replica.attributes(guest.replica)
     meta |= recovery.attributes(guest.recovery, guest.answers)
+    if guest.tags:
+        meta[marks.TAGS] = ",".join(guest.tags)
     if name := guest.guest_cluster:
         meta[guest_clusters.NAME] = name
         if keys := file.guest_clusters.get(name):

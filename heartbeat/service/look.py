@@ -265,7 +265,8 @@ class Look:
         why = self._service(guest).why
         context.record(remedy.MOVE, guest, text=why)
         program = [os.path.abspath(sys.argv[0]), "--task"]
-        task = tasks.start(context.nodes, program, [*command, "--uncovered", "--yes"])
+        command += ["--uncovered", "--yes", "--no-queue"]
+        task = tasks.start(context.nodes, program, command, user="vmha")
         context.notice(f"{guest}: {why}; the task {task.id} tries to move it")
 
     def _restart(self, guest: str) -> None:

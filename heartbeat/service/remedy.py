@@ -46,6 +46,7 @@ def is_held(cib: Configuration, state: Observed, guest: str) -> bool:
     return (
         not resource.is_managed
         or resource.role != "Started"
+        or resource.shuts_down
         or cib.is_lockstep(guest)
         or bool(attributes.get(PAUSE_ATTRIBUTE + guest))
         or bool(attributes.get(FROZEN_ATTRIBUTE + guest))

@@ -72,7 +72,11 @@ def change(site: Site, machine: Machine) -> trial.Change:
     card = network.holder(address)
     path = interfaces.file_of(network, card, name)
     before = network.files[path]
-    after = interfaces.bridged(before, card, name)
+    device = network.devices[card]
+    if device.kind == "bond":
+        after = interfaces.bridged_bond(before, card, name, device.mac)
+    else:
+        after = interfaces.bridged(before, card, name)
     return trial.Change(machine.name, address, card, card, name, path, before, after)
 
 

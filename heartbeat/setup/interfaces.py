@@ -1,7 +1,8 @@
 """A machine's network cards and bridges, and ifupdown's files for them. Pure.
 
-``machine`` runs the script; ``bridge`` asks for the file that puts a card into a
-bridge. Sources: interfaces(5) and bridge-utils-interfaces(5).
+``machine`` runs the script; ``bridge`` asks for the file that puts a card or a bond
+into a bridge. Sources: interfaces(5), bridge-utils-interfaces(5), and the scripts of
+Debian's ifenslave.
 """
 
 from __future__ import annotations
@@ -9,11 +10,11 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from vmha.agents.network.bridges import leads_out
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster.bridges import leads_out
 
 KEPT = "/var/lib/vmha/bridge"
 """The file ``before`` and ``after`` the change, and both devices' ``names``."""
@@ -38,7 +39,11 @@ _OF_ADDRESS = re.compile(
 )
 _SETS_CARD = re.compile(r"\b(ethtool|ip link set)\b")
 _SETS_ADDRESS = re.compile(r"\b(route|ip (-[46] )?(r|ro|rule|a|addr|address))\b")
-_OPTIONS = ("ports {}", "hw {}", "waitport 30", "stp off", "fd 0")
+_OPTIONS = ("waitport 30", "stp off", "fd 0")
+_OF_BOND = re.compile(r"bond[-_].+|slaves|hwaddress")
+_MAKES_BOND = re.compile(r"bond[-_](slaves|mode)|slaves")
+# The other modes rewrite MAC addresses, or may echo a guest's frames to the bridge.
+BOND_MODES = ("active-backup", "802.3ad", "balance-xor")
 
 
 class Device(NamedTuple):
@@ -48,6 +53,8 @@ class Device(NamedTuple):
     addresses: tuple[str, ...] = ()
     master: str = ""
     parent: str = ""
+    mac: str = ""
+    bond_mode: str = ""
 
 
 class Network(NamedTuple):
@@ -105,11 +112,15 @@ def read(parts: Mapping[str, str]) -> Network:
 
 
 def _device(link: Mapping[str, Any]) -> Device:
+    details = link.get("linkinfo", {})
+    kind = details.get("info_kind", "")
     return Device(
-        link.get("linkinfo", {}).get("info_kind", ""),
+        kind,
         tuple(a["local"] for a in link.get("addr_info", ()) if "local" in a),
         link.get("master", ""),
         link.get("link") or "",
+        link.get("address", ""),
+        details.get("info_data", {}).get("mode", "") if kind == "bond" else "",
     )
 
 
@@ -120,8 +131,11 @@ def file_of(network: Network, card: str, bridge: str) -> str:
             f"{card or 'its card'} is not managed by ifupdown, and vmha does not "
             "configure NetworkManager, netplan or systemd-networkd"
         )
-    if (kind := network.devices[card].kind) not in ("", "veth"):
-        raise Refused(f"{card} is a {kind}, not a plain card")
+    if (kind := network.devices[card].kind) not in ("", "veth", "bond"):
+        raise Refused(f"{card} is a {kind}, not a plain card or a bond")
+    if kind == "bond" and (mode := network.devices[card].bond_mode) not in BOND_MODES:
+        modes = ", ".join(BOND_MODES)
+        raise Refused(f"the bond {card} has the mode {mode}, not one of {modes}")
     for name, device in network.devices.items():
         if device.parent == card:
             raise Refused(f"{name} depends on {card}")
@@ -145,22 +159,58 @@ def _mentions(name: str, *texts: str) -> bool:
     return any(re.search(rf"(?m)^(?![ \t]*#).*{_word(name)}", text) for text in texts)
 
 
-def bridged(text: str, card: str, bridge: str) -> str:
-    """Return the file with a card's stanzas on a bridge; raises Refused."""
-    lines: list[str] = []
-    is_own = has_bridge = False
+def _lines(text: str, card: str) -> Iterator[tuple[str, str, list[str], bool]]:
+    """Yield each line, its key and values, and whether it is in the card's stanzas."""
+    is_own = False
     for line in re.split(r"(?<!\\)\n", text.removesuffix("\n")):
         key, *values = line.replace("\\\n", "").split() or ["#"]
         if _STANZA.fullmatch(key):
             is_own = key == "iface" and values[:1] == [card]
-        if key.startswith("#") or not (is_own or _mentions(card, line)):
+        yield line, key, values, is_own
+
+
+def bridged_bond(text: str, bond: str, bridge: str, mac: str) -> str:
+    """Return the file with a bond's addresses on a bridge; raises Refused.
+
+    The bond keeps its own options. The bridge gets its present ``mac``: during a boot
+    the bond has another one until its first card has joined.
+    """
+    kept = [f"auto {bond}", f"iface {bond} inet manual"]
+    rest = []
+    is_made = False
+    for line, key, _, is_own in _lines(text, bond):
+        is_hook = _HOOK.fullmatch(key) and not _SETS_ADDRESS.search(line)
+        if is_own and is_hook and not _SETS_CARD.search(line):
+            raise Refused(f'vmha cannot tell if the line "{key} ..." is for the bond')
+        if is_own and (is_hook or _OF_BOND.fullmatch(key)):
+            kept.append(line)
+            is_made |= bool(_MAKES_BOND.fullmatch(key))
+        else:
+            rest.append(line)
+            if is_own and key == "mtu":
+                kept.append(line)
+    if not is_made:
+        raise Refused(f"{bond} has neither bond-slaves nor bond-mode in /etc/network")
+    start = f"auto {bridge}\niface {bridge} "
+    moved = bridged("\n".join([*rest, ""]), bond, bridge, mac)
+    return moved.replace(start, "\n".join([*kept, "", start]), 1)
+
+
+def bridged(text: str, card: str, bridge: str, mac: str = "") -> str:
+    """Return the file with a card's stanzas on a bridge; raises Refused."""
+    lines: list[str] = []
+    has_bridge = False
+    for line, key, values, is_own in _lines(text, card):
+        joins_bond = key in ("bond-master", "bond_master") and not is_own
+        if key.startswith("#") or joins_bond or not (is_own or _mentions(card, line)):
             lines.append(line)
         elif key in ("auto", "allow-auto", "allow-hotplug") and card in values:
             if others := [name for name in values if name != card]:
                 lines.append(" ".join([key, *others]))
         elif is_own and key == "iface" and "inherits" not in values:
             head = " ".join([key, bridge, *values[1:]])
-            options = [f"\tbridge_{option.format(card)}" for option in _OPTIONS]
+            settings = (f"ports {card}", f"hw {mac or card}", *_OPTIONS)
+            options = [f"\tbridge_{setting}" for setting in settings]
             lines += [head] if has_bridge else [f"auto {bridge}", head, *options]
             has_bridge = True
         elif is_own and (moved := _option(key, line, card, bridge)):

@@ -42,7 +42,8 @@ BY_HAND = "working"
 """The phase in which maintenance leaves an empty node to a person."""
 
 # With any exit code there is an answer, which says why not.
-MAINTAIN = "vmha maintain {} --json || :"
+# Not the option: the node may have a vmha that never waits for its turn.
+MAINTAIN = "VMHA_NO_QUEUE=1 vmha maintain {} --json || :"
 PLAN = "vmha plan - --json || :"
 # Keys come on standard input.
 DROP_KEYS = """\

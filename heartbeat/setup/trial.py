@@ -28,6 +28,7 @@ READY, DONE, FAILED = "ready", "done", "failed: "
 
 # dhclient keeps its identity (DUID) in the device's lease file: with another one it
 # would get another address. bridge-utils switches IPv6 off on a port, and leaves it so.
+# ifdown deletes a bond and stops its cards; those with bond-master join by their ifup.
 SERVICE = r"""
 facts() {
     {
@@ -38,6 +39,7 @@ facts() {
         for family in -4 -6; do ip $family route show table all dev "$1"; done |
             awk '!/table local/ {print "the route", $1 ($2 == "via" ? " via " $3 : "")}'
         grep -E '^(nameserver|search|domain)' /etc/resolv.conf
+        [ -z "$is_bond" ] || cards | sed 's/^/the bonded card /'
     } | sort -u
 }
 move() {
@@ -52,8 +54,16 @@ move() {
         [ ! -e "/sys/class/net/$1" ] || ip link delete "$1"
         ip link set dev "$card" addrgenmode eui64
     fi
+    if [ "$is_bond" ]; then
+        [ "$1" = "$card" ] ||
+            timeout -k 5 30 ifdown --force --ignore-errors -i "$PWD/$2" "$card"
+        timeout -k 5 90 ifup --force $5 -i "$PWD/$4" "$card" || [ "$5" ] || return
+        for member in $members; do timeout -k 5 30 ifup --force $5 "$member"; done
+        [ "$3" != "$card" ] || return 0
+    fi
     timeout -k 5 90 ifup --force $5 -i "$PWD/$4" "$3"
 }
+cards() { xargs -r -n 1 <"/sys/class/net/$card/bonding/slaves"; }
 within() {
     for _ in $(seq "$1"); do $2 && return; sleep 1; done
     return 1
@@ -85,6 +95,11 @@ end() {
     $start || result="failed: its cluster has not started again ($result)"
     echo "$result" | tee state
 }
+is_bond= members=
+if [ -d "/sys/class/net/$card/bonding" ]; then
+    is_bond=yes
+    members=$(cards | xargs -r -n 1 ifquery --state | cut -d = -f 1)
+fi
 facts "$from" >facts
 ip -o address show dev "$from" scope global permanent | awk '{print $4}' >addresses
 for family in -4 -6; do

@@ -18,8 +18,8 @@ from lxml import etree
 from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
-from vmha.heartbeat.domain import identity
-from vmha.heartbeat.domain.definition import MEDIA, Definition
+from vmha.heartbeat.domain import identity, removed_disks
+from vmha.heartbeat.domain.definition import MEDIA, Definition, Disk
 from vmha.heartbeat.domain.identity import Renewed, at, remove
 from vmha.heartbeat.site import host_ends, vocabulary
 from vmha.heartbeat.site.vocabulary import TEXT, WORD
@@ -44,6 +44,7 @@ def localized(
     ``networks`` has this site's name for each of the sender's. Raises AgentError.
     """
     sent = _checked(xml)
+    etree.strip_elements(sent, removed_disks.LIST)  # these stay at the other site
     logs = f"{LOGS}/{name_for(_text(at(sent, 'name')[0]))}-"
     lacks = [*_without_disks(sent, images)]
     lacks += host_ends.detach(sent, networks or {}, logs)
@@ -80,8 +81,31 @@ def at_home(own: str, local: str, replicated: Mapping[str, str]) -> str:
     for device in map(copy.deepcopy, new):
         if _target(device) not in replicated:  # a device here may have its slot
             etree.strip_elements(device, "address", "alias")
+        # It keeps the boot order of its home; libvirt refuses a mixture of two.
+        etree.strip_elements(device, "boot")
+        if _target(device) in replicated:
+            device.extend(has[_target(device)].findall("boot"))
         at(root, "devices")[0].append(device)
+    ranks = [boot for device in gone for boot in device.findall("boot")]
+    if ranks:
+        _keep_bootable(root, other, ranks[0])
     return identity.written(root) if gone or new else own
+
+
+def _keep_bootable(
+    root: etree._Element, other: etree._Element, rank: etree._Element
+) -> None:
+    """Pass a removed disk's <boot> on to the disk that booted at the other site."""
+
+    def order(disk: Disk) -> float:
+        number = str(disk.element.xpath("string(boot/@order)"))
+        return float(number if number.isdecimal() else "inf")
+
+    disks = [disk for disk in Definition(other).disks if not disk.is_medium]
+    booted = min(disks, key=order, default=None)
+    heir = Definition(root).disk(booted.target) if booted else None
+    if heir and not heir.has("boot"):
+        heir.element.append(rank)
 
 
 def _checked(xml: str) -> etree._Element:

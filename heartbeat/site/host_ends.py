@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
+from vmha.agents.network import vlan
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.identity import at, remove, strip
 from vmha.heartbeat.site.vocabulary import OWN_END, PORTS
@@ -80,7 +81,11 @@ def _connect(card: etree._Element, networks: Mapping[str, str]) -> None:
     key = _NETWORK[str(card.get("type"))]
     name = given.get(key, "")
     detail = "mode" if key == "dev" else "portgroup"
-    source = card.makeelement("source", {key: networks.get(name, name)})
+    unlisted = name
+    if key == "bridge" and (tagged := vlan.of_bridge(name)):  # it follows its parent
+        parent = networks.get(tagged.parent, tagged.parent)
+        unlisted = tagged._replace(parent=parent).bridge
+    source = card.makeelement("source", {key: networks.get(name, unlisted)})
     if detail in given:
         source.set(detail, given[detail])
     etree.strip_elements(card, "source")

@@ -20,6 +20,7 @@ from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.domain.lookup import definition_of
+from vmha.heartbeat.domain.stopped import history
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import lags, replicas
 from vmha.heartbeat.render import backup, recovery, replica
@@ -102,25 +103,9 @@ def of_server(context: Context, paired: replicas.Pairing) -> list[Outgoing]:
 def sending_node(cib: Configuration, state: Observed, guest: str) -> str:
     """Return the one node that sends a guest, "" if none is online."""
     online = sorted(name for name, node in state.nodes.items() if node.is_online)
-    newest_first = [node for _, node, _ in reversed(_history(cib, guest))]
+    newest_first = [node for _, node, _ in reversed(history(cib, guest))]
     choices = (node for node in (*newest_first, *online) if node in online)
     return state.where(guest) or next(choices, "")
-
-
-def _history(cib: Configuration, guest: str) -> list[tuple[int, str, str]]:
-    """Return time, node and key of the last start or stop on each node, in order.
-
-    After a migration the source's stop may have the same second as the target's: then
-    the number of the transition decides.
-    """
-    operations = []
-    for node in cib.root.iterfind("status/node_state"):
-        for done in node.iterfind(f"lrm/*/*[@id='{guest}']/lrm_rsc_op"):
-            if done.get("operation") != "monitor":
-                at_s = number(done.get("last-rc-change", "0"))
-                key = done.get("transition-key", "")
-                operations.append((at_s, node.get("uname", ""), key))
-    return sorted(operations, key=lambda o: (o[0], number(f"{o[2]}:0".split(":")[1])))
 
 
 def send_here(
@@ -230,7 +215,7 @@ class _Sending:
         command = cib.meta(self._guest).get(EXCHANGE, "")
         if command and not command.startswith("site "):  # a move only holds it
             raise GaveWay(f"vmha {command} is exchanging its disks")
-        return _history(cib, self._guest)
+        return history(cib, self._guest)
 
     def _open_volumes(self, stack: ExitStack, proves: bool) -> None:
         storage = kinds.of_parameters(self._context, self._outgoing.parameters)

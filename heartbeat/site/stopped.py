@@ -7,22 +7,20 @@ again. A block device shows no changes, so it is compared each time.
 
 from __future__ import annotations
 
-import hashlib
 import os
 import secrets
-import stat
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.domain import disks, state
+from vmha.heartbeat.domain import direct, disks, state
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.records.copies import DEFINITION
 from vmha.heartbeat.records.replicas import aged
-from vmha.heartbeat.site import nbd, paths
+from vmha.heartbeat.site import nbd
 from vmha.heartbeat.site.cycle import Moment, require_whole
 from vmha.heartbeat.site.running import without_note
 from vmha.heartbeat.storage import images
@@ -47,7 +45,7 @@ class StoppedGuest(NamedTuple):
         age = aged(0.0)
         chosen = self._disks()
         chains = {d.target: images.files(d.source, d.kind) for d in chosen}
-        stamp = _stamp(chains)
+        stamp = direct.stamp(chains)
         pause = Deadline(LOOKS_S)
         files = self._files(bool(base) and not self.ran_here)
         plain = [t for t, chain in chains.items() if all(map(os.path.isfile, chain))]
@@ -57,13 +55,15 @@ class StoppedGuest(NamedTuple):
             if is_last or pause.expired():
                 if is_last or len(plain) < len(chains):
                     self.confirm()
-                if _stamp(chains) != stamp:
+                if direct.stamp(chains) != stamp:
                     raise GaveWay(CHANGED)
                 pause = Deadline(LOOKS_S)
 
         with ExitStack() as stack:
             opened = {
-                d.target: stack.enter_context(nbd.opened(_unlocked(d.source), d.kind))
+                d.target: stack.enter_context(
+                    nbd.opened(direct.unlocked(d.source), d.kind)
+                )
                 for d in chosen
             }
             name = f"{stamp}-{secrets.token_hex(8)}"
@@ -81,7 +81,7 @@ class StoppedGuest(NamedTuple):
         if not chosen:
             raise Refused("it has no disk that can be copied")
         for disk in chosen:
-            if why := paths.against(self.definition, disk):
+            if why := direct.against(self.definition, disk):
                 raise Refused(f"{why}: it can be sent only while the guest runs")
         return chosen
 
@@ -92,28 +92,3 @@ class StoppedGuest(NamedTuple):
         if needs_all or len(firmware.left_out) > firmware.missing_count:
             require_whole(firmware.left_out)
         return {DEFINITION: without_note(self.definition.xml()), **firmware.contents}
-
-
-def _unlocked(path: str) -> str:
-    """Its backing files are locked, but only against writers."""
-    return images.named({"file": {"filename": path, "locking": "off"}})
-
-
-def _stamp(chains: Mapping[str, Sequence[str]]) -> str:
-    """Return what changes with each write to these files; raises GaveWay for a writer.
-
-    NFS asks its server for the times when a file is opened (nfs(5), close-to-open).
-    """
-    facts: list[object] = [chains]
-    for path in (path for chain in chains.values() for path in chain):
-        if images.has_writer(path):
-            raise GaveWay(f"{path} is in use, although the guest was stopped")
-        with open(path, "rb") as file:
-            now = os.fstat(file.fileno())
-            if stat.S_ISREG(now.st_mode):
-                facts.append(
-                    (now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns)
-                )
-            else:  # another node may have written it since this one last read it
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    return hashlib.sha256(repr(facts).encode()).hexdigest()[:32]

@@ -19,9 +19,11 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
+from vmha.agents.domainxml.devices import vlans
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.domainxml.needs import INTERFACES
 from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.network import node as network
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
@@ -41,6 +43,7 @@ FOLDER_S = 10.0
 PATIENCE_S = 12.0
 ALL_S = 45.0
 IDENTITIES_S = 3.0
+VLANS_S = 3.0
 NO_CIB = "<cib><configuration/></cib>"
 FUTURE = "its time is in the future: check the clocks of the site that keeps it"
 
@@ -247,10 +250,14 @@ def _with_drill(summary: Summary, path: Path) -> Summary:
 
 def _lacks(local: document.Document, networks: Callable[[], set[str]]) -> Iterator[str]:
     """Yield the networks of a definition that this node lacks."""
+    on_demand = {vlan.bridge: vlan for vlan in vlans(local)}
     for card in Definition.of(local).interfaces:
         virtual = card.source("network")
         name = virtual or card.source("bridge") or card.source("dev")
-        if name and name not in (networks() if virtual else os.listdir(INTERFACES)):
+        if name in on_demand:
+            if network.obstacles([on_demand[name]], Deadline(VLANS_S)):
+                yield name
+        elif name and name not in (networks() if virtual else os.listdir(INTERFACES)):
             yield name
 
 

@@ -29,6 +29,7 @@ from vmha.heartbeat.domain.container.moment import STAGE
 from vmha.heartbeat.domain.container.tree_copy import TREE, TreeCopy
 from vmha.heartbeat.domain.freeze import Standstill
 from vmha.heartbeat.domain.snapshot import Snapshot
+from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.snapshot.reverting import KEPT_S, Stopped
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
@@ -66,8 +67,10 @@ def _tags(folder: Folder) -> dict[str, int]:
     return {place.name: int(place.stat().st_mtime) for place in whole}
 
 
-def create(folders: Sequence[Folder], new: Snapshot, standstill: Standstill) -> None:
-    """Make a snapshot of a running container."""
+def create(
+    folders: Sequence[Folder], new: Snapshot, standstill: Standstill | StopProof
+) -> None:
+    """Make a snapshot of a container that runs here, or is stopped."""
     with _failing("the snapshot cannot be written"), moment.staged(folders):
         copies = moment.take(folders, standstill, lambda _: None).copies
         for folder, copied in copies.items():

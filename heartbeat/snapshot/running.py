@@ -31,6 +31,7 @@ from vmha.heartbeat.domain.errors import NotHere
 from vmha.heartbeat.domain.freeze import Safeguard, Standstill
 from vmha.heartbeat.domain.lookup import OtherDisks, definition_of, resolved
 from vmha.heartbeat.domain.snapshot import Snapshot
+from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.snapshot import container, stored
 from vmha.heartbeat.text.durations import duration
 
@@ -58,6 +59,7 @@ class NewSnapshot(NamedTuple):
     snapshot: Snapshot
     stood_s: float
     is_frozen: bool
+    was_stopped: bool = False
 
 
 class RunningGuest:
@@ -161,15 +163,8 @@ class RunningGuest:
             reasons = [f"QEMU does not show disk {', '.join(unseen)}"]
         if not reasons:
             for disk in chosen:
-                free = shutil.disk_usage(os.path.dirname(disk.source)).free
-                size_bytes = images[disk.target].size_bytes
-                reasons += snapshot.too_full(disk.target, size_bytes, free)
-                reasons += filter(None, [stored.obstacle(disk.source)])
-        if reasons:
-            raise Refused(
-                f"{self.guest} cannot have snapshots: {'; '.join(reasons)}. Make a "
-                f"backup instead: vmha backup create {self.guest}"
-            )
+                reasons += image_obstacles(disk, images[disk.target].size_bytes)
+        refuse_for(self.guest, reasons)
         return {disk.target: images[disk.target] for disk in chosen}
 
     def _check_idle(self) -> None:
@@ -179,14 +174,18 @@ class RunningGuest:
             )
 
 
-class RunningContainer:
-    """A container of this node, with the methods of ``RunningGuest``."""
+class Container:
+    """A container, running or stopped, with the methods of ``RunningGuest``."""
 
     def __init__(
-        self, guest: str, record: Record, definition: str, others: OtherDisks
+        self,
+        guest: str,
+        presence: Record | StopProof,
+        definition: str,
+        others: OtherDisks,
     ) -> None:
         self.guest = guest
-        self._record = record
+        self._presence = presence
         self._definition = document.parse(definition, guest)
         self._uuid = declared_uuid(self._definition)
         self._others = others
@@ -216,7 +215,10 @@ class RunningContainer:
         # Without a UUID in the definition, libvirt makes another one at each start.
         if declared_uuid(definition_of(self.guest, parameters)):
             made = container.owned(made, self._uuid)
-        standstill = Standstill(self.guest, self._record)
+        if isinstance(self._presence, StopProof):
+            container.create(own, made, self._presence)
+            return NewSnapshot(made, 0.0, is_frozen=False, was_stopped=True)
+        standstill = Standstill(self.guest, self._presence)
         container.create(own, made, standstill)
         return NewSnapshot(made, standstill.frozen_s, True)
 
@@ -241,7 +243,7 @@ class RunningContainer:
 @contextmanager
 def opened(
     guest: str, others: OtherDisks = dict, is_node: bool = False
-) -> Iterator[RunningGuest | RunningContainer]:
+) -> Iterator[RunningGuest | Container]:
     """Connect to a guest that runs on this node; raises NotHere, or AgentError."""
     record = RecordStore().read(guest)
     node = os.uname().nodename
@@ -255,11 +257,27 @@ def opened(
             raise NotHere(f"guest {guest} is {seen.state.value} on {node}")
         if record.driver == LXC:
             xml = domains.running_definition(connection, deadline, seen.domain)
-            yield RunningContainer(guest, record, xml, others)
+            yield Container(guest, record, xml, others)
         else:
             yield RunningGuest(guest, record, connection, seen.domain, is_node)
     finally:
         connection.close(Deadline(ANSWERS_S))
+
+
+def image_obstacles(disk: disks.SourceDisk, size_bytes: int) -> list[str]:
+    """Return why a qcow2 file with so much data cannot get a snapshot."""
+    free = shutil.disk_usage(os.path.dirname(disk.source)).free
+    reasons = snapshot.too_full(disk.target, size_bytes, free)
+    return [*reasons, *filter(None, [stored.obstacle(disk.source)])]
+
+
+def refuse_for(guest: str, reasons: list[str]) -> None:
+    """Raise Refused if there are reasons against a snapshot."""
+    if reasons:
+        raise Refused(
+            f"{guest} cannot have snapshots: {'; '.join(reasons)}. Make a backup "
+            f"instead: vmha backup create {guest}"
+        )
 
 
 def _too_long(guest: str, expected_s: float) -> str:

@@ -1,7 +1,7 @@
 """The snapshots in disk images, through qemu-img.
 
-Called to list them, and by ``reverting``. Only images of a guest that is proven stopped
-are changed; qemu-img locks them, so that no emulator can open one meanwhile.
+Called to list them, and by ``reverting`` and ``stopped``. Only images of a guest that
+is proven stopped are changed.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 HELD = ".vmha-reverting"
 """What the name of an image ends with while it is changed, so that no guest starts."""
+ASIDE = ".vmha-snapshotting"
+"""The same while it gets or loses a snapshot; its data stay as they are."""
 ANSWERS_S = 10.0
 LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it is slow
 
@@ -68,14 +70,22 @@ def tags(path: str) -> dict[str, int]:
 
 
 def place(path: str) -> str:
-    """Return where an image is now: a revert that was killed may have renamed it."""
-    held = path + HELD
-    return held if not os.path.exists(path) and os.path.exists(held) else path
+    """Return where an image is now: a command that changes it has renamed it."""
+    names = (path, path + HELD, path + ASIDE)
+    return next(filter(os.path.exists, names), path)
 
 
 def create(path: str, tag: str) -> None:
     """Make a snapshot of an image."""
     _run(["snapshot", "-c", tag, place(path)], LONGEST_S)
+
+
+def change(path: str, option: str, tag: str, lock: str) -> None:
+    """Create (-c) or delete (-d) a snapshot in an image that is ASIDE.
+
+    qemu-img has the ``lock`` of this node for as long as it lives, also if we die.
+    """
+    _run(["snapshot", option, tag, path + ASIDE], LONGEST_S, ("flock", lock))
 
 
 def repair(path: str) -> None:
@@ -100,8 +110,8 @@ def _info(path: str) -> dict[str, Any]:
     return dict(json.loads(_run(words, ANSWERS_S)))
 
 
-def _run(words: list[str], within_s: float) -> str:
-    answer = process.run([QEMU_IMG, *words], Deadline(within_s))
+def _run(words: list[str], within_s: float, through: tuple[str, ...] = ()) -> str:
+    answer = process.run([*through, QEMU_IMG, *words], Deadline(within_s))
     if answer.exit_code != 0:
         raise Refused(" ".join(answer.stderr.split()).removeprefix("qemu-img: "))
     return answer.stdout

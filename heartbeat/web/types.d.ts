@@ -190,6 +190,7 @@ interface Incident {
   outages: { planned: boolean }[];
 }
 interface IncidentList {
+  operations?: { at_s: number; sentence: string }[];
   incidents: Incident[];
   unasked: Record<string, string>;
   unread: Record<string, string>;
@@ -207,6 +208,7 @@ interface Task {
   state: string;
   started_s: number;
   ended_s: number | null;
+  user?: string;
 }
 interface CheckReport {
   checks: number;

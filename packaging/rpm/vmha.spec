@@ -100,6 +100,7 @@ Recommends:     iproute, iputils, nftables, python3-jinja2, python3-rich, qemu-i
 Suggests:       corosync, pacemaker, pcs, restic, vmha-agents, vmha-fence
 Recommends:     xorriso
 Suggests:       guestfs-tools, virt-v2v, nut-client, booth-site
+Suggests:       python3-libguestfs
 Recommends:     tar
 Suggests:       zstd
 

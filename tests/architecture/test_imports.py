@@ -21,6 +21,7 @@ ABOVE = {
     ),
 }
 DOORS = {
+    "guestfs": ("heartbeat/backup/files/appliance.py",),
     "jinja2": ("heartbeat/history/report/page.py",),
     "libvirt": ("agents/hypervisor/",),
     "nbd": ("heartbeat/site/nbd.py",),

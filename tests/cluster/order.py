@@ -17,7 +17,7 @@ ROWS = (
     "migration timing claims controllers faults maintenance resize history clone",
     "site_moves recovery remote_hosts "
     "doctor watch upgrade disasters hands storage_guard forgotten topology "
-    "forecast ledger stock no_systemd restore verbs create alerts",
+    "forecast ledger stock no_systemd restore verbs turns create templates alerts",
     "first_day soak "
     "drill failover bad_input switch capacity health backup balance containers "
     "remedies busy strain reported container_life web web_work",

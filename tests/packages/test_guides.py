@@ -68,6 +68,7 @@ ELSEWHERE = {
     "scripting.md": "unit/heartbeat/test_pages.py",
     "second-site.md": "unit/heartbeat/test_pages.py",
     "shutdown.md": "cluster/power/test_shutdown.py",
+    "single-files.md": "unit/heartbeat/test_pages.py",
     "sla.md": "unit/heartbeat/test_pages.py",
     "timing.md": "unit/heartbeat/test_pages.py",
     "watchdog.md": "machines/fencing/test_watchdog.py",

@@ -3,6 +3,7 @@
 Called by ``main``: ``migrate_to`` on the source, ``migrate_from`` on the target.
 
 - ``preflight``      can the target take the guest? (``storage``: its disks)
+- ``vlans``          has the target make the bridges of the guest's VLANs
 - ``rehearsal``      the same question before a migration is ordered
 - ``options``        the options of the migration; ``virsh_options``:
                      those of ``virsh migrate``

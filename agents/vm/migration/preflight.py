@@ -8,6 +8,7 @@ start the guest.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 
 from vmha.agents import pacemaker
@@ -27,6 +28,8 @@ from vmha.agents.hypervisor.connection import Connection, Pending
 from vmha.agents.hypervisor.domains import Sight
 from vmha.agents.hypervisor.migration import Transfer
 from vmha.agents.hypervisor.state import State
+from vmha.agents.network import request
+from vmha.agents.network.vlan import Vlan
 from vmha.agents.protocol.agent import Operation
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
@@ -37,7 +40,7 @@ from vmha.agents.protocol.errors import (
 )
 from vmha.agents.protocol.text import virsh_domain
 from vmha.agents.vm import leftovers
-from vmha.agents.vm.migration import storage
+from vmha.agents.vm.migration import storage, vlans
 from vmha.agents.vm.migration.options import unencrypted
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observation, host_name
@@ -205,6 +208,7 @@ class Preflight:
                 parsed, self._target.connect(), self._operation.deadline
             ).problem(transfer, is_unsafe),
             lambda: self._missing_bridge(needed),
+            lambda: self._missing_vlan(devices.vlans(parsed)),
             lambda: self._missing_secret(needed),
             lambda: self._taken_port(devices.display_ports(parsed)),
         ):
@@ -344,6 +348,28 @@ class Preflight:
                     return (
                         f"create the bridge or device {path[len(INTERFACES) :]} there"
                     )
+        return ""
+
+    def _missing_vlan(self, wanted: list[Vlan]) -> str:
+        """Have the target make the bridges of VLANs; return the problem if it cannot.
+
+        A target that cannot be asked may have them already.
+        """
+        if not wanted:
+            return ""
+        target = self._target
+        deadline = self._operation.deadline
+        try:
+            return vlans.prepare(target.node, wanted, deadline, self._is_rehearsal)
+        except AgentError as error:
+            problem = request.unanswered(str(error))
+        for vlan in wanted:
+            path = INTERFACES + vlan.bridge
+            if os.path.exists(INTERFACES + vlan.port):  # so not made by hand
+                path += f"/brif/{vlan.port}"
+            if migration.is_absent(target.connect(), target.limit(), path):
+                return f"it lacks {vlan}: {problem}"
+        self._log_unconfirmed(problem)
         return ""
 
     def _missing_secret(self, needed: Needs) -> str:

@@ -43,6 +43,8 @@ UNCHECKED = "unchecked"  # the node may have an attribute that says it was start
 FAILED = "failed"  # a monitor has failed, and no start has waited for the guest since
 FENCED = "fenced"  # by its guest cluster, and no start has seen that lifted
 POWER_OFF = "power-off"  # the stop under way must not wait for the shutdown
+SHUTS_DOWN = "shuts-down"  # renewed while a command waits for the guest's shutdown
+SHUTS_DOWN_S = 90.0  # after which that command counts as killed
 SILENT = "silent"  # of another node: it has let a start wait in vain
 FREEZES = "freezes"  # the lock of a backup or a snapshot, from the freeze to the thaw
 STARTS, MOVES, STOPS = "starts", "moves", "stops"  # the actions that lock an instance
@@ -149,7 +151,7 @@ class RecordStore:
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
         marks = (LEFT, UNNAMED, PAUSED, BROKEN, LOST, FROZEN, STILL, QUIET, DUMPS)
-        for kind in (HEALTH, NOTE, *marks, GUEST, POWER_OFF):
+        for kind in (HEALTH, NOTE, *marks, SHUTS_DOWN, GUEST, POWER_OFF):
             self.forget(instance, kind)
 
     def forget(self, instance: str, kind: str) -> None:
@@ -172,6 +174,10 @@ class RecordStore:
         """Return whether the mark was set within the last seconds."""
         written_ns = _written_ns(self.beside(instance, kind))
         return written_ns is not None and abs(time.time() - written_ns / 1e9) < seconds
+
+    def is_shutting_down(self, instance: str) -> bool:
+        """Return whether a command shuts the guest down, and then orders its stop."""
+        return self.is_marked_since(instance, SHUTS_DOWN, SHUTS_DOWN_S)
 
     def has_marked(self, kind: str) -> bool:
         """Return whether any instance on this node has this mark."""

@@ -3,6 +3,7 @@
 - ``create``     create
 - ``catalog``    list, verify
 - ``offsite``    send, fetch
+- ``files``      files, extract
 - ``drill``      drill
 - ``restore``    restore, confirm, revert; ``restore --as`` is in ``api.clone``
 

@@ -211,6 +211,7 @@ class RevertRestore(_Ending):
     """Undoes a restore, also an interrupted one."""
 
     name = "backup revert"
+    claims_later = True
 
     def plan(self, context: Context) -> Plan[Route]:
         """Find the node, and what else the guest's stop affects."""
@@ -250,6 +251,7 @@ class Restore(_RestoreOperation):
 
     wanted: selection.BackupChoice
     name = "backup restore"
+    claims_later = True
 
     def plan(self, context: Context) -> Plan[Route]:
         """Choose the backup. The other node gets its name, never the time."""
@@ -271,15 +273,14 @@ class Restore(_RestoreOperation):
         else:
             self._copy = selection.named_backup(self._store, *self.wanted)
             if node := self._node(context, route):
-                self._lost = losses.of_restore(
-                    context.nodes, node, self._store, self._copy
-                )
+                self._lost = self._losses(context, node, self._copy)
                 self._files = self._replaced(self._copy)
             self._name = self._copy.name
             question = self._question(context, self._copy)
             if self._is_reviewed and not (route.node or self._is_forced):
                 for note in self._machine.plan(self._copy).notes:
-                    context.notice(f"warning: {note}")
+                    if note not in self._lost.unrestored:
+                        context.notice(f"warning: {note}")
         refusals = self._in_use(context, "--force")
         is_checked = bool(self._node(context, route))
         # A forced restore that was killed may have given the former one up already.
@@ -297,13 +298,35 @@ class Restore(_RestoreOperation):
         if has_force:
             argv.append("--force")
         route = route._replace(words=argv)
-        lost = self._lost.as_json()
-        plan = self._planned(route, question, self._loses(), copy=self._name, **lost)
+        shown = {**self._lost.as_json(), "unrestored": list(self._lost.unrestored)}
+        if is_checked and self._copy:
+            shown["steps"] = self._steps(context, self._copy)
+        plan = self._planned(route, question, self._loses(), copy=self._name, **shown)
         return replace(plan, refusals=refusals)
 
     def look_again(self, context: Context, plan: Plan[Route]) -> Sequence[Refusal]:
         """Look for other users again if a person was asked."""
         return self._in_use(context, "--force") if self._is_reviewed else ()
+
+    def _losses(self, context: Context, node: str, copy: Copy) -> Losses:
+        lost = losses.of_restore(context.nodes, node, self._store, copy)
+        volumes = self._storage.volumes
+        if lost.unrestored and volumes and volumes.is_lost():
+            return lost._replace(unrestored=())  # it gets exactly the backup's disks
+        return lost
+
+    def _steps(self, context: Context, copy: Copy) -> list[str]:
+        guest = self.guest
+        age = duration(context.now_s() - copy.at_s)
+        exchange = f"Give {guest} the backup's data."
+        if context.state(context.deadline()).where(guest):
+            exchange = f"Stop {guest}, give it the backup's data, and start it again."
+        return [
+            f"Read and verify the backup of {times.both(copy.at_s)}, {age} ago.",
+            exchange,
+            f"Keep what was replaced, until vmha backup confirm {guest} or vmha backup "
+            f"revert {guest}.",
+        ]
 
     def _replaced(self, copy: Copy) -> GuestFiles:
         uuid = self._store.owner.uuid
@@ -335,9 +358,11 @@ class Restore(_RestoreOperation):
         foreign = "" if is_own else f" It is a backup of {whose(copy)}."
         snapshots = self._lost.of_snapshots
         dropped = f"\nThe restore drops {snapshots}." if snapshots else ""
+        others = "".join(f"\nThe {note}." for note in self._lost.unrestored)
         return (
             f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
-            f"{foreign}{dropped}\nStop {self.guest} and restore its disks from it?"
+            f"{foreign}{dropped}{others}\n"
+            f"Stop {self.guest} and restore its disks from it?"
         )
 
     def _work(self, context: Context) -> RestoreResult:

@@ -56,6 +56,8 @@ def failover(
 ) -> Outcome[FailoverPlan, Report]:
     """Start these guests, or all; ``off`` is a site that a person knows to be off."""
     operation = SiteFailover(guests, site or off, off, "--force" in consent.overrides)
+    if off:  # the site may have its power back after a wait
+        context.queue_s = 0.0
     return runner.run(operation, context, consent)
 
 

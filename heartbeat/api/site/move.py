@@ -17,7 +17,8 @@ from vmha.agents.cib import Configuration, stopped
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.guest_operation import FORCE, StopGuest
+from vmha.heartbeat.api.guest_operation import FORCE
+from vmha.heartbeat.api.roles import StopGuest
 from vmha.heartbeat.api.site import admission
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted

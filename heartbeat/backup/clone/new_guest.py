@@ -111,7 +111,9 @@ def planned(
         nvram = os.path.join(folder, f"{options.name}_VARS.fd")
         files.append(File(str(place / NVRAM), nvram, former))
     own = {disk.target: one.path for disk, one in zip(copy.disks, files)}
-    who = identity.new(options.name, own, nvram)
+    who = identity.new(
+        options.name, own, nvram or _first_nvram(copy, original, options)
+    )
     seed = ""
     if options.network:
         seed = os.path.join(os.path.dirname(files[0].path), f"{options.name}-seed.iso")
@@ -120,10 +122,22 @@ def planned(
     xml, lost = sized(
         sysprep.with_seed(renewed.xml, seed), options.cpu, options.memory_mib
     )
-    if not options.is_connected:
-        xml = identity.link_down(xml)
+    xml = identity.link_up(xml) if options.is_connected else identity.link_down(xml)
     lacks = (*renewed.lacks, *_left_behind(original, own, nvram), *lost)
     return NewGuest(who.name, who.uuid, xml, tuple(files), lacks, place)
+
+
+def _first_nvram(copy: Copy, original: Document, options: CloneOptions) -> str:
+    """Return where libvirt is to make the variables, if the original has never run.
+
+    Its default folder is not shared, so a failover would lose them.
+    """
+    former = firmware.nvram_path(original)
+    if not (former and copy.was_stopped):
+        return ""
+    path = os.path.join(os.path.dirname(former), f"{options.name}_VARS.fd")
+    staging.require_free([path])
+    return path
 
 
 def on_volumes(
@@ -206,14 +220,15 @@ def _image(copy: Copy, place: Path, disk: CopiedDisk, options: CloneOptions) -> 
     return File(str(place / disk.file), path, like, options=image_options)
 
 
-def check_room(guest: NewGuest, chain: Sequence[Copy]) -> None:
+def check_room(guest: NewGuest, chain: Sequence[Copy], count: int = 1) -> None:
     """Raise Refused if the images would leave the storage of other guests full.
 
-    ``chain`` has the copy and those that it needs.
+    ``chain`` has the copy and those that it needs. It is written ``count`` times.
     """
     needed = sum(copy.size_bytes for copy in chain)
     if guest.folders:  # its archives may be compressed
         needed = sum(disk.size_bytes for disk in chain[0].disks)
+    needed *= count
     folder = os.path.dirname(guest.files[0].path)
     left = staging.earlier(Path(folder), f"{PREFIX}.{guest.name}")
     free = shutil.disk_usage(folder).free + sum(one.used_bytes() for one in left)

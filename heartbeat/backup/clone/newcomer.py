@@ -1,37 +1,41 @@
-"""Brings a guest that is made from a copy into the cluster.
+"""Brings the guests that are made from one copy into the cluster: all, or none.
 
-Called by ``vmha clone``. It gets disks of the kind that the original has, a definition
+Called by ``vmha clone``. Each gets disks of the original's kind, a definition
 on every node, and a resource. ``apply.registration`` takes them back after a failure.
 """
 
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
+from contextlib import ExitStack
 from functools import partial
 from typing import NamedTuple, TypeVar
 
+from lxml import etree
+
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply.change import Limits
 from vmha.heartbeat.apply.register import CopiedChange, CopyChange
 from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.backup import verification, volumes
-from vmha.heartbeat.backup.clone import container, new_guest, resource, sysprep
+from vmha.heartbeat.backup.clone import batch, container, new_guest, resource, sysprep
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.forecast.guests import size
-from vmha.heartbeat.records.copies import Copy, ancestors
+from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.storage import kinds
+from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.backup.clone.new_guest import CloneOptions, NewGuest
+    from vmha.heartbeat.backup.clone.original import Original
     from vmha.heartbeat.backup.clone.resource import NewResource
-    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.operation.runner import Consent
-    from vmha.heartbeat.storage.allocation import Allocation
     from vmha.heartbeat.storage.interface import Storage, Volume, VolumeStorage
     from vmha.heartbeat.storage.progress import Say
 
@@ -70,8 +74,7 @@ class Newcomer(NamedTuple):
 def planned(
     context: Context,
     cib: Configuration,
-    store: Store,
-    copy: Copy,
+    source: Original,
     options: CloneOptions,
     is_clone: bool,
 ) -> Newcomer:
@@ -79,11 +82,9 @@ def planned(
 
     It is defined as the original is, and needs as much beyond its own size.
     """
+    copy = source.chain[0]
+    folder = source.place
     original = Guest.of(cib, copy.guest)
-    chain = ancestors(copy, store.read())
-    if chain is None:
-        raise Refused(f"a backup that {copy.name} needs is missing")
-    folder = store.folder / copy.name
     storage = kinds.like(context, original.parameters, options.name)
     if storage.volumes:
         guest, new = new_guest.on_volumes(copy, folder, options, storage.volumes)
@@ -91,8 +92,6 @@ def planned(
         guest = new_guest.planned(copy, folder, options, original.uri)
         new = []
     new_guest.allocation(guest, storage).require_free(guest.paths)
-    if not new:
-        new_guest.check_room(guest, chain)
     place: File | Persistent = Persistent(guest.uuid, original.uri)
     parameters = {"domain": options.name}
     if former := original.parameters.get("config"):
@@ -110,43 +109,94 @@ def planned(
     return Newcomer(copy, guest, place, wanted, storage, is_clone, tuple(new))
 
 
-def change(new: Newcomer, kind: type[Change]) -> Change:
-    """Return the change that gives it a resource like the original's."""
-    added = partial(resource.added, original=new.copy.guest, wanted=new.wanted)
-    return kind(Limits(FORECAST_S), new.wanted.name, added, new.storage.when_ready)
+def check_room(guests: Sequence[Newcomer], source: Original) -> None:
+    """Raise Refused unless all fit, and also the copy if it is still to be made."""
+    first = guests[0]
+    if storage := first.storage.volumes:
+        if len(guests) > 1:
+            sizes_bytes = list(volumes.contents(first.copy, source.place).values())
+            storage.require_room(sizes_bytes * len(guests))
+        return
+    count = len(guests) if first.copy.name else len(guests) + 1
+    new_guest.check_room(first.guest, source.chain, count)
 
 
-def join(context: Context, consent: Consent, new: Newcomer) -> str:
-    """Make the guest and add it; raises AgentError.
+def change(guests: Sequence[Newcomer], kind: type[Change]) -> Change:
+    """Return the one change that gives each a resource like the original's."""
 
-    Returns why virt-sysprep has not renewed what is inside it, "" if it has.
+    def added(cib: etree._Element) -> etree._Element:
+        for new in guests:
+            cib = resource.added(cib, new.copy.guest, new.wanted)
+        return cib
+
+    def when_ready(cib: etree._Element) -> etree._Element:
+        for new in guests:
+            cib = new.storage.when_ready(cib)
+        return cib
+
+    first, *further = (new.wanted.name for new in guests)
+    return kind(Limits(FORECAST_S), first, added, when_ready, further)
+
+
+class _Attempt:
+    """The way of one guest up to the change of the CIB."""
+
+    def __init__(self, context: Context, consent: Consent, new: Newcomer) -> None:
+        self.new = new
+        self.xml = new.guest.xml
+        self.allocation = new_guest.allocation(new.guest, new.storage)
+        self.registration = Registration(
+            context, consent, new.wanted.name, self.allocation, new.place
+        )
+
+    def write(self, say: Say, verifies: bool = True) -> str:
+        """Write its disks, and return why it was not renewed."""
+        new = self.new
+        guest = new.guest
+        if storage := new.storage.volumes:
+            made, not_renewed = _fill(new, storage, say)
+            new_guest.make(guest, self.allocation, say)
+            self.xml = volumes.defined(guest.xml, new.copy, storage.form, made)
+            return not_renewed
+        checked = None
+        if verifies:
+            checked = verification.checked(guest.place.parent, new.copy.name, say)
+        renew = partial(_renew, new.is_clone, say)
+        return new_guest.make(guest, self.allocation, say, checked, renew)
+
+    def define(self, _: Say) -> None:
+        """Give all hosts its definition."""
+        self.registration.define(self.xml)
+
+
+def join(context: Context, consent: Consent, *guests: Newcomer) -> list[str]:
+    """Make the guests and add them; raises AgentError or OSError.
+
+    Returns for each why virt-sysprep has not renewed what is inside it, "" if it has.
     """
-    name = new.wanted.name
-    allocation = new_guest.allocation(new.guest, new.storage)
-    registration = Registration(context, consent, name, allocation, new.place)
-    try:
-        with new_guest.alone(new.guest), registration.attempt(new.guest.paths):
-            xml, not_renewed = _write(new, allocation, context.progress)
-            registration.await_calm()
-            registration.define(xml)
-            adding = change(new, CopiedChange)
-            adding.is_forced = "--force" in consent.overrides
-            registration.register(lambda: adding)
-    except OSError as error:
-        raise Refused(f"{name} was not made: {error.strerror}") from error
+    attempts = [_Attempt(context, consent, new) for new in guests]
+    first, *further = (attempt.registration for attempt in attempts)
+    with ExitStack() as undoing:
+        for attempt in attempts:
+            guest = attempt.new.guest
+            undoing.enter_context(new_guest.alone(guest))
+            undoing.enter_context(attempt.registration.attempt(guest.paths))
+        not_renewed = _write(attempts, context.progress)
+        first.await_calm()
+        batch.each(_Attempt.define, attempts, context.progress)
+        adding = change(guests, CopiedChange)
+        adding.is_forced = "--force" in consent.overrides
+        first.register(lambda: adding, further=further)
     return not_renewed
 
 
-def _write(new: Newcomer, allocation: Allocation, say: Say) -> tuple[str, str]:
-    """Return its definition, and why it was not renewed."""
-    guest = new.guest
-    if storage := new.storage.volumes:
-        made, not_renewed = _fill(new, storage, say)
-        new_guest.make(guest, allocation, say)
-        return volumes.defined(guest.xml, new.copy, storage.form, made), not_renewed
-    checked = verification.checked(guest.place.parent, new.copy.name, say)
-    renew = partial(_renew, new.is_clone, say)
-    return guest.xml, new_guest.make(guest, allocation, say, checked, renew)
+def _write(attempts: Sequence[_Attempt], say: Say) -> list[str]:
+    """Volumes are made one after the other: they would race for their numbers."""
+    first = attempts[0].new
+    if first.storage.volumes or len(attempts) == 1:
+        return [attempt.write(say) for attempt in attempts]
+    verification.check_chain(first.guest.place.parent, first.copy.name, say)
+    return batch.each(partial(_Attempt.write, verifies=False), attempts, say)
 
 
 def _fill(new: Newcomer, storage: VolumeStorage, say: Say) -> tuple[list[Volume], str]:
@@ -172,17 +222,25 @@ def _renew(is_clone: bool, say: Say, guest: NewGuest) -> str:
     return sysprep.renew(guest.name, guest.images)
 
 
-def started(context: Context, name: str) -> str:
-    """Wait until Pacemaker has started the guest; return its node, "" if it has not."""
+def started(context: Context, names: Sequence[str]) -> dict[str, str]:
+    """Wait until Pacemaker has started the guests; return where they run."""
     cib = Configuration(context.cluster.read(context.deadline(ANSWERS_S)))
-    if cib.meta(name).get("target-role") == "Stopped":
-        return ""
-    nodes: list[str] = []
+    awaited = [name for name in names if cib.meta(name).get("target-role") != "Stopped"]
+    nodes: dict[str, str] = {}
 
-    def is_up() -> bool:
-        state = context.state(context.deadline(ANSWERS_S)).resources.get(name)
-        if state and state.role == STARTED and not state.is_failed:
-            nodes.extend(state.nodes)
-        return bool(nodes)
+    def are_up() -> bool:
+        resources = context.state(context.deadline(ANSWERS_S)).resources
+        for name in awaited:
+            state = resources.get(name)
+            if state and state.role == STARTED and state.nodes and not state.is_failed:
+                nodes[name] = state.nodes[0]
+        missing = [name for name in awaited if name not in nodes]
+        if missing:
+            limit = duration(STARTS_S)
+            context.progress(
+                f"{listed(missing)}: waiting for the start, at most {limit}"
+            )
+        return not missing
 
-    return nodes[0] if context.deadline(STARTS_S).until(is_up, POLL_S) else ""
+    context.deadline(STARTS_S).until(are_up, POLL_S)
+    return nodes

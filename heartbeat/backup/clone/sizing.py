@@ -12,6 +12,7 @@ from collections.abc import Iterator
 
 from lxml import etree
 
+from vmha.agents.domainxml import allocation
 from vmha.agents.hypervisor.uri import LXC
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.identity import Renewed, at, parsed, remove, strip, written
@@ -66,7 +67,7 @@ def _processors(root: etree._Element, cpu: int) -> Iterator[str]:
     yield from (what for path, what in _OF_ONE_CPU.items() if at(root, path))
     for one in at(root, "vcpus | cputune/*[@vcpu or @vcpus]"):
         remove(one)
-    for one in at(root, "vcpu"):
+    for one in at(root, "vcpu") or [etree.SubElement(root, "vcpu")]:
         strip(one, "current")
         one.text = str(cpu)
 
@@ -99,5 +100,4 @@ def _memory(root: etree._Element, memory_mib: int) -> Iterator[str]:
 
 
 def _mib(element: etree._Element) -> float:
-    """Return a size; a copy has libvirt's own XML, in which all are KiB."""
-    return int(element.text or 0) / KIB
+    return allocation.kib(element.text or "", str(element.get("unit", ""))) / KIB

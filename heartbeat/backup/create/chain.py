@@ -47,6 +47,8 @@ def base(copies: Sequence[Copy], disks: Collection[SourceDisk], now_s: float) ->
         return Base(None, "the guest has other disks now")
     if not any(disk.records_changes for disk in disks):
         return Base(None, "its disks do not record changes")
+    if last.was_stopped:
+        return Base(None, "the guest was stopped at the last copy")
     chain = ancestors(last, copies)
     if chain is None:
         return Base(None, f"a copy that {last.name} needs is missing")

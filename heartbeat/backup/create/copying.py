@@ -44,12 +44,21 @@ Report = Callable[[str], None]
 
 
 class Site(NamedTuple):
-    """Where a copy is made: the guest's folder of copies, and files of this node."""
+    """Where a copy is made: the guest's folder of copies, and files of this node.
+
+    A copy that ``is_temporary`` is no backup, and leaves the guest's bitmaps alone.
+    """
 
     folder: Path
     node: str
     owner: Owner
     compression: str = ""
+    is_temporary: bool = False
+
+    @property
+    def guarded_folder(self) -> str:
+        """Return the folder if guests need its storage, so that it must not fill up."""
+        return str(self.folder) if self.is_temporary else ""
 
     @property
     def scratch(self) -> Scratch:
@@ -80,7 +89,10 @@ class Copier:
         """
         self._job = Job(self._guest, self._backups, self._site.scratch, stored)
         chosen = self._job.disks
-        self._origins = self._origins_of(chosen)
+        self._origins = origins_of(self._guest, chosen, self._say)
+        if self._site.is_temporary:
+            with hold.begun(self._site.folder, self._site.owner, ()) as place:
+                return self._made(chain.Base(None), place)
         base = chain.base(copies, chosen, time.time())
         if wants_full:
             base = chain.Base(None, wants_full)
@@ -98,21 +110,6 @@ class Copier:
     def _keep_only(self, kept: str, last: str = "") -> None:
         for problem in keep_only(self._backups, self._job.recording, kept, last):
             self._say(f"{self._guest}: an old bitmap may be left: {problem}")
-
-    def _origins_of(self, chosen: list[SourceDisk]) -> dict[str, Origin]:
-        """Return what a restore needs to know of the images if they are lost."""
-        found = {}
-
-        def task(_: Work) -> None:
-            for disk in chosen:
-                with suppress(OSError):  # an image on the network has no path
-                    found[_file(disk)] = own = state.origin(disk.source)
-                    with suppress(Refused):  # its content is copied all the same
-                        options = images.options(disk.source, disk.kind)
-                        found[_file(disk)] = own._replace(options=options)
-
-        Work(task).wait(Watch(f"{self._guest}: reading its images", self._say))
-        return found
 
     def _recorded(self, last: Copy) -> chain.Base:
         """Make sure that libvirt has the changes since the last copy; else say why.
@@ -136,11 +133,12 @@ class Copier:
         at_s = time.time()
         job = self._job
         parent = base.copy.name if base.copy else ""
+        begins = "" if self._site.is_temporary else f"{PREFIX}{name}"
         try:
             self._site.scratch.prepare()
             with self._guard.frozen(self._backups, self._say):
                 self._state = job.firmware(self._say)
-                job.begin(f"{PREFIX}{name}", parent and f"{PREFIX}{parent}", name)
+                job.begin(begins, parent and f"{PREFIX}{parent}", name)
             with job.reading():
                 copied = [self._copy_disk(disk, place, parent) for disk in job.disks]
             checkpoint = self._checkpoint(name)
@@ -151,12 +149,14 @@ class Copier:
         return self._record(place, at_s, copied, files | self._state.contents, base)
 
     def _copy_disk(self, disk: SourceDisk, place: Path, parent: str) -> CopiedDisk:
-        file = _file(disk)
+        file = file_of(disk)
         shown = Export(self._job.socket, disk.target)
         if parent and disk.records_changes:
             shown = shown._replace(bitmap=place.name, previous=f"../{parent}/{file}")
         what = f"{self._guest}: {disk.target}"
-        watch = CheckedWatch(what, self._say, self._site.scratch.check_room)
+        watch = CheckedWatch(
+            what, self._say, self._site.scratch.check_room, self._site.guarded_folder
+        )
         made = export.copy(shown, str(place / file), watch, self._site.compression)
         return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
 
@@ -198,5 +198,24 @@ class Copier:
         return copy
 
 
-def _file(disk: SourceDisk) -> str:
+def origins_of(
+    guest: str, chosen: Sequence[SourceDisk], say: Report
+) -> dict[str, Origin]:
+    """Return what a restore needs to know of the images if they are lost."""
+    found = {}
+
+    def task(_: Work) -> None:
+        for disk in chosen:
+            with suppress(OSError):  # an image on the network has no path
+                found[file_of(disk)] = own = state.origin(disk.source)
+                with suppress(Refused):  # its content is copied all the same
+                    options = images.options(disk.source, disk.kind)
+                    found[file_of(disk)] = own._replace(options=options)
+
+    Work(task).wait(Watch(f"{guest}: reading its images", say))
+    return found
+
+
+def file_of(disk: SourceDisk) -> str:
+    """Return the name of a disk's image in a copy."""
     return f"{disk.target}.{images.COPIED}"

@@ -13,10 +13,12 @@ import math
 import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import Callable
 
+from vmha.agents.domainxml import document
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.hypervisor.connection import connect
@@ -25,18 +27,22 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.agents.protocol.formats import BadRecord
-from vmha.agents.vm.presence.record import RecordStore
+from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.backup import schedule
-from vmha.heartbeat.backup.create import container
+from vmha.heartbeat.backup.create import container, stopped
 from vmha.heartbeat.backup.create.copying import Copier, Site
 from vmha.heartbeat.backup.create.pruning import prune
+from vmha.heartbeat.backup.selection import configuration
 from vmha.heartbeat.backup.store import in_folders
 from vmha.heartbeat.cluster import precedence
+from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.domain.errors import NotHere
 from vmha.heartbeat.domain.freeze import Safeguard, Standstill
-from vmha.heartbeat.domain.lookup import OtherDisks, definition_of
+from vmha.heartbeat.domain.lookup import definition_of, disks_of_others
+from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import attempts, protection
 from vmha.heartbeat.records import copies as records
+from vmha.heartbeat.storage.progress import Say
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -45,6 +51,9 @@ if TYPE_CHECKING:
 
 LOCK = "/run/vmha/backup.lock"
 ANSWERS_S = 20.0
+
+Maker = Callable[[Site, Sequence["Copy"]], "Copy"]
+"""Makes a verified copy; it gets the guest's own copies, the newest first."""
 
 
 def runs_here(guest: str) -> bool:
@@ -96,20 +105,15 @@ def copies_here(
     }
 
 
-def back_up(
-    store: Store,
-    say: Callable[[str], None],
-    warn: Callable[[str], None],
-    wants_full: str = "",
-    others: OtherDisks = dict,
-) -> Copy:
-    """Copy a guest that runs here, verify the copy, and delete what is not kept.
+def back_up(store: Store, maker: AbstractContextManager[Maker], say: Say) -> Copy:
+    """Copy a guest, verify the copy, and delete what is not kept.
 
     Raises NotHere, GaveWay if the cluster or the guest had precedence, or AgentError.
     """
     guest = store.guest
     try:
-        copy = _backed_up(store, say, warn, wants_full, others)
+        with maker as make:
+            copy = _backed_up(store, make, say)
     except NotHere:
         raise
     except AgentError as error:
@@ -130,54 +134,78 @@ def _note(guest: str, reason: str) -> None:
         attempts.note(guest, reason)
 
 
-def _backed_up(
-    store: Store,
-    say: Callable[[str], None],
-    warn: Callable[[str], None],
-    wants_full: str,
-    others: OtherDisks,
-) -> Copy:
+def _backed_up(store: Store, make: Maker, say: Say) -> Copy:
     guest = store.guest
-    record = RecordStore().read(guest)
-    if record is None:
-        raise NotHere(f"guest {guest} does not run on {os.uname().nodename}")
-    deadline = Deadline(ANSWERS_S)
-    connection = connect(record.uri, deadline)
-    seen = domains.look(connection, deadline, record.name, record.uuid)
-    if seen.domain is None or not seen.state.is_active:
-        raise NotHere(f"guest {guest} is {seen.state.value} on {os.uname().nodename}")
     store.owner = store.identified()  # the timer's run may have begun hours ago
     folder = guest_folder(store.settings.folder, guest)
     site = Site(folder, os.uname().nodename, store.owner)
     if store.settings.compression != "none":
         site = site._replace(compression=store.settings.compression)
-    _clear(site.scratch.folder)
-    backups = Backups(connection, seen.domain)
+    copy = completed(store, partial(make, site), say)
+    with suppress(OSError, AgentError):
+        protection.note(store.settings.folder, guest, store.owner, store.read())
+    return copy
 
-    def make(known: Sequence[Copy]) -> Copy:
-        try:
+
+@contextmanager
+def of_running(
+    context: Context, guest: str, parameters: Mapping[str, str], wants_full: str = ""
+) -> Iterator[Maker]:
+    """Yield what copies a guest that runs here; raises NotHere."""
+    say = context.progress
+    with _connected(guest) as (record, backups):
+
+        def make(site: Site, known: Sequence[Copy]) -> Copy:
+            _clear(site.scratch.folder)
             if record.driver == LXC:
                 standstill = Standstill(guest, record)
-                return container.copy(site, backups, standstill, others(), known, say)
+                taken = disks_of_others(configuration(context), guest)
+                definition = backups.definition()
+                running = document.parse(backups.running_definition(), guest)
+                return container.copy(
+                    site, guest, definition, running, standstill, taken, known, say
+                )
             guard = Safeguard(guest, record, site.scratch.mark)
             try:
-                stored = definition_of(guest, store.parameters)
+                stored = definition_of(guest, parameters)
             except AgentError as error:  # the backup then has the only definition
                 stored = None
-                warn(
+                context.notice(
                     f"warning: {guest} is backed up as it runs, perhaps without an "
                     f"optional disk: {error}"
                 )
             with precedence.taken(record.name):
                 copier = Copier(guest, site, backups, guard, say)
                 return copier.copy(stored, known, wants_full)
-        finally:
-            connection.close(Deadline(ANSWERS_S))
 
-    copy = completed(store, make, say)
-    with suppress(OSError, AgentError):
-        protection.note(store.settings.folder, guest, store.owner, store.read())
-    return copy
+        yield make
+
+
+def of_stopped(context: Context, guest: str) -> AbstractContextManager[Maker]:
+    """Do the same for a stopped guest."""
+    return nullcontext(partial(stopped.copy, context, guest))
+
+
+def turn(say: Say) -> AbstractContextManager[int]:
+    """Wait until no other backup runs on this node."""
+    return locked(LOCK, "waiting for another backup on this node", say)
+
+
+@contextmanager
+def _connected(guest: str) -> Iterator[tuple[Record, Backups]]:
+    record = RecordStore().read(guest)
+    node = os.uname().nodename
+    if record is None:
+        raise NotHere(f"guest {guest} does not run on {node}")
+    deadline = Deadline(ANSWERS_S)
+    connection = connect(record.uri, deadline)
+    try:
+        seen = domains.look(connection, deadline, record.name, record.uuid)
+        if seen.domain is None or not seen.state.is_active:
+            raise NotHere(f"guest {guest} is {seen.state.value} on {node}")
+        yield record, Backups(connection, seen.domain)
+    finally:
+        connection.close(Deadline(ANSWERS_S))
 
 
 def completed(

@@ -31,7 +31,18 @@ def kept(
     is still kept as long as a sound one would be: perhaps only the storage failed when
     it was read. Nor does a copy with a wrong time take a place: the rules are applied
     to the order of the times and to that of the names, and either keeps a copy.
+
+    Copies of a stopped guest may all be alike, so they displace none from when it ran.
     """
+    of_running = [copy for copy in copies if not copy.was_stopped]
+    reasons = _kept(copies, rules, now_s)
+    if len(of_running) < len(copies):
+        for name in _kept(of_running, rules, now_s):
+            reasons.setdefault(name, "from when it ran")
+    return reasons
+
+
+def _kept(copies: Sequence[Copy], rules: Backup, now_s: float) -> dict[str, str]:
     sound = [one for one in copies if is_sound(one, copies)]
     dated = [one for one in sound if one.at_s <= now_s + AHEAD_S]
     dated.sort(key=lambda one: one.at_s, reverse=True)

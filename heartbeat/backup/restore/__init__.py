@@ -1,6 +1,7 @@
 """Restores in place: ``vmha backup restore``, ``confirm`` and ``revert``.
 
 - ``plan``         what a copy replaces in the guest, or why it cannot
+- ``differences``  the disks that were added or removed since the copy; pure
 - ``losses``       the files and snapshots that each of the three takes away
 - ``restoring``    the state machine
 - ``obstacles``    whether a recorded restore can be finished; pure

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from vmha.agents.domainxml import firmware
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.backup.restore import differences
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.domain import disks, snapshot
@@ -46,11 +47,15 @@ class AffectedFile(NamedTuple):
 
 
 class Losses(NamedTuple):
-    """``snapshots`` are in the images that go; those of ``unreadable`` are unknown."""
+    """``snapshots`` are in the images that go; those of ``unreadable`` are unknown.
+
+    ``unrestored`` has a sentence for each disk that a restore leaves alone.
+    """
 
     files: Sequence[AffectedFile] = ()
     snapshots: Sequence[str] = ()
     unreadable: Sequence[str] = ()
+    unrestored: Sequence[str] = ()
 
     def as_json(self) -> dict[str, object]:
         """Return them as facts of a plan."""
@@ -77,17 +82,21 @@ def of_restore(nodes: Nodes, node: str, store: Store, copy: Copy) -> Losses:
     place = store.folder / copy.name
     paths = {disk.target: disk.source for disk in copy.disks}
     shared = []
+    unrestored = []
     with suppress(AgentError):  # a lost definition is replaced by that of the backup
         now = definition_of(store.guest, store.parameters)
         own = {disk.target: disk.source for disk in disks.chosen(now)[0]}
         paths = {target: own.get(target, path) for target, path in paths.items()}
+        for target in differences.removed(copy, now):
+            del paths[target]
+        unrestored = list(differences.notes(store.guest, copy, now))
         states = {NVRAM: firmware.nvram_path(now), TPM: firmware.tpm_path(now)}
         shared = [path for name, path in states.items() if (place / name).exists()]
     replaced = [path for path in paths.values() if path]
     files = [AffectedFile(str(place), node, READ)]
     files += [AffectedFile(path, node, REPLACED) for path in replaced]
     files += [AffectedFile(path, EVERY_NODE, REPLACED) for path in shared if path]
-    return _with_snapshots(nodes, node, files, replaced)
+    return _with_snapshots(nodes, node, files, replaced)._replace(unrestored=unrestored)
 
 
 def of_confirm(nodes: Nodes, node: str, restore: Restore) -> Losses:

@@ -21,6 +21,7 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import verification
+from vmha.heartbeat.backup.restore import differences
 from vmha.heartbeat.backup.restore.exchange import (
     FORMER,
     RAW,
@@ -126,6 +127,7 @@ class Planner:
         self, then: Document, now: Document, taken: Mapping[str, str]
     ) -> list[Source]:
         pairs = list(self._pairs(then, now))
+        self._notes += differences.notes(self._store.guest, self._copy, now)
         for _, disk in pairs:
             guest = taken.get(os.path.realpath(disk.source))
             if guest:
@@ -200,27 +202,26 @@ class Planner:
     def _pairs(
         self, then: Document, now: Document
     ) -> Iterator[tuple[CopiedDisk, SourceDisk]]:
-        """Yield each disk of the copy with the guest's own; raises Refused.
+        """Yield the disks that both the copy and the guest have; raises Refused.
 
         A disk may have another path or format by now only if there is nothing to lose.
         """
         own = {disk.target: disk for disk in disks.chosen(now)[0]}
         paths = {disk.target: disk.source for disk in disks.chosen(then)[0]}
-        changed = {*own} ^ {copied.target for copied in self._copy.disks}
-        if not changed:
-            for copied in self._copy.disks:
-                disk = own[copied.target]
-                was = (copied.source or paths.get(disk.target, ""), copied.kind)
-                if self._has_moved(was, disk):
-                    changed = {disk.target}
-                    break
-                yield copied, disk
-        if changed:
-            raise Refused(
-                f"disk {min(changed)} was added, removed, moved or converted since "
-                f"{self._copy.name}: give the guest the disks in that backup's "
-                f"domain.xml, or {BESIDE}"
-            )
+        removed = differences.removed(self._copy, now)
+        remaining = [disk for disk in self._copy.disks if disk.target not in removed]
+        if not remaining:
+            raise Refused(f"the guest has no disk of {self._copy.name} now: {BESIDE}")
+        for copied in remaining:
+            disk = own.get(copied.target)
+            was = (copied.source or paths.get(copied.target, ""), copied.kind)
+            if disk is None or self._has_moved(was, disk):
+                raise Refused(
+                    f"disk {copied.target} was renamed, shared, moved or converted "
+                    f"since {self._copy.name}: give the guest that disk as in the "
+                    f"backup's domain.xml, or {BESIDE}"
+                )
+            yield copied, disk
 
     def _has_moved(self, was: tuple[str, str], disk: SourceDisk) -> bool:
         if own_volume(self._volumes, disk.source):  # new ones may have other paths

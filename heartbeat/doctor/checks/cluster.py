@@ -52,7 +52,7 @@ def no_quorum_policy(evidence: Evidence) -> Iterator[Finding]:
     "A node that is down runs no guest, but counts for quorum. So the cluster "
     "survives fewer failures.",
     "Start it (pcs cluster start NODE), or remove it permanently (pcs cluster node "
-    "remove NODE).",
+    "remove NODE). vmha setup replaces a lost server: docs/nodes.md.",
     (STATUS,),
 )
 def node_down(evidence: Evidence) -> Iterator[Finding]:
@@ -282,8 +282,9 @@ NOT_RUNNING, MASTER = "7", "8"
     "guests, their storage and fence devices again while they are down. A failure of "
     "a guest that runs again stays listed.",
     "Remove the cause. What is down is tried again within 10 minutes, unless its line "
-    "says otherwise. To try at once, or to remove the entry, run pcs resource refresh "
-    "RESOURCE (for a fence device "
+    "says otherwise. To try a guest at once, run vmha start GUEST. For other "
+    "resources, or to remove the entry, run pcs resource refresh RESOURCE "
+    "(for a fence device "
     "pcs stonith cleanup DEVICE). Do not use pcs resource cleanup: it restarts a "
     "guest that had arrived by live migration before it failed.",
     (STATUS,),

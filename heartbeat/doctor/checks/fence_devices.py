@@ -118,6 +118,7 @@ def _unnamed(cib: Cib, device: Resource) -> Finding:
     Severity.ERROR,
     "Pacemaker restarts the guests of a lost node only after the node is proven "
     "off. Without a fence device that takes until somebody confirms it by hand.",
+    "Give the node the key fencing with vmha edit. Without a cluster file: "
     "pcs stonith create fence-NODE fence_vmha_ipmi … pcmk_host_list=NODE.",
     (CIB,),
 )
@@ -246,7 +247,8 @@ WORKED = "0"
     Severity.WARNING,
     "A device that was never tested may fail when it is needed. A recurring monitor "
     "tests the login; only a real fencing shows that the power goes off.",
-    "Add op monitor interval=60s. Then fence each node once, without guests: pcs "
+    "Add op monitor interval=60s. Then fence each node once: vmha drill power NODE, "
+    "which restarts its guests on other nodes. To test it without guests: pcs "
     "node standby NODE, pcs stonith fence NODE, pcs node unstandby NODE.",
     (STATUS,),
 )

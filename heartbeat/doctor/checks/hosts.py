@@ -80,7 +80,7 @@ def guest_storage(evidence: Evidence) -> Iterator[CheckResult]:
     "On a node without its virtual network or bridge the guest can neither start "
     "nor arrive by migration.",
     "Define and start the network there (virsh net-start, net-autostart), or create "
-    "the bridge.",
+    "the bridge. For a VLAN, see docs/vlans.md.",
     (CIB, FACTS + "guests"),
 )
 def guest_network(evidence: Evidence) -> Iterator[CheckResult]:

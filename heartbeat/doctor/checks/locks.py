@@ -32,11 +32,12 @@ BEARABLE_S = 30
     Severity.WARNING,
     "QEMU locks a guest's images. After a node has died, its guests start elsewhere "
     "only when the storage server has freed these locks.",
+    "The storage server sets this time: GlusterFS by network.ping-timeout, NFS by its "
+    "lease. "
     f"On a Linux NFS server, write the lines [nfsd], lease-time={shares.SHORT_LEASE_S} "
     "and grace-time=90 (at least the old lease) into /etc/nfs.conf.d/vmha.conf, then "
     "run systemctl restart nfs-server. The lease applies to all its clients. Instead "
-    "of NFS 3, mount with vers=4.2. For other servers and GlusterFS see "
-    "docs/storage.md.",
+    "of NFS 3, mount with vers=4.2. For other servers see docs/storage.md.",
     (CIB, FACTS + "guests"),
 )
 def lock_wait(evidence: Evidence) -> Iterator[CheckResult]:

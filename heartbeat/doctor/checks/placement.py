@@ -52,7 +52,8 @@ def placement_strategy(evidence: Evidence) -> Iterator[Finding]:
     Severity.ERROR,
     "If a node has no value for a utilization attribute, Pacemaker assumes 0 and "
     "starts no guest there that needs it.",
-    "Use a clone of ocf:vmha:NodeCapacity, or pcs node utilization NODE cpu=… "
+    "Give the node the key capacity with vmha edit. Without a cluster file, "
+    "use a clone of ocf:vmha:NodeCapacity, or pcs node utilization NODE cpu=… "
     "host_memory=… hv_memory=…, with every attribute that is missing there.",
     (CIB,),
 )

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from vmha.agents.cib import guest_clusters
 from vmha.agents.domainxml import comparison, document, identity, needs, panic
-from vmha.agents.domainxml.devices import disks, display_ports
+from vmha.agents.domainxml.devices import disks, display_ports, vlans
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
 from vmha.agents.domainxml.firmware import with_kept_tpm
@@ -21,6 +21,7 @@ from vmha.agents.hypervisor import domains, hosting, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection, connect
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.mirror import coverage
+from vmha.agents.network import node
 from vmha.agents.protocol import files, parameters, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
@@ -232,11 +233,23 @@ def _absent(
         text = f"there is no bridge or device {name}"
         yield "networks", problem if isinstance(problem, AgentError) else text
     try:
+        for text in _of_vlans(parsed, deadline.part(3.0)):
+            yield "networks", text
+    except AgentError as silence:
+        yield "networks", silence
+    try:
         connection = libvirts.of(uri)
         yield from _of_libvirt(wanted, guest, connection, parsed, deadline)
     except AgentError as silence:
         for kind in ("pools", "networks", "machine", "cpu"):
             yield kind, silence
+
+
+def _of_vlans(parsed: Document, deadline: Deadline) -> Iterator[str]:
+    """A bridge that the next start can make is not missing, unless guests are on it."""
+    yield from node.obstacles(vlans(parsed), deadline)
+    for vlan in node.cut_off(vlans(parsed), deadline):
+        yield f"the guests in {vlan} have lost the network here: move them (vmha move)"
 
 
 def _of_libvirt(

@@ -55,6 +55,11 @@ def mounted(definition: Document) -> list[Folder]:
     return [folder for folder in map(_real, every) if not _is_system(folder.source)]
 
 
+def every_mount(definition: Document) -> list[Folder]:
+    """Return the mounts of all types, as they are written."""
+    return [_folder(mount) for mount in definition.parts("devices/filesystem")]
+
+
 def chosen(
     definition: Document, taken: Mapping[str, str]
 ) -> tuple[list[Folder], list[str]]:

@@ -1,4 +1,4 @@
-"""Copies the folders of a running container as they are at one moment.
+"""Copies the folders of a container as they are at one moment.
 
 Called for backups and snapshots. Each copy is made beside its folder, so the container
 never waits for the storage of the backups.
@@ -20,6 +20,7 @@ from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.domain.container.folders import Folder
 from vmha.heartbeat.domain.container.tree_copy import TreeCopy
 from vmha.heartbeat.domain.freeze import Standstill
+from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
 
@@ -47,8 +48,12 @@ def staged(folders: Sequence[Folder]) -> Iterator[None]:
         yield
 
 
-def take(folders: Sequence[Folder], standstill: Standstill, say: Say) -> Moment:
+def take(
+    folders: Sequence[Folder], standstill: Standstill | StopProof, say: Say
+) -> Moment:
     """Copy folders to their stages; raises AgentError or OSError."""
+    if isinstance(standstill, StopProof):
+        return _take_stopped(folders, standstill, say)
     copies = {own: TreeCopy(own.source, own.source + STAGE) for own in folders}
 
     def shown(sentence: str) -> None:
@@ -69,6 +74,22 @@ def take(folders: Sequence[Folder], standstill: Standstill, say: Say) -> Moment:
         for folder, copied in copies.items():
             Work(copied.finish).wait(watch(folder, say))
     return Moment(copies, at_s, standstill.frozen_s)
+
+
+def _take_stopped(folders: Sequence[Folder], proof: StopProof, say: Say) -> Moment:
+    copies = {own: TreeCopy(own.source, own.source + STAGE) for own in folders}
+
+    def shown(sentence: str) -> None:
+        proof.check()
+        say(sentence)
+
+    at_s = time.time()
+    with proof.reading_folders(folders):
+        for folder, copied in copies.items():
+            with trees.written_back(folder.source + STAGE):
+                Work(copied.capture).wait(watch(folder, shown))
+                Work(copied.finish).wait(watch(folder, shown))
+    return Moment(copies, at_s, 0.0)
 
 
 def watch(folder: Folder, say: Say) -> Watch:

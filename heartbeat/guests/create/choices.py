@@ -13,6 +13,7 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.firmware import TPM_FOLDER
+from vmha.agents.network import vlan
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.inventory import KnownDefinition
@@ -33,6 +34,7 @@ class Options(NamedTuple):
 
     ``disks`` are sizes in bytes. The n-th size or network is for the n-th disk or card,
     which is added if it is missing. ``address`` is where the guest is expected.
+    ``node`` is the one that it prefers.
     """
 
     name: str
@@ -49,6 +51,8 @@ class Options(NamedTuple):
     address: str = ""
     host_group: str | None = None
     answers: str | None = None
+    node: str = ""
+    starts: bool = True
 
 
 def adjusted(offer: Offer, options: Options) -> Machine:
@@ -95,8 +99,22 @@ def _cards(machine: Machine, networks: Sequence[str]) -> tuple[Card, ...]:
         if number == len(cards):
             model = cards[0].model if cards else "virtio"
             cards.append(Card(mac(machine.uuid, number), model))
-        cards[number] = cards[number]._replace(network=network)
+        name, tag = _name_and_tag(network)
+        cards[number] = cards[number]._replace(network=name, vlan=tag)
     return tuple(cards)
+
+
+def _name_and_tag(network: str) -> tuple[str, int | None]:
+    """Read NAME, NAME,vlan=TAG or NAME,vlan=none."""
+    name, has_tag, tag = network.partition(",vlan=")
+    if not has_tag:
+        return network, None
+    if name in ("", NO_NETWORK):
+        raise CannotDo("a VLAN needs a bridge, as in br0,vlan=20", "--network")
+    try:
+        return name, 0 if tag == "none" else vlan.tag_of(tag)
+    except ValueError as error:
+        raise CannotDo(str(error), "--network") from error
 
 
 def with_free_macs(machine: Machine, known: Sequence[KnownDefinition]) -> Machine:
@@ -145,10 +163,14 @@ def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
 
 
 class Networks(NamedTuple):
-    """One node's networks as KIND=NAME; the ``inner`` bridges end inside it."""
+    """One node's networks as KIND=NAME; the ``inner`` bridges end inside it.
+
+    The port of a ``tagged`` bridge is a VLAN device.
+    """
 
     names: set[str]
     inner: set[str]
+    tagged: frozenset[str] = frozenset()
 
 
 def connected(
@@ -162,16 +184,51 @@ def connected(
     The administrator has chosen the networks of the first ``named`` cards. No other
     card joins one that it was apart from: they may be the two sides of a firewall.
     """
-    placed = [card._replace(network=_network(card, by_node, known)) for card in cards]
+    placed = []
+    for number, card in enumerate(cards):
+        # Proxmox's name for the bridge of a VLAN: the administrator may have made it.
+        by_hand = {f"{kind}={card.former}" for kind in KINDS}
+        by_hand = by_hand.intersection(*(own.names for own in by_node.values()))
+        if card.former_vlan and number >= named and by_hand:
+            placed.append(card._replace(network=min(by_hand), vlan=0))
+        else:
+            network = _network(card, by_node, known)
+            placed.append(_tagged(card, network, by_node, number < named))
     for number, card in enumerate(placed[named:], named + 1):
         for other in placed:
-            if other.network == card.network and other.former != card.former:
+            is_same = (other.network, other.vlan) == (card.network, card.vlan)
+            if is_same and other.former != card.former:
                 raise CannotDo(
                     f"card {number} would share {card.network} with a card that was "
                     "on another network: give --network once for each card",
                     "--network",
                 )
     return tuple(placed)
+
+
+def _tagged(
+    card: Card, network: str, by_node: Mapping[str, Networks], is_named: bool
+) -> Card:
+    """Return the card on a network, with the tag that vmha adds there.
+
+    It keeps its former tag, unless the administrator has named a network that adds
+    one. A network of libvirt may do that too, which vmha cannot see.
+    """
+    kind, _, name = network.partition("=")
+    tag = card.vlan
+    if tag is None:
+        adds_tag = kind != "bridge" or name == card.former
+        adds_tag |= all(network in own.tagged for own in by_node.values())
+        tag = 0 if is_named and adds_tag else card.former_vlan
+    if tag and kind != "bridge":
+        text = f"VLAN {tag} needs a bridge, and {name} is a network of libvirt"
+        raise CannotDo(f"{text}: give --network BRIDGE,vlan={tag}", "--network")
+    if tag:
+        try:
+            vlan.on(name, tag)
+        except ValueError as error:
+            raise CannotDo(str(error), "--network") from error
+    return card._replace(network=network, vlan=tag)
 
 
 def _network(
@@ -183,11 +240,16 @@ def _network(
     bridge with a port to the outside, else the only network of any kind.
     """
     common = set.intersection(*(own.names for own in by_node.values()))
-    outer = common.difference(*(own.inner for own in by_node.values()))
+    of_vlans = {name for name in common if vlan.of_bridge(name.removeprefix("bridge="))}
+    if not card.network:  # they come and go with their guests, so none is evident
+        common -= of_vlans
+    outer = common.difference(of_vlans, *(own.inner for own in by_node.values()))
     remedy = f"name one with --network (all nodes have: {listed(outer)})"
     if not outer:
         remedy = "make a bridge with vmha setup --bridge, or give --network none"
     wanted = card.network or card.former
+    if card.former_vlan and not card.network:
+        wanted = card.former.removesuffix(f"v{card.former_vlan}")
     names = [wanted, *(f"{kind}={wanted}" for kind in KINDS)]
     # A former name never chooses a network that ends inside a node.
     allowed = common if card.network else outer - {LIBVIRT_DEFAULT}
@@ -195,6 +257,8 @@ def _network(
         if name in allowed:
             return name
     if card.network:
+        if re.search(r",|\.v?\d+$", wanted):
+            remedy += "; for a VLAN give BRIDGE,vlan=TAG"
         lacking = [node for node, own in by_node.items() if own.names.isdisjoint(names)]
         text = f"there is no network {wanted} on {listed(lacking or by_node)}: {remedy}"
         raise CannotDo(text, "--network")
@@ -205,6 +269,7 @@ def _network(
         for other in Definition.of(guest.xml).interfaces
         if other.kind in KINDS and other.source(other.kind)
     }
+    used = {_parent(name) for name in used}
     bridges = {name for name in outer if name.startswith("bridge=")}
     for candidates in (used, bridges):
         if len(candidates) == 1 and candidates <= common:
@@ -215,3 +280,9 @@ def _network(
     elif len(outer) == 1:
         return min(outer)
     raise CannotDo(f"the guest needs a network: {remedy}", "--network")
+
+
+def _parent(network: str) -> str:
+    """Return the bridge that carries a VLAN, and any other network as it is."""
+    tagged = vlan.of_bridge(network.removeprefix("bridge="))
+    return f"bridge={tagged.parent}" if tagged else network

@@ -184,10 +184,10 @@ def _letters(number: int) -> str:
 
 def _cards(devices: etree._Element, machine: Machine) -> None:
     for card in machine.cards:
-        kind, _, name = card.network.partition("=")
+        kind = card.network.partition("=")[0]
         element = _add(devices, "interface", type=kind)
         _add(element, "mac", address=card.mac)
-        _add(element, "source", **{kind: name})
+        _add(element, "source", **{kind: card.source})
         _add(element, "model", type=card.model)
         if not card.is_connected:
             _add(element, "link", state="down")

@@ -18,8 +18,8 @@ from lxml import etree
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
 from vmha.agents.hypervisor import virsh
+from vmha.agents.network import bridges
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import bridges
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.guests.create.choices import Networks
@@ -33,6 +33,7 @@ for bridge in /sys/class/net/*/bridge; do
     [ ! -e "$bridge" ] || echo "bridge=$(basename "${{bridge%/*}}")"
 done; printf '\0'
 for port in /sys/class/net/*/brif/*; do echo "$port"; done; printf '\0'
+grep -slx DEVTYPE=vlan /sys/class/net/*/uevent || :; printf '\0'
 [ ! -d {folder} ] || findmnt -fno TARGET -T {folder}; printf '\0'
 findmnt -fno TARGET -T {tpm} || :; printf '\0'
 command -v swtpm_setup || :; printf '\0'
@@ -66,26 +67,31 @@ def ask(context: Context, nodes: Iterable[str], folder: str, iso: str) -> Hosts:
 
     def of_node(node: str) -> Host:
         parts = map(str.strip, inventory.run(context, node, script).split("\0"))
-        host, guests, names, ports, storage, tpm, swtpm, iso_size, *firmware = parts
+        host, guests, names, ports, vlans, *files = parts
+        storage, tpm, swtpm, iso_size, *firmware = files
         try:
             documents = etree.fromstring(host), etree.fromstring(guests)
         except etree.XMLSyntaxError as error:
             raise Refused(f"libvirt's capabilities are not XML: {error}") from error
-        networks = _networks(names, ports)
+        networks = _networks(names, ports, vlans)
         return Host(*documents, networks, storage, tpm, bool(swtpm), iso_size, firmware)
 
     return inventory.of_each(context, nodes, of_node)
 
 
-def _networks(names: str, ports: str) -> Networks:
-    """``ports`` has a line .../BRIDGE/brif/PORT for each."""
+def _networks(names: str, ports: str, vlans: str) -> Networks:
+    """``ports`` has lines .../BRIDGE/brif/PORT, and ``vlans`` .../NAME/uevent."""
+    tagging = {path.split("/")[-2] for path in vlans.splitlines()}
+    tagged = set()
     own = set(filter(None, names.splitlines()))
     inner = {name for name in own if name.startswith("bridge=")}
     for path in ports.splitlines():
         *_, bridge, _, port = path.split("/")
         if bridges.leads_out(port):
             inner.discard(f"bridge={bridge}")
-    return Networks(own, inner)
+        if port in tagging:
+            tagged.add(f"bridge={bridge}")
+    return Networks(own, inner, frozenset(tagged))
 
 
 def require_files(hosts: Hosts, own: str, machine: Machine, folder: str) -> None:

@@ -7,6 +7,7 @@ import os
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from vmha.agents.network.vlan import Vlan
 from vmha.heartbeat.storage.interface import IMAGE, DiskForm
 from vmha.heartbeat.storage.staging import TPM_STATE
 
@@ -30,7 +31,8 @@ class Card(NamedTuple):
     """``network`` is bridge=NAME, network=NAME, either's NAME, or "" for the usual.
 
     ``former`` is its network on the platform that it comes from. It
-    ``may_change_mac`` if its source is often a template for several guests.
+    ``may_change_mac`` if its source is often a template for several guests. ``vlan``
+    is its tag on that network, 0 for none; None if it keeps its ``former_vlan``.
     """
 
     mac: str
@@ -39,6 +41,14 @@ class Card(NamedTuple):
     is_connected: bool = True
     former: str = ""
     may_change_mac: bool = False
+    vlan: int | None = None
+    former_vlan: int = 0
+
+    @property
+    def source(self) -> str:
+        """The name that its definition has; ``network`` must be KIND=NAME."""
+        name = self.network.partition("=")[2]
+        return Vlan(name, self.vlan).bridge if self.vlan else name
 
 
 class Machine(NamedTuple):

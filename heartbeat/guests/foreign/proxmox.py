@@ -15,6 +15,7 @@ from pathlib import Path
 from urllib.parse import unquote
 from uuid import UUID
 
+from vmha.agents.network.vlan import tag_of
 from vmha.heartbeat.guests.create.machine import PC, Q35, SECURE_BOOT, UEFI, Card
 from vmha.heartbeat.guests.foreign import files, images
 from vmha.heartbeat.guests.foreign.guest import (
@@ -293,13 +294,18 @@ def _add_card(guest: ForeignGuest, key: str, card: Settings) -> None:
     if not _MODEL.fullmatch(model):
         raise BadValue(f"has no known model for {key}")
     bridge, tag = card.pop("bridge", "nat"), card.pop("tag", "")
-    # Proxmox's own name for a VLAN's bridge: the card must not land on the usual one.
-    network = f"{bridge}v{tag}" if tag else bridge
+    try:
+        number = tag_of(tag) if tag else 0
+    except ValueError as error:
+        raise BadValue(f"has {tag[:20]!r} for {key}, which is no VLAN tag") from error
+    former = f"{bridge}v{tag}" if tag else bridge  # as Proxmox names a VLAN's bridge
     address = card.pop(model, card.pop("macaddr", ""))
     is_connected = card.pop("link_down", "0") not in _ON
-    wanted = "" if network == "vmbr0" else network
-    guest.add_card(Card(address, model, wanted, is_connected, former=network))
-    vlan = f" in VLAN {tag}: its new network must add that tag" if tag else ""
+    wanted = "" if bridge == "vmbr0" else bridge
+    guest.add_card(
+        Card(address, model, wanted, is_connected, former, former_vlan=number)
+    )
+    vlan = f" in VLAN {tag}" if tag else ""
     guest.remarks.append(
         f"card {len(guest.machine.cards)} ({key}) was on {bridge}{vlan}"
     )

@@ -11,7 +11,7 @@
 - ``node``         the steps on one node: its definition, its running guest
 - ``container``    what a container cannot get; pure
 - ``live``         the running guest itself
-- ``edits``        new disks, the ISO, and a size for the next start
+- ``edits``        drives, links, the boot order, and a size for the next start
 - ``volumes``      new and larger disks where the storage has volumes
 - ``calls``        has a node carry out a step, over ssh
 - ``plan``         what is known before the first step

@@ -11,8 +11,9 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.network import vlan
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.domain.definition import Definition, Interface
 from vmha.heartbeat.guests.resize import layout, slots
 from vmha.heartbeat.operation.refusal import Refusal
 
@@ -49,6 +50,11 @@ class NewCard(NamedTuple):
         """Return what the card is connected to, such as "bridge br0"."""
         return f"{self.kind} {self.name}"
 
+    @property
+    def tagged(self) -> vlan.Vlan | None:
+        """Return its VLAN, whose bridge a node makes only when a guest needs it."""
+        return vlan.of_bridge(self.name) if self.kind == BRIDGE else None
+
 
 class Networks(NamedTuple):
     """What a node has for cards, and the hardware addresses that are in use there."""
@@ -65,6 +71,13 @@ def read(root: etree._Element) -> tuple[Card, ...]:
 
 def _xml(card: etree._Element) -> str:
     return etree.tostring(card, encoding="unicode", with_tail=False)
+
+
+def bridge_of(element: etree._Element) -> str:
+    """Return a card's Linux bridge; "" if a network, <vlan> or Open vSwitch decides."""
+    card = Interface(element)
+    is_plain = not element.xpath("source/@network | vlan | virtualport")
+    return card.source(BRIDGE) if card.kind == BRIDGE and is_plain else ""
 
 
 def as_defined(card: Card) -> Card:
@@ -151,7 +164,7 @@ def obstacles(
     links = {node: {*nodes[node].links} for node in homes}
     for one in wanted:
         lacking = sorted(node for node, has in links.items() if one.link not in has)
-        if lacking:
+        if lacking and not one.tagged:
             common = set.intersection(*links.values())
             usable = f"All nodes have {listed(common)}" if common else NONE_IN_COMMON
             yield Refusal(

@@ -25,6 +25,24 @@ LARGE_GUEST_KIB = 62 * KIB**2
 probe_memory_block_size). QEMU leaves up to 2 GiB of the addresses below that free."""
 
 
+EVERY_CARD = "all"
+
+
+class DeviceRequest(NamedTuple):
+    """What is asked for devices that a guest has or had; cards go by their addresses.
+
+    ``connected`` may have EVERY_CARD. ``boot`` may have kinds, such as cdrom.
+    ``vlans`` are the new tags, 0 for none.
+    """
+
+    removed_disks: tuple[str, ...] = ()
+    attached_disks: tuple[str, ...] = ()
+    connected: tuple[str, ...] = ()
+    disconnected: tuple[str, ...] = ()
+    boot: tuple[str, ...] = ()
+    vlans: Mapping[str, int] = {}
+
+
 class HardwareRequest(NamedTuple):
     """What is asked for: processors, memory in MiB, disks in bytes; None: as it is.
 
@@ -43,6 +61,19 @@ class HardwareRequest(NamedTuple):
     new_disks: tuple[int, ...] = ()
     iso: str | None = None
     is_later: bool = False
+    devices: DeviceRequest = DeviceRequest()
+
+    @property
+    def needs_edits(self) -> bool:
+        """Whether it is for drives, other devices, or the next start."""
+        has_drives = bool(self.new_disks) or self.iso is not None
+        return has_drives or self.is_later or any(self.devices)
+
+    @property
+    def is_only_boot(self) -> bool:
+        """Whether it asks for a boot order, and for nothing else."""
+        boot = self.devices.boot
+        return bool(boot) and self == HardwareRequest(devices=DeviceRequest(boot=boot))
 
     def absolute(self, has: Mapping[str, RunningDisk]) -> HardwareRequest:
         """Return it with the whole size of each disk."""

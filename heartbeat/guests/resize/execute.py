@@ -65,8 +65,7 @@ class Pacemaker:
 
     def keep(self, change: Change, *edits: Edit) -> None:
         """Keep a change that begins."""
-        whole = journal.WITH_EDITS.text(journal.Journal(change, edits))
-        self._write(change.node, whole if edits else journal.FORMAT.text(change))
+        self._write(change.node, journal.text_of(change, edits))
 
     def drop(self, change: Change) -> None:
         """Forget a change that has ended."""
@@ -184,6 +183,8 @@ def undo(
         own = [edit for edit in edits if edit.part == part]
         if own[0].kind in kinds.OF_VOLUMES:
             back.attempt(partial(_undo_volume, change, own, nodes))
+        elif own[0].kind in kinds.OF_DEVICES:
+            back.attempt(partial(_undo_device, change, own, back, cluster))
         else:
             back.attempt(partial(_undo_part, change, own, back, cluster))
     if any(
@@ -265,6 +266,31 @@ def _undo_part(
         cluster.count(utilization.back(values))
         if first.kind == kinds.IMAGE:
             send(first.back())
+
+
+def _undo_device(
+    change: Change, edits: Sequence[Edit], back: _Back, cluster: Pacemaker
+) -> None:
+    """Undo the edits of one device. That never takes a disk from a running guest."""
+
+    def send(edit: Edit) -> bool:
+        return back.attempt(partial(_edit, change, back.nodes, kinds.UNDO, edit))
+
+    first = edits[0]
+    where = cluster.where(change.guest)
+    defined = [edit for edit in edits if not edit.is_live]
+    live = [edit._replace(node=where) for edit in edits if edit.is_live and where]
+    is_disk = first.kind == kinds.ATTACHMENT
+    if is_disk and first.after and where:
+        if _edit(change, back.nodes, kinds.IS_TAKEN, first._replace(node=where)):
+            for edit in defined:
+                send(edit)
+            raise Declined(f"{change.guest} has got {first.name} back, and keeps it")
+        live = []
+    results = [send(edit.back()) for edit in defined]
+    if all(results) or not is_disk:  # else a failover could lose a disk that is in use
+        for edit in live:
+            send(edit.back())
 
 
 def _undo_volume(change: Change, edits: Sequence[Edit], nodes: Nodes) -> None:

@@ -16,7 +16,7 @@ from vmha.agents.cib import Configuration
 from vmha.heartbeat.guests.resize import limits
 from vmha.heartbeat.guests.resize.cards import Card
 from vmha.heartbeat.guests.resize.definition import Hardware
-from vmha.heartbeat.guests.resize.edits.edit import Edit
+from vmha.heartbeat.guests.resize.edits.edit import OF_DEVICES, Edit
 from vmha.heartbeat.guests.resize.utilization import Value
 from vmha.heartbeat.render.marks import RESIZE
 from vmha.heartbeat.text.record import Record
@@ -106,6 +106,17 @@ class Journal(NamedTuple):
 WITH_EDITS = Record(
     "resize with edits", Journal, 2, rows=(*FORMAT.rows, Edit), remedy=FORMAT.remedy
 )
+# An older node would skip these edits in an undo, and then call the change undone.
+WITH_DEVICES = Record(
+    "resize of devices", Journal, 3, rows=WITH_EDITS.rows, remedy=FORMAT.remedy
+)
+
+
+def text_of(change: Change, edits: tuple[Edit, ...]) -> str:
+    """Return a change in the oldest format that has all of it."""
+    if any(edit.kind in OF_DEVICES for edit in edits):
+        return WITH_DEVICES.text(Journal(change, edits))
+    return WITH_EDITS.text(Journal(change, edits)) if edits else FORMAT.text(change)
 
 
 def as_json(change: Change) -> dict[str, object]:
@@ -135,7 +146,9 @@ def read(document: etree._Element) -> Journal | None:
         text = cib.pairs(element, "instance_attributes").get(RESIZE)
         if text:
             where = f"the attribute {RESIZE} of {node}"
-            if WITH_EDITS.pairs(text, where).get(FORMAT.key) == WITH_EDITS.version:
-                return WITH_EDITS.read(text, where)
+            version = WITH_DEVICES.pairs(text, where).get(FORMAT.key)
+            for record in (WITH_EDITS, WITH_DEVICES):
+                if version == record.version:
+                    return record.read(text, where)
             return Journal(FORMAT.read(text, where), ())
     return None

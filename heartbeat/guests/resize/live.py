@@ -6,10 +6,15 @@ change is read back until the guest has it.
 
 from __future__ import annotations
 
+from lxml import etree
+
 from vmha.agents.hypervisor import domains, resizing, suitability, volumes
 from vmha.agents.hypervisor.backups import Backups
+from vmha.agents.network import node as network
+from vmha.agents.network import vlan
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import checkpoints
+from vmha.heartbeat.domain import removed_disks
 from vmha.heartbeat.domain.definition import MEDIA, Definition
 from vmha.heartbeat.guests.resize import cards, definition, limits, slots
 from vmha.heartbeat.guests.resize.change import Running, RunningDisk
@@ -20,8 +25,6 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
-
-    from lxml import etree
 
     from vmha.agents.hypervisor.connection import Connection
     from vmha.agents.protocol.deadline import Deadline
@@ -159,6 +162,7 @@ class Live:
         removed = [module(kib) for kib in _without(now.modules, after.modules)]
         removed += [card.xml for card in now.cards if card.mac not in after.macs]
         for xml in added:
+            self.provide_vlan(cards.bridge_of(etree.fromstring(xml)))
             resizing.attach(*self._guest, xml)
         for xml in removed:
             resizing.detach(*self._guest, xml)
@@ -205,6 +209,33 @@ class Live:
     def load(self, xml: str) -> None:
         """Give a CD drive the medium in its XML."""
         resizing.set_medium(*self._guest, xml)
+
+    def update_card(self, xml: str) -> None:
+        """Give a network card the link and the bridge in its XML."""
+        resizing.update_card(*self._guest, xml)
+
+    def provide_vlan(self, bridge: str) -> None:
+        """Make a bridge on this node if it is that of a VLAN."""
+        network.provide(vlan.among([bridge]), self._host[1])
+
+    def note_removed(self, defined: etree._Element) -> None:
+        """Copy a definition's removed disks, for vmha show and save_config_on_stop."""
+        for notes in defined.iterfind(f"metadata/{removed_disks.LIST}"):
+            xml = etree.tostring(notes, encoding="unicode", with_tail=False)
+            resizing.note(*self._guest, xml, removed_disks.NAMESPACE)
+
+    def mounted(self) -> dict[str, str]:
+        """Return the mount points of its disks, as far as its agent reports them."""
+        try:
+            return resizing.mounted_disks(*self._guest)
+        except Refused:  # the plan asks for an unused disk in any case
+            return {}
+
+    def require_no_backup(self) -> None:
+        """Raise Refused while a backup reads its disks."""
+        connection, _, domain = self._guest
+        if Backups(connection, domain).job():
+            raise Refused(f"{self._who} is being backed up: try again after that")
 
     def grow(self, disk: str, before_bytes: int, after_bytes: int) -> None:
         """Make a disk larger, and read its size back; raises Refused."""

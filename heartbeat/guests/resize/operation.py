@@ -12,6 +12,7 @@ from vmha.heartbeat.guests.resize import journal
 from vmha.heartbeat.guests.resize.calls import Nodes
 from vmha.heartbeat.guests.resize.cards import NewCard
 from vmha.heartbeat.guests.resize.change import HardwareRequest
+from vmha.heartbeat.guests.resize.edits import device_plan
 from vmha.heartbeat.guests.resize.edits import plan as edits
 from vmha.heartbeat.guests.resize.execute import (
     Pacemaker,
@@ -58,6 +59,7 @@ class Resize(Operation[ResizePlan, Optional[Failure]]):
         context.progress(f"asking the cluster and its nodes about {self.guest}")
         details = look(context, self.guest, self.asked, self.tolerate, self.cards)
         facts = {**journal.as_json(details.change), **edits.as_json(details.edits)}
+        facts |= device_plan.as_json(details.edits)
         if details.when != NOW:
             before, after = details.change.definitions[details.change.node]
             facts["cards"] = {"added": after.macs, "removed": before.macs}

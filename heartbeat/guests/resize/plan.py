@@ -16,9 +16,12 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.domain import vlans
 from vmha.heartbeat.domain.guest import Feature, Guest
+from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.forecast.guests import AGENTS
 from vmha.heartbeat.forecast.guests import size as counted_size
+from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.lifecycle import why_held
 from vmha.heartbeat.guests.resize import (
     calls,
@@ -38,18 +41,33 @@ from vmha.heartbeat.guests.resize.change import (
 )
 from vmha.heartbeat.guests.resize.definition import KIB, Hardware
 from vmha.heartbeat.guests.resize.edits import size
-from vmha.heartbeat.guests.resize.edits.edit import LOOK, Edit, EditRequest
-from vmha.heartbeat.guests.resize.edits.plan import Planner, against_later
+from vmha.heartbeat.guests.resize.edits.device_plan import DevicePlanner
+from vmha.heartbeat.guests.resize.edits.edit import (
+    ATTACHMENT,
+    BRIDGE,
+    LOOK,
+    Edit,
+    EditReply,
+    EditRequest,
+)
+from vmha.heartbeat.guests.resize.edits.plan import (
+    Planner,
+    against_definition,
+    against_later,
+    distinct,
+)
 from vmha.heartbeat.guests.resize.journal import CLUSTER_S, NODE_S, Change, Resized
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.guests.resize.change import Presence
+    from vmha.heartbeat.storage.interface import Storage
 
 Reply = TypeVar("Reply")
 PLANS_S = 120.0
@@ -142,12 +160,14 @@ def look(
     room = volumes.room(storage, cib, guest, asked, definitions)
     subject = Subject(guest, where, running, definitions, room)
     asked = asked.absolute(running.disks) if running else asked._replace(is_later=True)
+    if asked.is_only_boot and not plugged:  # QEMU takes it only when it starts
+        asked = asked._replace(is_later=True)
     live = None if asked.is_later else running
     devices = len(plugged) + len(asked.new_disks)
     free = _free_slots(live, definitions) if live else ("",) * devices
     if plugged:
         networks = _networks(where, cib, nodes, deadline)
-        against += cards.obstacles(guest, plugged, free, networks, [*definitions])
+        against += _against_cards(context, subject, plugged, free, networks)
         asked = asked._replace(added=_made(plugged, free, networks))
     if live:
         against += _reasons(guest, asked, where.node, live, definitions)
@@ -158,10 +178,16 @@ def look(
         against += against_later(guest, asked, running, definitions, cib)
         made = _planned_later(subject, asked)
     edits: tuple[Edit, ...] = ()
-    if room or asked.is_later or asked.new_disks or asked.iso is not None:
-        planner = _edits(subject, asked, free[len(plugged) :], nodes)
-        edits = tuple(planner.edits)
-        against = planner.objections(against)
+    if room or asked.needs_edits:
+        replies = _drives(subject, asked, nodes)
+        planner = _edits(subject, asked, free[len(plugged) :], replies)
+        first, refusals = _device_edits(subject, asked, replies, cib, storage)
+        edits = (*first, *planner.edits)  # a disk's growth is last: it cannot be undone
+        refusals += _other_users(context, cib, subject, first)
+        against = planner.objections(against) + refusals
+    if moved := tuple(NewCard(cards.BRIDGE, e.after) for e in distinct(edits, BRIDGE)):
+        networks = _networks(where, cib, nodes, deadline)
+        against += _against_cards(context, subject, moved, ("",) * len(moved), networks)
     if all(refusal.override for refusal in against):
         made = made._replace(values=_counted(subject, asked, made, view))
     if made.values:
@@ -211,29 +237,91 @@ def _planned_later(subject: Subject, asked: HardwareRequest) -> Change:
     return made._replace(running=Resized.of(has, has))
 
 
-def _edits(
-    subject: Subject, asked: HardwareRequest, free: tuple[str, ...], nodes: Nodes
-) -> Planner:
-    """Ask the guest's nodes about its drives, and plan the edits."""
-    guest, where, running, definitions, room = subject
+def _next_size(subject: Subject, asked: HardwareRequest) -> Hardware | None:
+    """Return the size that is asked for the next start, if any."""
+    if asked.is_later and (asked.cpu or asked.memory_mib):
+        return size.after(subject.defined, asked.cpu, asked.memory_mib)
+    return None
+
+
+def _drives(
+    subject: Subject, asked: HardwareRequest, nodes: Nodes
+) -> dict[str, EditReply]:
+    """Ask the guest's nodes for what the plan of the edits needs."""
+    guest, where, running, definitions, _ = subject
     if subject.defined.is_container:
-        text = "vmha resizes it only while it runs, and gives it no drives"
+        text = "vmha resizes it only while it runs, and changes none of its devices"
         raise Refused(f"{guest} is a container: {text}")
-    after = size.after(subject.defined, asked.cpu, asked.memory_mib)
-    is_sized = asked.is_later and bool(asked.cpu or asked.memory_mib)
+    after = _next_size(subject, asked)
     request = EditRequest(
         LOOK,
         where.source,
         where.uri,
         iso=asked.iso or "",
-        size=size.of(after) if is_sized else "",
+        size=size.of(after) if after else "",
         disks=() if running else tuple(asked.disks),
+        unplugged=() if asked.is_later else asked.devices.removed_disks,
+        attached=asked.devices.attached_disks,
     )
     limit = nodes.deadline(ANSWERS_S)
     questions = {n: partial(nodes.edit, n, request, limit) for n in definitions}
-    replies = _answers("the hardware", questions, limit)
+    return _answers("the hardware", questions, limit)
+
+
+def _device_edits(
+    subject: Subject,
+    asked: HardwareRequest,
+    replies: Mapping[str, EditReply],
+    cib: Configuration,
+    storage: Storage,
+) -> tuple[list[Edit], list[Refusal]]:
+    """Plan the edits of removed disks, links and the boot order."""
+    if not any(asked.devices):
+        return [], []
+    guest = subject.guest
+
+    def user_of(path: str) -> str:
+        own = storage.volumes
+        if own and own.is_volume(path) and own.find(path) is None:
+            return f"another {own.noun}"
+        return disks_of_others(cib, guest).get(os.path.realpath(path), "")
+
+    planner = DevicePlanner(guest, replies, subject.where.node, not asked.is_later)
+    planner.plan(asked.devices, asked.removed, user_of)
+    refusals = planner.refusals
+    if asked.devices.boot and not asked.is_later:
+        refusals += against_definition(guest, True, cib)
+    if asked.devices.disconnected and guest in guest_nodes.by_guest(cib):
+        text = f"{guest} is a guest node: Pacemaker restarts it if it cannot reach it"
+        refusals.append(Refusal("guest-node", text, "--force"))
+    return planner.edits, refusals
+
+
+def _other_users(
+    context: Context, cib: Configuration, subject: Subject, edits: list[Edit]
+) -> Iterator[Refusal]:
+    """Yield who may have begun to use a returning disk, also as a backing file."""
+    paths = [e.after for e in distinct(edits, ATTACHMENT) if os.path.isabs(e.after)]
+    files = users.GuestFiles(subject.guest, "", paths)
+    by_path, unknown = users.of_files(context, cib, [*subject.definitions], files)
+    for path, user in by_path.items():
+        text = f"{user} uses {path} or builds on it, so a write would damage its data"
+        yield Refusal("disk-shared", text, "--force")
+    if unknown:
+        text = f"another guest may use the disk by now, because {unknown}"
+        yield Refusal("unknown-users", text, "--force")
+
+
+def _edits(
+    subject: Subject,
+    asked: HardwareRequest,
+    free: tuple[str, ...],
+    replies: Mapping[str, EditReply],
+) -> Planner:
+    """Plan the edits of new and larger disks, the ISO, and the next start's size."""
+    guest, where, running, definitions, room = subject
     planner = Planner(guest, replies, where.node, not asked.is_later, room)
-    if is_sized:
+    if after := _next_size(subject, asked):
         planner.resize({n: has.hardware for n, has in definitions.items()}, after)
     if asked.iso is not None:
         planner.load(asked.iso)
@@ -300,6 +388,21 @@ def _networks(
         n: partial(nodes.networks, n, request, limit) for n in connections.hosts(cib)
     }
     return _answers("the network", questions, limit)
+
+
+def _against_cards(
+    context: Context,
+    subject: Subject,
+    wanted: tuple[NewCard, ...],
+    free: tuple[str, ...],
+    networks: Mapping[str, Networks],
+) -> Iterator[Refusal]:
+    """Yield why the guest could not run with these cards on one of its nodes."""
+    homes = [*subject.definitions]
+    yield from cards.obstacles(subject.guest, wanted, free, networks, homes)
+    tagged = sorted({card.tagged for card in wanted if card.tagged})
+    for sentence in vlans.obstacles(context, homes, tagged):
+        yield Refusal("no-vlan", sentence)
 
 
 def _free_slots(

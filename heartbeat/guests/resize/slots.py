@@ -18,10 +18,12 @@ _SLOTS = {"pci-root": range(3, 32), "pci-bridge": range(1, 32)}
 def taken(root: etree._Element) -> tuple[str, ...]:
     """Return the slots that the devices of a guest name."""
     places = root.iterfind("devices/*/address[@type='pci']")
-    return tuple(
-        f"{int(one.get('bus', '0'), 0)}:{int(one.get('slot', '0'), 0)}"
-        for one in places
-    )
+    return tuple(map(of, places))
+
+
+def of(address: etree._Element) -> str:
+    """Return the slot in a device's <address>."""
+    return f"{int(address.get('bus', '0'), 0)}:{int(address.get('slot', '0'), 0)}"
 
 
 def put(device: etree._Element, slot: str) -> None:

@@ -7,7 +7,12 @@ import { answered, badge, button, card, gaps, note } from "../widgets.js";
 
 const PAGE = 50;
 const PERIODS = { "7d": "7 days", "30d": "30 days", "365d": "1 year" };
-const KINDS = { "": "All incidents", failover: "Failovers", drill: "Drills" };
+const KINDS = {
+  "": "All incidents",
+  failover: "Failovers",
+  drill: "Drills",
+  operation: "Who did what",
+};
 const shown = { since: "7d", kind: "", count: PAGE };
 
 export function historyScreen() {
@@ -34,8 +39,12 @@ function filter(name, label, choices) {
 }
 
 /** @param {IncidentList} history */
-export function timeline({ incidents, unasked, unread }, kind = "") {
-  const newest = incidents
+export function timeline({ incidents, operations = [], unasked, unread }, kind = "") {
+  const newest = [
+    ...incidents,
+    ...operations.map((one) => ({ ...one, kind: "operation", stages: null })),
+  ]
+    .sort((one, other) => one.at_s - other.at_s)
     .filter((incident) => !kind || incident.kind === kind)
     .reverse();
   const failover = newest.find((incident) => incident.kind === "failover");
@@ -46,7 +55,9 @@ export function timeline({ incidents, unasked, unread }, kind = "") {
   const items = newest
     .slice(0, shown.count)
     .map((incident, at) =>
-      incidentView(incident, newest.length - at, incident === failover),
+      incident.stages
+        ? incidentView(incident, newest.length - at, incident === failover)
+        : operationView(incident, newest.length - at),
     );
   return [
     gaps("Some events may be missing.", { ...unasked, ...unread }),
@@ -55,6 +66,12 @@ export function timeline({ incidents, unasked, unread }, kind = "") {
       : note("Nothing is recorded in this period."),
     newest.length > shown.count && h("div", null, button("Show older incidents", more)),
   ];
+}
+
+/** @param {{at_s: number, sentence: string}} operation @param {number} key */
+function operationView({ at_s, sentence }, key) {
+  const when = note(`${moment(at_s)} · operation`);
+  return h("li", { key, class: "plain" }, when, h("div", null, sentence));
 }
 
 /** @param {Incident} incident @param {number} key @param {boolean} open */

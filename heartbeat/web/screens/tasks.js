@@ -1,4 +1,4 @@
-// The detached operations of all nodes, and the progress of one.
+// The operations of all nodes, and the progress of one.
 
 import { h } from "../dom.js";
 import { outdate, query, store } from "../store.js";
@@ -30,7 +30,7 @@ export function tasksScreen(_, id) {
   const chosen = list.result?.answer?.tasks.find(
     (/** @type {Task} */ task) => task.id === id,
   );
-  const columns = ["Command", "State", "Started", "Progress"];
+  const columns = ["Command", "State", "Started", "User", "Progress"];
   /** @param {{tasks: Task[], unknown: Record<string, string>}} answer */
   const show = ({ tasks, unknown }) => [
     gaps("Tasks may be missing.", unknown),
@@ -44,13 +44,14 @@ export function tasksScreen(_, id) {
 
 /** @param {Task} task @returns {[string, ...View[]]} */
 function row(task) {
-  const { id, command, state, started_s, ended_s } = task;
+  const { id, command, state, started_s, ended_s, user } = task;
   const progress = isActive(task) ? follow(id) : null;
   return [
     id,
     link(h("code", null, commandLine(command)), "tasks", id),
     progress ? badge(state, "busy") : badge(state),
     moment(started_s),
+    user || "-",
     ended_s
       ? `took ${duration(ended_s - started_s)}`
       : progress?.working || progress?.events.at(-1)?.text,

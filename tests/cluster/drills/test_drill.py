@@ -267,7 +267,7 @@ def test_of_two_drills_the_second_is_refused(drilled: Lab, watch: Watch) -> None
     command = begun(drilled, first, "libvirtd-hang", third.name)
     until(CONTINUES_S, lambda: is_stopped(third, "libvirtd"), "the first does nothing")
     for node in (first, second):
-        said = drill(node, "libvirtd", second.name)
+        said = drill(node, "libvirtd", second.name, "--no-queue")
         assert said.code == BAD
         assert "vmha drill runs on" in said.stdout
     until(DRILL_S, lambda: not command.alive(), "the first drill does not end")

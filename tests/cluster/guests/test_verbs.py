@@ -129,6 +129,7 @@ def test_a_guest_is_listed_moved_stopped_and_started(lab, watch):
         node = lab.node(vmha(lab, "start", WEB)["node"])
     assert WEB in node.guests()
     history = node.run(["vmha", "history", WEB], WAITS_S, check=False).stdout
+    history = re.sub(".* ran vmha .*", "", history)
     for words in ("(vmha move)", "(vmha stop)", "vmha start"):
         assert words in history, history
 
@@ -152,10 +153,16 @@ def deaf(lab):
     lab.cluster.pcs("resource", "delete", DEAF, timeout_s=WAITS_S)
 
 
+def await_stopping(lab):
+    def is_stopping():
+        return vmha(lab, "list", DEAF)["guests"][0]["activity"] == "stopping"
+
+    until(WAITS_S, is_stopping, "no stop begins")
+
+
 def test_a_power_off_lets_a_restart_go_on_and_else_keeps_the_guest_off(lab, deaf):
-    stopping = f".//resource[@id='{DEAF}'][@role='Stopping']"
     with begun(away(lab, DEAF), "restart", DEAF, "--yes") as (restart, _):
-        until(60, lambda: lab.cluster.status().findall(stopping), "no stop begins")
+        await_stopping(lab)
         shown = vmha(lab, "show", DEAF)
         assert (shown["activity"], shown["hardware"]["firmware"]) == (
             "stopping",

@@ -146,7 +146,9 @@ def test_a_claim_holds_between_members_and_remote_hosts(lab: Lab) -> None:
         value = f"{time.time() + STEP_S:.0f}:drill"
         lab.node(holder).run([*claim, "--update", value, "--private"])
         try:
-            said = vmha(lab.node(rival), "move", GUEST, SECOND, "--yes", code=2)
+            said = vmha(
+                lab.node(rival), "move", GUEST, SECOND, "--yes", "--no-queue", code=2
+            )
         finally:
             lab.node(holder).run([*claim, "--delete"])
         assert f"vmha drill runs on {holder}" in said

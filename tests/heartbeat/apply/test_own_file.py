@@ -376,6 +376,16 @@ def test_a_clone_is_entered_and_a_private_copy_leaves_it_alone(site):
     assert site.text == FILE
 
 
+def test_several_clones_are_entered_together(site):
+    for name in ("db2", "db3"):
+        clone = resource.NewResource(name, {"domain": name}, 2, 4160)
+        site.by_hand(lambda cib, clone=clone: resource.added(cib, "db", clone))
+    guest_entry.copy(site.context, "db", "db2", "db3")
+    site.vmha("diff")
+    assert "Nothing to change" in site.vmha("apply mine.yaml --remove")
+    assert all(f"- {{pin: [{name}]" in site.text for name in ("db2", "db3"))
+
+
 def test_a_plain_check_names_a_mistake_of_a_site_in_the_stored_file(bare):
     bare.copy.write_text(FILE + "sites: {south: {hosts: ['s1:65536']}}\n")
     assert "sites.south.hosts[0]" in bare.vmha("apply mine.yaml --yes")

@@ -85,7 +85,7 @@ def test_a_guest_that_has_run_keeps_its_files(context):
 
 def test_a_guest_that_another_clone_has_just_added_keeps_its_files(context):
     options, wanted = clone.CloneOptions("db2"), clone.BackupChoice(NAME)
-    new = clone.clone(context, "db1", wanted, options, Consent()).plan.details
+    (new,) = clone.clone(context, "db1", wanted, options, Consent()).plan.details
     kill_after(context, CLONE, Registration, "register")
     context.added = resource.added(context.view().document, "db1", new.wanted)
     before = (context.folder / FILES[1]).read_text()

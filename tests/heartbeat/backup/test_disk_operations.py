@@ -100,7 +100,7 @@ def test_a_new_guest_of_a_foreign_backup_needs_its_flag(make, tmp_path, monkeypa
     with pytest.raises(CannotDo, match="--foreign"):
         make(context, "db1", clone.BackupChoice(NAME), DB2, Consent())
     outcome = make(context, "db1", clone.BackupChoice(NAME, True), DB2, Consent())
-    assert outcome.plan.details.copy.cluster == "other"
+    assert outcome.plan.details[0].copy.cluster == "other"
 
 
 def test_a_fresh_backup_cannot_be_foreign(context):

@@ -188,6 +188,7 @@ def test_a_disk_behind_a_link_is_restored_where_the_link_leads(nodes):
     "change",
     [
         ("vdb.img", "other.img"),
+        ("dev='vdb'", "dev='sdb'"),
         ("<target dev='vdb'", "<shareable/><target dev='vdb'"),
         ("type='raw'", "type='qcow2'"),
         ("<target", "<backingStore><source file='/srv/base'/></backingStore><target"),
@@ -202,6 +203,19 @@ def test_a_copy_that_does_not_fit_the_disks_of_today_replaces_none(nodes, change
     (nodes.shared / "guests/other.img").touch()
     nodes.edit(*change)
     assert "--as" in refused(nodes, *RESTORE)
+
+
+def test_a_removed_disk_is_named_and_keeps_its_data(nodes):
+    then, now = then_and_now(nodes)
+    text = nodes.config.read_text()
+    nodes.edit(text[text.rindex("<disk") : text.index("</devices>")], "")
+    plan = done(nodes, *RESTORE, "--dry-run")
+    assert "vdb" not in str(plan["files"])
+    (note,) = plan["unrestored"]
+    assert "vdb was removed" in note
+    assert done(nodes, *RESTORE)["notes"] == [note]
+    done(nodes, *CONFIRM)
+    assert nodes.content() == (then[0], now[1])
 
 
 @pytest.mark.parametrize("file", ["vda.qcow2", "nvram.fd", "domain.xml"])

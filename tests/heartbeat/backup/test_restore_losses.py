@@ -5,7 +5,7 @@ import subprocess
 from types import SimpleNamespace
 
 import pytest
-from lab.operations.backup import NAME, SNAPSHOT, UUID, Protected
+from lab.operations.backup import NAME, SNAPSHOT, THEN, UUID, Protected
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.backup.restore import confirm, restore, revert
@@ -55,6 +55,33 @@ def test_a_restore_names_its_files_and_the_snapshots_that_it_drops(context, home
     )
     question = restore(context, "db1", NEWEST, Consent()).plan.question
     assert f"{SNAPSHOT.name}, by-virsh" in question
+
+
+@pytest.mark.parametrize("home", ["n1", "n2"])
+def test_an_added_disk_is_in_plan_and_question_and_is_left_alone(context, home):
+    added, config = context.folder / "added.img", context.folder / "db1.xml"
+    added.write_text("newer data")
+    disk = f"<disk><source file='{added}'/><target dev='vdb'/></disk>"
+    config.write_text(config.read_text().replace("</devices>", f"{disk}</devices>"))
+    context.home = home
+    planned = restore(context, "db1", NEWEST, Consent()).plan
+    (note,) = planned.facts["unrestored"]
+    assert "vdb" in note
+    assert note in planned.question
+    text = context.vmha("backup", "restore", "db1", "--dry-run")[1]
+    assert all(part in text for part in (note, "2026-01-01 00:00", "Stop db1"))
+    context.home = "n1"
+    assert note in restore(context, "db1", NEWEST, UNATTENDED).result.notes
+    confirm(context, "db1", UNATTENDED)
+    assert context.runs_with(THEN)
+    assert added.read_text() == "newer data"
+
+
+def test_a_guest_without_any_disk_of_the_backup_is_not_called_restored(context):
+    config = context.folder / "db1.xml"
+    config.write_text(config.read_text().replace("vda", "vdb").replace(".img", ".new"))
+    with pytest.raises(Refused, match="no disk of"):
+        restore(context, "db1", NEWEST, UNATTENDED)
 
 
 def test_a_restore_without_a_question_warns_of_the_dropped_snapshots(context):

@@ -52,6 +52,7 @@ NEEDED = {
     "limit": ["vmha.yaml"],
     "create": ["a", "--iso", "a.iso"],
     "clone": ["a", "new"],
+    "node-copy": ["a", "folder"],
     "metrics": ["--write"],
     "node-account": ["n1"],
     "guest-fence": ["digest"],

@@ -98,6 +98,16 @@ def test_the_guest_has_its_image_its_keys_and_an_entry_in_the_file(site):
         ("echo / >n2/mount", "", "on n2 the folder"),
         ("rm -r n2/net/br0", "--network br0", "no network br0 on n2"),
         ("for n in n1 n2; do cp -r $n/net/br0 $n/net/br1; done", "", "--network"),
+        (":", "--network br0,vlan=0", "from 1 to 4094"),
+        (":", "--network br0,vlan=4095", "from 1 to 4094"),
+        (":", "--network br0,vlan=2,vlan=3", "from 1 to 4094"),
+        (":", "--network br0,tag=20", "BRIDGE,vlan=TAG"),
+        (":", "--network none,vlan=20", "needs a bridge"),
+        (":", "--network default,vlan=20", "needs a bridge"),
+        ("echo echo in use >>n2/vlans", "--network br0,vlan=20", "n2: in use"),
+        ("rm n2/vlans", "--network br0,vlan=20 --force", "n2: VLANs need"),
+        (":", "--node n3", "only on n1"),
+        (":", "--no-start --wait 5", "nothing to wait for"),
         (":", "--user-data a --user-data b", "only once"),
         (":", "--address 192.0.2.7/24 --address 2001:db8::7/64", "only once"),
         (":", "--address 192.0.2.0/24", "belong to no host"),
@@ -270,6 +280,50 @@ def test_only_the_guests_own_answer_counts(site, monkeypatch, known, ping, answe
     shell(site, f"ln -s /bin/{ping} n2/ping")
     made = answer(site, *site.words(), "--address", "192.0.2.7/24", "--wait", "3")
     assert made["sentence"].count("answers at 192.0.2.7") == answers
+    assert "192.0.2.7" in made["sentence"]
+
+
+def test_a_tag_is_in_the_definition_and_no_later_guest_inherits_it(site):
+    made = answer(site, *site.words(), "--network", "br0,vlan=20")
+    assert [(c["network"], c["vlan"]) for c in made["cards"]] == [("bridge=br0", 20)]
+    assert etree.parse(site.storage / "db.xml").xpath("//@bridge") == ["br0.v20"]
+    shell(site, "for n in n1 n2; do cp -r $n/net/br0 $n/net/br0.v20; done")
+    (card,) = answer(site, *site.words("web"), "--dry-run")["cards"]
+    assert (card["network"], card["vlan"]) == ("bridge=br0", None)
+
+
+@pytest.fixture(params=["with a file", "without a file"])
+def words(site, request):
+    if request.param == "without a file":
+        return site.words()
+    (site.folder / "vmha.yaml").write_text(FILE.replace("db:", "old:"))
+    site.cib.find("configuration/crm_config").clear()
+    return [*site.words(), "--force"]
+
+
+def starts(site, *words):
+    actions = answer(site, *words, "--dry-run")["actions"]
+    return [action["to"] for action in actions if action["guest"] == "db"]
+
+
+def test_with_no_start_the_one_patch_adds_a_stopped_guest(site, words):
+    assert starts(site, *words, "--no-start") == []
+    made = answer(site, *words, "--no-start")
+    assert (made["done"], made["node"], made["survives"]) == (True, "", False)
+    assert site.cib.xpath("//*[@id='db']//*[@name='target-role']/@value") == ["Stopped"]
+    assert site.context.effects.count("patch") == 1
+
+
+def test_pacemaker_starts_it_on_the_named_node(site, words):
+    for node in ("n1", "n2"):
+        assert starts(site, *words, "--node", node) == [node]
+
+
+def test_a_named_node_without_room_is_an_objection(site):
+    site.cib.find(".//*[@id='n1-m']").set("value", "64")
+    refused = answer(site, *site.words(), "--node", "n1", code=1)["refused"]
+    assert "other-node" in [refusal["code"] for refusal in refused]
+    assert site.files() == []
 
 
 def test_yes_alone_deletes_nothing(site):

@@ -55,15 +55,34 @@ def test_a_damaged_ova_leaves_nothing(site):
     assert "checksum" in said.splitlines()[-1]
 
 
-def test_a_card_of_a_vlan_does_not_land_on_the_usual_bridge(site):
+@pytest.mark.parametrize(
+    ("other_bridge", "flags", "source"),
+    [
+        ("", "", "br0.v20"),
+        ("vmbr0/brif/eno2", "", "vmbr0.v20"),
+        ("vmbr0v20/brif/eno2", "", "vmbr0v20"),
+        ("", "--network br0", "br0.v20"),
+        ("", "--network br0,vlan=30", "br0.v30"),
+        ("", "--network br0,vlan=none", "br0"),
+        ("dmz/brif/eno1.20", "--network dmz", "dmz"),
+    ],
+)
+def test_a_card_keeps_its_vlan_unless_told_otherwise(site, other_bridge, flags, source):
     text = foreign.PROXMOX.replace("firewall=1", "tag=20")
     path = foreign.proxmox(site.image, site.folder, f"{text}sata0: lvm:gone\n")
-    more = ("--map", "sata0=none", "--dry-run")
+    more = ("--map", "sata0=none", "--dry-run", "--verbose", *flags.split())
+    if other_bridge:
+        for node in NODES:
+            net = site.folder / node / "net"
+            for name in (other_bridge, f"{other_bridge}/../../bridge", "eno1.20"):
+                (net / name).mkdir(parents=True)
+            (net / "eno1.20/uevent").write_text("DEVTYPE=vlan\nINTERFACE=eno1.20\n")
 
-    assert "no network vmbr0v20" in create(site, "mail", path, *more)[1]
-    code, plan = create(site, "mail", path, *more, "--network", "br0")
+    code, plan = create(site, "mail", path, *more)
 
-    assert (code, site.files()) == (0, [])
+    assert (code, site.files()) == (0, []), plan
+    assert f'<source bridge="{source}"/>' in plan
+    assert ("adds no tag" in plan) == (".v" not in source)
     assert "VLAN 20" in plan
     assert "sata0 (lvm:gone)" in plan
 

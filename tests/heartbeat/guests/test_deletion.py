@@ -12,6 +12,7 @@ from lxml import etree
 from vmha.agents.cib.tickets import PROPERTY
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.cluster.ownership import Ownership
+from vmha.heartbeat.domain import removed_disks
 from vmha.heartbeat.guests import node_files
 from vmha.heartbeat.records import replicas, restores
 from vmha.heartbeat.render.marks import EXCHANGE
@@ -114,6 +115,34 @@ def test_one_node_that_reads_an_overlay_protects_its_base(site):
     site.seen_as["n1"][str(image.parent)] = "unmounted"
     assert [*answer(site, *DELETE)["keeps"]] == [str(site.storage / "db.raw")]
     assert site.files() == ["db.raw", "test.raw", "test.xml"]
+
+
+def note_removed(config, image):
+    root = etree.fromstring(config.read_text())
+    disk = removed_disks.RemovedDisk(str(image), drive(image, "qcow2"))
+    removed_disks.remember(root, "vdx", disk)
+    config.write_bytes(etree.tostring(root))
+
+
+@pytest.mark.parametrize("exists", [True, False])
+def test_the_base_of_another_guests_removed_disk_stays_while_that_exists(site, exists):
+    adopt(site)
+    image = overlay(site)
+    site.adopt("test", "")
+    note_removed(site.storage / "test.xml", image)
+    if not exists:
+        image.unlink()
+    answer(site, *DELETE)
+    assert ("db.raw" in site.files()) == exists
+
+
+def test_its_own_removed_disk_stays_and_is_named(site):
+    adopt(site)
+    image = site.storage / "removed.qcow2"
+    image.write_bytes(OTHER)
+    note_removed(site.storage / "db.xml", image)
+    assert [*answer(site, *DELETE)["keeps"]] == [str(image)]
+    assert site.files() == [image.name]
 
 
 def test_a_disk_without_a_type_is_a_file_whose_base_stays(site):

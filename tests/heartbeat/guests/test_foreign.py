@@ -194,7 +194,7 @@ scsi1: local:100/gone.raw
     )
     assert (machine.genid[:8], machine.description) == ("7a550d6a", "Mail ä")
     assert machine.disks == (NewDisk(MIB, "scsi", "drive-scsi0"),)
-    tagged = Card("bc:24:11:00:00:02", "e1000", "vmbr0v20", False, "vmbr0v20")
+    tagged = Card("bc:24:11:00:00:02", "e1000", "", False, "vmbr0v20", former_vlan=20)
     assert machine.cards == (Card(foreign.PROXMOX_MAC, former="vmbr0"), tagged)
     plan = str(Foreign(Context({}), str(path), {"sata1": "none"}).offer("a").remarks)
     for lost in ("hostpci0", "sata1", "of-tomorrow", "snapshot before", "firewall=1"):

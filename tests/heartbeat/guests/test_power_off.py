@@ -135,3 +135,17 @@ def test_a_stopping_guest_is_not_listed_as_moving(monkeypatch):
     assert cluster.context.vmha("list")[1].splitlines()[2].split()[1] == "stopping"
     (row,) = json.loads(cluster.context.vmha("list", "--json")[1])["guests"]
     assert (row["state"], row["activity"]) == ("moving", "stopping")
+
+
+@pytest.mark.parametrize(("pending", "code"), [("Starting", 0), ("", 1)])
+def test_an_early_shutdown_must_end_in_a_stop(monkeypatch, pending, code):
+    cluster = Deaf(monkeypatch, A, a="n1")
+
+    def look(limit):
+        seen = cluster.look(limit)
+        now = {"pending": pending} if cluster.powered_off else {"shuts_down": True}
+        seen.resources["a"] = seen.resources["a"]._replace(**now)
+        return seen
+
+    cluster.context.state = look
+    assert power_off(cluster)[0] == code

@@ -72,6 +72,14 @@ def test_a_stopped_guest_is_shown_as_it_would_start(cluster, device):
     assert "SECRET" not in out
 
 
+def test_a_removed_disk_is_shown_with_its_file(cluster, tmp_path):
+    notes = """<metadata><disks xmlns='urn:vmha:removed-disks'>
+        <disk target='vde' source='/srv/kept' owner='a'/></disks></metadata><os>"""
+    file = tmp_path / "a.xml"
+    file.write_text(file.read_text().replace("<os>", notes))
+    assert "/srv/kept" in cluster.context.vmha("show", "a")[1]
+
+
 def test_a_person_sees_the_cable_and_what_is_unknown(cluster):
     _, out, err = cluster.context.vmha("show", "a")
     print(out, err)

@@ -1,13 +1,16 @@
 """Backup, restore and clone of a guest whose disks and UEFI variables are mirrored."""
 
 import errno
+import os
 import re
+from functools import partial
 
 import pytest
 from lab.backups.commands import CONFIRM, RESTORE, REVERT, at, done, interrupt, refused
 from lab.backups.mirrored import NEW, MirroredSite
 from lab.clusters.examples import MIRRORED, deadline
 
+from vmha.agents.hypervisor import virsh
 from vmha.heartbeat.api import clone
 from vmha.heartbeat.apply import register
 from vmha.heartbeat.backup.clone import newcomer, resource, sysprep
@@ -17,6 +20,7 @@ from vmha.heartbeat.command import offline
 from vmha.heartbeat.forecast import state
 from vmha.heartbeat.forecast.scheduler import decide
 from vmha.heartbeat.render import mirror
+from vmha.heartbeat.storage import local_mirror
 from vmha.heartbeat.storage.volumes import volume
 
 NEW_DEVICES = ["205", "203", "204"]  # the variables come first in a definition
@@ -88,18 +92,39 @@ def test_a_lost_mirror_is_made_again_though_its_numbers_are_another_guests(site)
     assert (site.volumes(NEW), site.volumes()) == (site.then, site.now)
 
 
+def clone_without_pacemaker(site):
+    clone.Clone.accepts_saved = True
+    offline.admitted = lambda _, __, environ, ___: environ
+    register.CopyChange._objections = lambda *_: ()
+    live.Cluster.is_idle = lambda *_: True
+    clone.guest_entry.copy = lambda *_: None
+    sysprep.SYSPREP = "/bin/true"
+    newcomer.started = lambda _, names: dict.fromkeys(names, "n2")
+    live.Cluster.change = lambda _, __, after, ___: site.change(
+        added=[mirror.configured(after), site.state()["kept"]]
+    )
+
+
+@pytest.mark.long
+def test_a_stopped_guest_is_copied_where_its_mirror_is_current(site):
+    def prepare():
+        clone_without_pacemaker(site)
+        virsh.active = lambda _: ":"
+        os.makedirs(local_mirror.FOLDER, exist_ok=True)
+
+    site.set_meta("target-role", "Stopped")
+    site.change(stale=["n2"])
+    words = ("backup", "create", "db1")
+    assert "not up to date" in site.vmha(*words, node="n2", prepare=prepare).said
+    (copy,) = done(site, *words, prepare=prepare)["copies"]
+    assert site.copied(copy["name"]) == site.content()
+    assert not site.state()["primary"]
+    done(site, "clone", "db1", "db2", "--yes", prepare=prepare)
+    assert (site.volumes(NEW), site.volumes()) == (site.now, site.now)
+
+
 def test_a_clone_gets_its_own_mirror_and_a_failed_one_leaves_none(site):
-    def without_pacemaker():
-        clone.Clone.accepts_saved = True
-        offline.admitted = lambda _, __, environ, ___: environ
-        register.CopyChange._objections = lambda *_: ()
-        live.Cluster.is_idle = lambda *_: True
-        clone.guest_entry.copy = lambda *_: None
-        sysprep.SYSPREP = "/bin/true"
-        newcomer.started = lambda *_: "n2"
-        live.Cluster.change = lambda _, __, after, ___: site.change(
-            added=[mirror.configured(after), site.state()["kept"]]
-        )
+    without_pacemaker = partial(clone_without_pacemaker, site)
 
     def failing():
         without_pacemaker()

@@ -11,7 +11,7 @@ from vmha.agents import pacemaker
 from vmha.agents.cib import stopped
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.notes import Notes
-from vmha.heartbeat.api.lifecycle import StartGuest
+from vmha.heartbeat.api.roles import StartGuest
 from vmha.heartbeat.api.status import status
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.operation.context import Context
@@ -293,6 +293,14 @@ def test_status_quotes_why_a_start_has_failed(cluster):
     made.fail("db")
     made.set("//*[@rc-code='1']", **{"exit-reason": "its disk is missing"})
     assert "its disk is missing" in made.problems()["guest-down"].text
+
+
+def test_status_names_vmha_start_for_a_guest_that_is_not_retried(cluster):
+    made = cluster(web="n1")
+    made.fail("db")
+    assert "vmha start" not in made.problems()["guest-down"].text
+    made.meta("db", "vmha-recovery", "manual")
+    assert "vmha start db" in made.problems()["guest-down"].text
 
 
 def test_status_names_a_guest_of_the_file_that_the_cluster_lacks(cluster):

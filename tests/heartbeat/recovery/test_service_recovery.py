@@ -15,7 +15,7 @@ from vmha.heartbeat.drill.course import STARTED, Course, Stage
 from vmha.heartbeat.drill.services import ServiceWait
 from vmha.heartbeat.render.recovery import POLICY
 
-MOVE = ["move", GUEST, "--uncovered", "--yes"]
+MOVE = ["move", GUEST, "--uncovered", "--yes", "--no-queue"]
 LONG_S = 420
 
 

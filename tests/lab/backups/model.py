@@ -72,7 +72,7 @@ class Model:
             self._write()
         else:
             said = self.site.vmha("explain", self.site.GUEST).said
-            assert "exchanges its disks" in said, (said, self.log)
+            assert "works on its disks" in said, (said, self.log)
         self._check_copies(action in (self.damage, self.replace_guest))
 
     def _write(self):

@@ -9,7 +9,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.command import main
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.corosync.quorum import Quorum
-from vmha.heartbeat.operation.claim import Claimed
+from vmha.heartbeat.operation.claim import Claimed, Holder
 from vmha.heartbeat.operation.context import Context
 
 
@@ -29,7 +29,7 @@ class FakeContext(Context):
         self.cluster, self.nodes, self.tools = cluster, nodes, tools
         self.observed, self.quorum = state, Quorum()
         self.is_root, self.is_claimed, self.rival = True, False, ""
-        self.revisions = None
+        self.revisions, self.operations = None, []
         self.time_s = 1_800_000_000.0
         self.effects, self.dies_after = [], None
 
@@ -56,8 +56,18 @@ class FakeContext(Context):
         return self.quorum
 
     def record(self, kind, subject, **facts):
-        self.records.append((kind, subject, facts))
+        kept = self.operations if kind == "operation" else self.records
+        kept.append((kind, subject, facts))
         return True
+
+    def holder(self):
+        return Holder("node9", self.rival) if self.rival else None
+
+    def shutting_down(self):
+        return []
+
+    def foreground_task(self, command):
+        return None
 
     @contextmanager
     def claim(self, name, terms):

@@ -115,6 +115,6 @@ class Served(FakeContext):
     def _gateway(self, *_):
         return self.gateways.get(self.nodes.own, "")
 
-    def _start(self, _nodes, _program, command):
+    def _start(self, _nodes, _program, command, user):
         self.moves.append(command)
-        return Task("node1:00000001", command, "/", self.time_s)
+        return Task("node1:00000001", command, "/", self.time_s, user=user)

@@ -25,6 +25,7 @@ COVERED = (
 )
 # The agents would call an installed vmha's alert agent, and start its modules.
 INSTALLED = "/usr/lib/vmha"
+LAST_PID = "/proc/sys/kernel/ns_last_pid"  # User-mode Linux lacks it
 BOUND = {"libvirt": "/etc/libvirt", "hosts": "/etc/hosts"}
 MADE = (
     "/run/lock",
@@ -58,8 +59,9 @@ def main() -> None:
         ["umount", "/sys/fs/cgroup/unified"], check=False, capture_output=True
     )
     # It names a container's cgroup by process id and name, and hosts share cgroups.
-    with open("/proc/sys/kernel/ns_last_pid", "w", encoding="ascii") as last:
-        last.write(str(random.randrange(1_000, 25_000)))
+    if os.path.exists(LAST_PID):
+        with open(LAST_PID, "w", encoding="ascii") as last:
+            last.write(str(random.randrange(1_000, 25_000)))
     # As systemd does: later mounts reach each QEMU's namespace, but not the machine.
     _run("mount", "--make-rshared", "/")
     print("ready", flush=True)

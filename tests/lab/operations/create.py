@@ -46,6 +46,7 @@ esac""",
     "vmha": "#!/bin/sh\ncat facts",
     "findmnt": "#!/bin/sh\ncase $4 in *swtpm) echo / ;; *) cat mount ;; esac",
     "swtpm_setup": "",
+    "vlans": "#!/bin/sh\n",
     "mount": "/srv",
     "facts": '{"missing": {}, "unanswered": []}',
     "capabilities": """<capabilities><host><topology><cells><cell>
@@ -90,6 +91,7 @@ class Site:
         self.context = FakeContext(self, self)
         self.context.state, self.context.quorum = self.state, Quorum(two_node=True)
         monkeypatch.chdir(folder)
+        monkeypatch.setattr("vmha.agents.network.request.PROGRAM", ("vlans",))
         monkeypatch.setattr(staging, "LOCKS", own[-1])
         monkeypatch.setattr("vmha.heartbeat.apply.change.FOLDER", str(folder / "undo"))
         monkeypatch.setattr(Path, "rename", self._noting(RENAME))

@@ -9,6 +9,7 @@ from vmha.agents.cib import Configuration
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.domain import guest_details, power_off, running
 from vmha.heartbeat.forecast import scheduler, state
+from vmha.heartbeat.guests import early_shutdown
 from vmha.heartbeat.nodes import preflight
 
 FENCING = '<primitive id="fence" class="stonith" type="fence_vmha_ipmi"/>'
@@ -47,6 +48,7 @@ class Scheduled:
         self.actions.clear()
         monkeypatch.setattr(preflight, "ask", self.rehearse)
         monkeypatch.setattr(guest_details, "ask", self.describe)
+        monkeypatch.setattr(early_shutdown.CALL, "ask_each", lambda *_: {})
         monkeypatch.setattr(running, "find", lambda *_: self)
 
     def rehearse(self, guests, *_):
@@ -150,7 +152,16 @@ def case(verb, actions, **more):
     return made
 
 
+def several_case(_, monkeypatch):
+    stopped = "".join(guest(name, target_role="Stopped") for name in "ab")
+    cluster = Scheduled(monkeypatch, stopped)
+    wanted = [("start", "a"), ("start", "b")]
+    words = ["start", "a", "b", "--yes"]
+    return Case(cluster.context, words, lambda: sorted(cluster.actions) == wanted)
+
+
 CASES = {
+    "SeveralGuests": several_case,
     "StartGuest": case("start", ["start"]),
     "StopGuest": case("stop", ["stop"], beside="it is one change that frees capacity"),
     "PowerOffGuest": power_off_case,

@@ -50,6 +50,9 @@ SANLOCK = ("libvirt-sanlock", "sanlock")
 # A whole Debian as a guest, and the disk for its cloud-init.
 CLONES = ("debootstrap", "e2fsprogs", "xorriso")
 
+# Single files from a backup.
+GUESTFS = ("libguestfs-xfs", "python3-guestfs")
+
 # A disk that UEFI boots from.
 DISKS = ("e2fsprogs", "fdisk", "mtools")
 
@@ -127,7 +130,14 @@ TIERS = (
         ),
         verbose=True,
         workers=3,
-        long_packages=("libc6-dev", "libnbd-bin", "nbdkit", "virt-v2v", *DISKS),
+        long_packages=(
+            "libc6-dev",
+            "libnbd-bin",
+            "nbdkit",
+            "virt-v2v",
+            *DISKS,
+            *GUESTFS,
+        ),
     ),
     Tier(
         "bmc",
@@ -162,6 +172,7 @@ TIERS = (
             "iputils-ping",
             "qemu-system-common",
             "qemu-utils",
+            "sudo",
             *ARCHIVES,
             "xorriso",
         ),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from vmha.heartbeat.domain.hardware import DiskReport, InterfaceReport
 from vmha.heartbeat.text.record import SAME_VERSION, Record
 
 # What ``name``, and ``before`` and ``after`` are:
@@ -17,6 +18,12 @@ GROW = "grow"  # a disk of a stopped guest; its bytes
 VOLUME = "volume"  # a volume's key; "" or the bytes of a new volume
 EXTEND = "extend"  # the same; its bytes
 OF_VOLUMES = (VOLUME, EXTEND)  # these are for all hosts at once: see ``volumes``
+ATTACHMENT = "attachment"  # a disk whose data stays; "" or its source
+LINK = "link"  # a card's hardware address; UP or DOWN
+BRIDGE = "bridge"  # the same; the name of its bridge, which has the VLAN tag
+BOOT = "boot order"  # nothing; the devices, with spaces between them
+OF_DEVICES = (ATTACHMENT, LINK, BRIDGE, BOOT)  # only for nodes that send ``devices``
+UP, DOWN = "up", "down"
 # What a request asks for:
 LOOK, DO, UNDO, IS_TAKEN = "look", "do", "undo", "is-taken"
 
@@ -51,8 +58,24 @@ class Drive(NamedTuple):
     block_device: str = ""
 
 
+class Devices(NamedTuple):
+    """What the edits OF_DEVICES change; the first four as ``vmha show`` has them.
+
+    ``bridges`` has those cards that are on a Linux bridge, by their addresses.
+    """
+
+    firmware: str
+    boot_order: tuple[str, ...]
+    disks: tuple[DiskReport, ...]
+    interfaces: tuple[InterfaceReport, ...]
+    bridges: Mapping[str, str]
+
+
 class EditRequest(NamedTuple):
-    """As ``calls.Request``. LOOK also examines ``iso``, ``size`` and ``disks``."""
+    """As ``calls.Request``. LOOK also examines ``iso``, ``size`` and ``disks``.
+
+    The running guest is to give up the disks ``unplugged``; ``attached`` are to return.
+    """
 
     step: str
     source: str
@@ -63,6 +86,8 @@ class EditRequest(NamedTuple):
     size: str = ""
     disks: tuple[str, ...] = ()
     timeout_s: float = 10.0
+    unplugged: tuple[str, ...] = ()
+    attached: tuple[str, ...] = ()
 
 
 class EditReply(NamedTuple):
@@ -71,6 +96,8 @@ class EditReply(NamedTuple):
     ``sizes`` are the bytes of the disks and the ISO that were asked for, ``objections``
     sentences by their codes. ``free_bytes`` is the room beside the guest's first image,
     ``memory_kib`` that of the node. ``is_taken``: the guest uses what an edit gave it.
+    An older vmha sends no ``devices``. ``removed`` has the sources of removed disks,
+    ``mounted`` the mount points that the guest's agent reports, both by disk.
     """
 
     defined: Mapping[str, Drive] = {}
@@ -82,6 +109,10 @@ class EditReply(NamedTuple):
     is_taken: bool = False
     refused: str | None = None
     silent: str | None = None
+    devices: Devices | None = None
+    running_devices: Devices | None = None
+    removed: Mapping[str, str] = {}
+    mounted: Mapping[str, str] = {}
 
 
 REQUEST = Record("edit request", EditRequest, remedy=SAME_VERSION)

@@ -16,14 +16,22 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.configuration import bounded
 from vmha.heartbeat.cluster import checkpoints
+from vmha.heartbeat.domain import removed_disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.guests.resize import definition, layout
-from vmha.heartbeat.guests.resize.edits import drives, size
+from vmha.heartbeat.guests.resize.edits import devices, drives, size
 from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Edit, EditReply, EditRequest
+from vmha.heartbeat.guests.resize.live import Live
 from vmha.heartbeat.guests.resize.node import FILE_S, LocalGuest, alone
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.iso import SIGNATURE_AT, SIGNATURES, obstacle
+
+# QEMU cannot take a request to unplug back.
+PENDING = (
+    "it may still give the disk up later, and then lacks it until its next start. To "
+    "remove the disk for that start, add --next-start"
+)
 
 
 def answered(request: EditRequest, deadline: Deadline) -> EditReply:
@@ -91,10 +99,33 @@ class Editor:
                 size.changed(self._guest.text(), size.read(request.size), self._source)
             except Refused as error:
                 objections["size"] = str(error)
-        live = self._guest.running()
-        running = drives.read(live.root()) if live else {}
+        removed = {name: d.source for name, d in removed_disks.read(root).items()}
+        for name in request.attached:
+            if flaw := self._against_return(root, removed.get(name, "")):
+                objections["disk-gone"] = flaw
         memory_kib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 1024
-        return EditReply(defined, running, sizes, objections, free_bytes, memory_kib)
+        reply = EditReply(defined, {}, sizes, objections, free_bytes, memory_kib)
+        reply = reply._replace(devices=devices.read(root), removed=removed)
+        return self._with_running(reply)
+
+    def _with_running(self, reply: EditReply) -> EditReply:
+        live = self._guest.running()
+        if live is None:
+            return reply
+        root = live.root()
+        return reply._replace(
+            running=drives.read(root),
+            running_devices=devices.read(root),
+            mounted=live.mounted() if self._request.unplugged else {},
+        )
+
+    def _against_return(self, root: etree._Element, source: str) -> str:
+        """Return why the guest could not start here with a removed disk, or ""."""
+        if source.startswith("/") and not self._exists(source):
+            return f"{source} no longer exists"
+        if source and root.xpath(".//source[@file=$p or @dev=$p]", p=source):
+            return f"the guest uses {source} under another name now"
+        return ""
 
     def _flaw(self, iso: str) -> str:
         if not (self._exists(iso) and os.path.isfile(iso)):
@@ -107,6 +138,8 @@ class Editor:
 
     def is_taken(self, edit: Edit) -> bool:
         """Return whether the guest has the new size or disk, or data in its image."""
+        if edit.kind == kinds.ATTACHMENT:
+            return _state(self._guest.live().root(), edit) == edit.after
         if edit.kind == kinds.DISK:
             return edit.name in self._drives()
         if edit.kind == kinds.IMAGE:
@@ -168,7 +201,9 @@ class Editor:
             return size.changed(text, size.read(edit.after), self._source)
         if not _is_due(edit, _state(root, edit)):
             return None
-        if edit.kind == kinds.MEDIUM:
+        if edit.kind in kinds.OF_DEVICES:
+            devices.put(root, edit)
+        elif edit.kind == kinds.MEDIUM:
             drives.load(drives.elements(root)[edit.name], edit.after)
         elif edit.after:
             drives.add(root, edit.after)
@@ -185,15 +220,42 @@ class Editor:
             drive = drives.elements(root)[edit.name]
             drives.load(drive, edit.after)
             live.load(etree.tostring(drive, encoding="unicode"))
+        elif edit.kind == kinds.ATTACHMENT:
+            self._plug_kept(live, root, edit)
+        elif edit.kind in (kinds.LINK, kinds.BRIDGE):
+            if edit.kind == kinds.BRIDGE:
+                live.provide_vlan(edit.after)
+            devices.put(root, edit)
+            live.update_card(devices.xml_of(devices.cards(root)[edit.name]))
         else:
             live.plug(edit.after or edit.before, is_wanted=bool(edit.after))
         patience = self._deadline.part(self._deadline.remaining_s() / 2)
         if not patience.until(lambda: _state(live.root(), edit) == edit.after, 0.5):
-            raise Refused(f"the running guest does not take the change of {edit.name}")
+            text = f"the running guest does not take the change of {edit.name}"
+            is_removal = edit.kind == kinds.ATTACHMENT and not edit.after
+            raise Refused(f"{text}; {PENDING}" if is_removal else text)
+
+    def _plug_kept(self, live: Live, running: etree._Element, edit: Edit) -> None:
+        """Ask the guest for a disk, or give it the one that its definition has."""
+        defined = definition.parse(self._guest.text(), self._source)
+        if edit.after:
+            if _state(defined, edit) != edit.after:
+                raise Refused(f"{self._source} lacks {edit.name}")
+            disk = drives.elements(defined)[edit.name]
+            devices.fit(disk, running)
+        else:
+            live.require_no_backup()
+            if _is_due(edit, _state(defined, edit)):
+                devices.put(defined, edit)  # a later edit stores that
+            live.note_removed(defined)  # a note counts only once its disk is gone
+            disk = drives.elements(running)[edit.name]
+        live.plug(devices.xml_of(disk), is_wanted=bool(edit.after))
 
 
 def _state(root: etree._Element, edit: Edit) -> str | None:
-    """Return a drive as the edit would name it; None for a foreign one."""
+    """Return a device as the edit would name it; None for a foreign one."""
+    if edit.kind in kinds.OF_DEVICES:
+        return devices.state(devices.read(root), edit.kind, edit.name)
     drive = drives.read(root).get(edit.name)
     if edit.kind == kinds.MEDIUM:
         return drive.path if drive and drive.device == drives.CDROM else None
@@ -207,6 +269,6 @@ def _state(root: etree._Element, edit: Edit) -> str | None:
 
 def _is_due(edit: Edit, state: str | None) -> bool:
     if state not in (edit.before, edit.after):
-        what = edit.name or "the guest's size"
+        what = edit.name or f"the guest's {edit.kind}"
         raise Refused(f"somebody else has changed {what}: left as it is")
     return state != edit.after

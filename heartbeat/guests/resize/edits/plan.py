@@ -116,6 +116,9 @@ class Planner:
         names = [f"vd{letter}" for letter in ascii_lowercase]
         # A name before the others could become the disk that the guest boots from.
         names = [n for n in names if n > max(used.intersection(names), default="")]
+        # Earlier backups know a removed disk by its name, and it may come back.
+        reserved = {name for reply in self._nodes.values() for name in reply.removed}
+        names.sort(key=lambda name: name in reserved)
         if len(wanted) > len(names):
             self._refuse("no-name", f"vmha adds no disk after vdz to {guest}")
         elif len(wanted) > len(slots):
@@ -209,19 +212,13 @@ def against_later(
     cib: Configuration,
 ) -> Iterator[Refusal]:
     """Yield what speaks against any change for the next start."""
-    parameters = cib.parameters(guest) or {}
     defined = {node: has.hardware.cards for node, has in definitions.items()}
     yield from cards.unremovable(guest, asked.removed, defined[min(defined)], defined)
-    if parameters.get("snapshot"):
-        text = f"with the parameter snapshot, {guest} resumes with its old hardware"
-        yield Refusal("resumes", text)
+    yield from against_definition(guest, running is not None, cib)
     if running is None:
         return
     has = running.hardware
     stop = change.later(guest, is_smaller=True)
-    if any(is_true(parameters.get(f"{n}_config_on_stop")) for n in ("save", "sync")):
-        text = f"a stop of {guest} may overwrite its definition (save_config_on_stop)"
-        yield Refusal("needs-stop", f"{text}. {stop}")
     after = size.after(has, asked.cpu, asked.memory_mib)
     if after.cpu < has.cpu or after.total_kib < has.total_kib:
         text = f"Pacemaker must count {guest} with its present size while it runs"
@@ -230,6 +227,20 @@ def against_later(
         yield Refusal(
             "disk-now", "a disk grows at once: use --disk without --next-start"
         )
+
+
+def against_definition(
+    guest: str, is_running: bool, cib: Configuration
+) -> Iterator[Refusal]:
+    """Yield why the next start would not use what only the definitions have."""
+    parameters = cib.parameters(guest) or {}
+    if parameters.get("snapshot"):
+        text = f"with the parameter snapshot, {guest} resumes with its old hardware"
+        yield Refusal("resumes", text)
+    saving = (parameters.get(f"{verb}_config_on_stop") for verb in ("save", "sync"))
+    if is_running and any(map(is_true, saving)):
+        text = f"a stop of {guest} may overwrite its definition (save_config_on_stop)"
+        yield Refusal("needs-stop", f"{text}. {change.later(guest, is_smaller=True)}")
 
 
 def as_json(edits: Sequence[Edit]) -> dict[str, object]:

@@ -397,3 +397,20 @@ def configure(
 ) -> None:
     known = world.configuration(*resources)
     monkeypatch.setattr(Cluster, "read", lambda _cluster, _deadline: known)
+
+
+@pytest.mark.parametrize(
+    ("age_s", "marks", "code"),
+    [(0, [], 0), (100, [], 7), (0, ["left"], 7)],
+    ids=["awaited", "command killed", "migrated"],
+)
+def test_the_end_of_a_guest_is_no_failure_only_while_a_command_awaits_it(
+    tmp_path, age_s, marks, code
+):
+    node = Node(tmp_path)
+    node.record()
+    for mark in ("shuts-down", *marks):
+        node.store.mark("vm1", mark)
+    path = node.store.beside("vm1", "shuts-down")
+    os.utime(path, (0, os.stat(path).st_mtime - age_s))
+    assert node.do("monitor", interval_s=10).exit_code == code

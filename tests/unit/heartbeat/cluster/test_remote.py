@@ -50,12 +50,15 @@ def call(tmp_path, monkeypatch):
     def called(script, command=("node-facts",), limit_s=60, **more):
         ssh = tmp_path / "ssh"
         ssh.write_text(
-            f"#!/bin/sh\ncd {tmp_path}\nvmha() {{ {script}; }}\n"
-            'for last; do :; done\neval "${last#*exec }"\n'
+            f"#!/bin/sh\ncd {tmp_path}\nPATH={tmp_path}:$PATH\n"
+            'for last; do :; done\neval "exec ${last#*exec }"\n'
         )
+        (tmp_path / "vmha").write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / "vmha").chmod(0o755)
         ssh.chmod(0o755)
         monkeypatch.setattr(remote, "SSH", str(ssh))
-        return remote.Nodes("n1", {}).call("n2", command, Deadline(limit_s), **more)
+        nodes = remote.Nodes("n1", {"VMHA_USER": "a b"})
+        return nodes.call("n2", command, Deadline(limit_s), **more)
 
     return called
 
@@ -65,6 +68,10 @@ def test_a_request_arrives_with_its_words_and_input(call):
     assert answer.stdout == "x|a b|$c'|{}"
     with pytest.raises(Refused, match="vmha node-facts failed there: no"):
         call("echo no >&2; exit 1")
+
+
+def test_a_relayed_command_has_its_user_and_does_not_queue(call):
+    assert call('echo "$VMHA_USER|$VMHA_NO_QUEUE"', progress=print).stdout == "a b|1\n"
 
 
 def test_a_relayed_command_is_heard_while_it_runs(call, tmp_path):

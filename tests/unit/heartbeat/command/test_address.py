@@ -25,6 +25,13 @@ def test_an_address_that_a_node_reaches_is_kept(world: Network) -> None:
     assert world.ran == ["look", "look", "try", "keep"]
 
 
+def test_the_answer_has_a_command_that_removes_the_old_address(world: Network) -> None:
+    _, out, _ = world.context.vmha("address", "web1", OLD, NEW, "--yes")
+    world.seen = KEPT
+    assert world.context.vmha(*out.rpartition("vmha ")[2].split(), "--yes")[0] == 0
+    assert world.ran[-1] == "drop"
+
+
 @pytest.mark.parametrize("reached", [[OLD], []])
 def test_an_address_that_no_node_reaches_goes_again(
     world: Network, reached: list[str]

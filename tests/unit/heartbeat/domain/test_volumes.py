@@ -1,5 +1,8 @@
 """Disks that are named by pool and volume; libvirt's test driver has the pools."""
 
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
+
 import pytest
 
 from vmha.heartbeat.domain.disks import chosen
@@ -19,6 +22,12 @@ def pool(kind, source, folder):
 
 
 def source_of(tmp_path, pools, mode=""):
+    """libvirt's test driver may crash on a file once lxml has parsed in two threads."""
+    with ProcessPoolExecutor(1, get_context("spawn")) as fresh:
+        return fresh.submit(read_source, tmp_path, pools, mode).result()
+
+
+def read_source(tmp_path, pools, mode):
     (tmp_path / "node.xml").write_text(f"<node>{pools}</node>")
     (tmp_path / "db.xml").write_text(
         "<domain><devices><disk type='volume'>"

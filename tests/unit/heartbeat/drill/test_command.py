@@ -53,6 +53,7 @@ def now(monkeypatch: pytest.MonkeyPatch) -> list[Conditions]:
 
 def context():
     cluster = SimpleNamespace(read=lambda _: EMPTY.root, is_idle=lambda _: True)
+    cluster.settle = cluster.is_idle
     return FakeContext(cluster, state=BEFORE)
 
 

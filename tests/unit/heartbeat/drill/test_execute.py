@@ -93,7 +93,7 @@ class Claim:
     def __init__(self, *_: object) -> None:
         pass
 
-    def take(self, _s: float, guard: object, _: Deadline) -> None:
+    def take(self, _s: float, guard: object, _: Deadline, _note: str) -> None:
         assert callable(guard)
         guard()
 

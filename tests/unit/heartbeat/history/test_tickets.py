@@ -38,3 +38,14 @@ def test_it_is_unplanned_from_the_begin_of_the_stop(noted_s, watched):
 )
 def test_a_stop_for_another_reason_stays_planned(others):
     assert causes(STOP, *others) == ["admin"]
+
+
+def test_a_shutdown_before_pacemakers_stop_counts_from_its_command():
+    (incident,) = found(
+        event(40.0, kinds.COMMAND, "db1", result="stop", text="stop"),
+        ENDED,
+        event(125.0, kinds.STOP, "db1", took_s=0.5),
+        event(400.0, kinds.START, "db1"),
+    )
+    assert down(incident) == [("db1", 40.0, 360.0, "admin")]
+    assert "vmha stop" in incident.sentence

@@ -135,8 +135,10 @@ def test_libvirt_is_asked_for_the_size_of_a_guest_that_it_knows() -> None:
     cib = document(
         defined("test", hypervisor=uri),
         defined("other", hypervisor=uri, domain="other"),
-        defined("far", hypervisor="test:///no/such/file", domain="test"),
-        defined("away", hypervisor="test:///no/such/file", domain="test"),
+        defined("far", hypervisor="qemu:///system?socket=/no/such/file", domain="test"),
+        defined(
+            "away", hypervisor="qemu:///system?socket=/no/such/file", domain="test"
+        ),
     )
     seen = of_document(cib, {})
     made = imported(cib, seen, corosync.Section(), sizes=Sizes(asks_libvirt=True))

@@ -110,3 +110,44 @@ def test_the_guard_of_a_killed_operation_is_waited_for(tmp_path: Path) -> None:
         made.take(60.0, lambda: None, Deadline(600, sleep=lambda _: guard.close()))
     assert "n1" in cluster.values
     made.release(quick())
+
+
+@pytest.mark.parametrize(("other", "goes_on"), [("n2", True), ("n0", False)])
+def test_of_two_that_begin_together_the_first_name_waits_for_the_other_to_withdraw(
+    tmp_path, other, goes_on
+):
+    class Withdrawing(Attributes):
+        def attribute_of_all(self, name, deadline):
+            values = super().attribute_of_all(name, deadline)
+            self.values.pop(other, None)
+            return values
+
+    cluster = Withdrawing(**{other: "9999999999:start"})
+    if goes_on:
+        assert taken(cluster, tmp_path).is_held
+    else:
+        with pytest.raises(Claimed):
+            taken(cluster, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("note", "description"),
+    [
+        ("9999999999:move:ops:web1 n3", "vmha move web1 n3 on n2 (ops)"),
+        ("8888888888:move:ops:web1 n3", "vmha move on n2"),
+    ],
+)
+def test_the_holder_is_described_only_by_its_own_note(tmp_path, note, description):
+    values = {claim.ATTRIBUTE: "9999999999:move", claim.NOTE: note}
+    cluster = Attributes()
+    cluster.attribute_of_all = lambda name, _: {"n2": values[name]}
+    holder = claim.holder(cluster, "n1", quick(), str(tmp_path / "lock"))
+    assert holder.description == description
+
+
+def test_nobody_waits_for_a_dead_command_of_this_node(tmp_path):
+    cluster, lock = Attributes(n1="9999999999:move"), str(tmp_path / "lock")
+    assert claim.holder(cluster, "n1", quick(), lock) is None
+    with open(lock, "wb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        assert claim.holder(cluster, "n1", quick(), lock).operation == "move"

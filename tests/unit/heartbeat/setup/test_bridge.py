@@ -11,7 +11,7 @@ from unit.heartbeat.setup.test_command import said, servers
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.setup import bridge, plan, trial, undoing
-from vmha.heartbeat.setup.interfaces import Device, Network, bridged
+from vmha.heartbeat.setup.interfaces import Device, Network, bridged, bridged_bond
 
 __all__ = ["servers"]  # a fixture
 
@@ -68,7 +68,7 @@ def test_a_line_that_vmha_does_not_understand_is_refused(line):
         (plain(2)._replace(managed=frozenset()), "NetworkManager"),
         (plain(2)._replace(firewall='iifname "eno1" drop'), "firewall"),
         (plain(2)._replace(files={FILE: TEXT, "b": "auto eno1"}), "2 files"),
-        (plain(2, eno1=Device("bond", ("192.0.2.2",))), "bond"),
+        (plain(2, eno1=Device("bond", ("192.0.2.2",), bond_mode="balance-alb")), "alb"),
         (plain(2, lan=Device("vlan", parent="eno1")), "lan depends"),
         (plain(2, br0=Device("bridge")), "br0 is in use"),
     ],
@@ -137,3 +137,22 @@ def test_undo_removes_only_a_bridge_that_is_as_vmha_made_it(other):
     both = member(1, network=done(1)), member(2, network=done(2)._replace(**other))
     steps = {step.kind: step.nodes for step in undoing.missing(site(*both), "")}
     assert steps["bridge"] == ("node1",)
+
+
+def test_a_bond_keeps_its_cards_and_options_and_gives_its_address_to_the_bridge():
+    card = "auto eth0\niface eth0 inet manual\n bond-master eno1\n"
+    own = " bond-mode 4\n mtu 9000\n up ethtool -K $IFACE sg on\n"
+    bond = Device("bond", ("192.0.2.2",), mac="02:00:00:00:00:07", bond_mode="802.3ad")
+    network = plain(2, eno1=bond)._replace(files={FILE: card + TEXT + own})
+    both = site(bare(1, network=plain(1)), bare(2, network=network))
+    assert bridge.change(both, both.machines[1]).after == (
+        f"{card}auto eno1\niface eno1 inet manual\n{own}\nauto br0\n"
+        "iface br0 inet dhcp\n\tbridge_ports eno1\n\tbridge_hw 02:00:00:00:00:07\n"
+        "\tbridge_waitport 30\n\tbridge_stp off\n\tbridge_fd 0\n mtu 9000\n"
+    )
+
+
+@pytest.mark.parametrize("lines", ["", " bond-mode 1\n pre-up make-bond\n"])
+def test_a_bond_that_ifenslave_may_not_bring_back_is_refused(lines):
+    with pytest.raises(Refused):
+        bridged_bond(TEXT + lines, "eno1", "br0", "02:00:00:00:00:07")

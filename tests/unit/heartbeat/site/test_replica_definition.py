@@ -7,6 +7,7 @@ import pytest
 from lxml import etree
 
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.domain import removed_disks
 from vmha.heartbeat.site.definition import at_home, localized
 from vmha.heartbeat.site.vocabulary import TEXT, elements, kinds
 
@@ -190,3 +191,30 @@ def test_at_home_it_keeps_its_devices_and_runs_on_the_images_that_were_sent():
     root = etree.fromstring(at_home(own, local, had))
     assert root.xpath("//source/@*") == ["/srv/here/a", "/srv/here/c", "br0"]
     assert root.xpath("//hostdev")
+
+
+def test_at_home_it_keeps_its_boot_order_so_that_no_rank_is_used_twice():
+    def booting(xml, name):
+        target = f"<target dev='{name}'/>"
+        return xml.replace(target, f"{target}<boot order='1'/>")
+
+    own = booting(domain(""), "vda")
+    local = booting(domain(DISK.format("vdc", "/c")), "vdc")
+    for path in ("/srv/there/a", "/moved"):
+        root = etree.fromstring(at_home(own, local, {"vda": path}))
+        assert root.xpath("//disk[boot]/target/@dev") == ["vda"]
+
+
+def test_the_notes_of_removed_disks_stay_at_their_site():
+    sent = etree.fromstring(domain(""))
+    removed_disks.remember(sent, "vdb", removed_disks.RemovedDisk("/b", "<disk/>"))
+    local = localized(etree.tostring(sent, encoding="unicode"), IMAGES, "")
+    assert local == localized(domain(""), IMAGES, "")
+
+
+def test_at_home_the_rank_of_a_removed_disk_goes_to_the_new_boot_disk():
+    own = domain("").replace("</disk>", "<boot order='2'/></disk>")
+    booted = DISK.format("vdc", "/c").replace("</disk>", "<boot order='1'/></disk>")
+    local = domain(booted).replace("vda", "vdb")
+    root = etree.fromstring(at_home(own, local, {"vda": "/srv/there/a"}))
+    assert root.xpath("//disk[boot/@order=2]/target/@dev") == ["vdc"]

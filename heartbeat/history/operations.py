@@ -1,0 +1,35 @@
+"""Who has run which operation, from the events that the commands have written. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from vmha.heartbeat.records.event import OPERATION, Event
+
+
+class RecordedOperation(NamedTuple):
+    """``user`` has begun the subcommand ``command`` on ``node``, for ``names``."""
+
+    at_s: float
+    user: str
+    node: str
+    command: str
+    names: list[str]
+    sentence: str
+
+
+def among(events: Iterable[Event], name: str = "") -> list[RecordedOperation]:
+    """Return all operations, or those that name a guest or a node."""
+    operations = []
+    for event in sorted(event for event in events if event.kind == OPERATION):
+        command, _, rest = event.text.partition(":")
+        names = rest.split()
+        if name and name not in names:
+            continue
+        user = event.result
+        sentence = f"{user}@{event.node} ran vmha {' '.join([command, *names])}"
+        operations.append(
+            RecordedOperation(event.at_s, user, event.node, command, names, sentence)
+        )
+    return operations
