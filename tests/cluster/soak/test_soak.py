@@ -10,10 +10,12 @@ from lab.soaking.shapes import SHAPES
 pytestmark = pytest.mark.timeout(1800)
 SEED = 1
 ROUNDS = 3  # the same steps on a machine of any speed
+COMMANDS = 8  # the first ones of the table, so that a new one changes no step
 
 
 def test_three_nodes_survive_mixed_faults(debs, suite, figures):
-    rounds = list(islice(schedule.rounds(SEED, SHAPES["three"]), ROUNDS))
+    shape = SHAPES["three"]._replace(commands=SHAPES["three"].commands[:COMMANDS])
+    rounds = list(islice(schedule.rounds(SEED, shape), ROUNDS))
     report = soak(Plan("three", suite, SEED, rounds=rounds), debs)
     assert not report.violations, report.text
     figures.append(report.text)

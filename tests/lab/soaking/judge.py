@@ -16,6 +16,7 @@ BROKEN = "broken command"
 MONITOR_S = 60.0
 # These block a guest's writes while it runs. Only a probe of its service would notice.
 STALLS = ("hung-storage",)
+STOPS = ("stop", "power-off")
 UNSEEN_BLOCKS = 10  # a host that loses power takes its last console lines with it
 RELAYED_S = 60.0  # a killed backup goes on at the guest's host
 
@@ -80,17 +81,37 @@ def backed_up(guest, site, writes, events, before_s=math.inf):
     return next((w.block for w in reversed(writes) if w.seen_s < times[-1]), 0)
 
 
+def _may_back_up(event):
+    """A running guest's clone begins with a backup, even if it is then refused."""
+    if event.kind == "backup":
+        return event.outcome != "refused"
+    return event.kind == "clone"
+
+
+def may_be_stopped(guest, events, since_s=math.inf, until_s=math.inf):
+    """Return whether a typed stop may hold at some time of this span."""
+    is_ordered = False
+    for event in events:
+        if event.guest != guest or event.began_s > until_s:
+            continue
+        if event.kind in STOPS and event.outcome not in ("refused", "no node"):
+            is_ordered = True
+        elif (event.kind, event.outcome) == ("start", "done"):
+            is_ordered = is_ordered and event.ended_s > since_s
+    return is_ordered
+
+
 def _restorable(restore, writes, events):
     """Return the writes that the last successful backup or a later one may end with."""
     backups = [
         event
         for event in events
-        if (event.kind, event.guest, event.site)
-        == ("backup", restore.guest, restore.site)
-        and event.outcome != "refused"
+        if (event.guest, event.site) == (restore.guest, restore.site)
+        and _may_back_up(event)
         and event.began_s < restore.ended_s
     ]
-    done = [b for b in backups if b.outcome == "done" and b.ended_s < restore.began_s]
+    done = [b for b in backups if (b.kind, b.outcome) == ("backup", "done")]
+    done = [backup for backup in done if backup.ended_s < restore.began_s]
     if done:
         backups = [backup for backup in backups if backup.began_s >= done[-1].began_s]
     ends = []
@@ -145,7 +166,7 @@ def broken_commands(events):
 
 
 def idle_command(command, writes):
-    """A move or restore that has succeeded without a fault shows on the console."""
+    """A command that has succeeded without a fault shows on the console."""
     before = [write for write in writes if write.seen_s < command.began_s][-1]
     since = [write for write in writes if write.seen_s > command.began_s]
     if command.kind in ("move", "site-move") and since[-1].host == before.host:
@@ -153,6 +174,9 @@ def idle_command(command, writes):
         yield Violation(BROKEN, text)
     if command.kind == "restore" and all(w.block > before.block for w in since):
         text = f"restore has succeeded, but {command.guest} has not gone back"
+        yield Violation(BROKEN, text)
+    if command.kind in (*STOPS, "restart") and since[-1].boot == before.boot:
+        text = f"{command.kind} has succeeded, but {command.guest} has never stopped"
         yield Violation(BROKEN, text)
 
 
@@ -223,7 +247,9 @@ def _about_silence(status, guest, writes, events, notice_s, started):
         truth = f"on {', '.join(sorted(hosts))}" if hosts else "nowhere"
         yield f"{guest} runs on {row['node']}; it wrote {truth}"
     is_meant_to_run = row["state"] != "running"
-    if row["state"] in ("stopped", "omitted"):  # the soak stops no guest on purpose
+    if row["state"] == "stopped" and may_be_stopped(guest, events, since_s, until_s):
+        return
+    if row["state"] in ("stopped", "omitted"):
         is_meant_to_run = _has_always_been_here(status, guest, writes, events)
     if is_meant_to_run and not hosts and status.answer["well"]:
         yield f"all is well; {guest} wrote nowhere"

@@ -15,7 +15,14 @@ COMMANDS = {
     "restore": "vmha backup restore {guest} --yes",
     "apply": "vmha apply /var/tmp/changed.yaml --yes",
     "site-move": "vmha site move {guest} --yes",
+    "stop": "vmha stop {guest} --yes",
+    "power-off": "vmha power-off {guest} --yes",
+    "restart": "vmha restart {guest} --yes",
+    "snapshot": "vmha snapshot create {guest} soak",
+    "clone": "vmha clone {guest} twin --force --yes",
 }
+# When the faults have ended, for a guest that the round may have stopped.
+START = "vmha start {guest} --yes"
 # These run first, and are not killed.
 PREPARATIONS = {
     "apply": "vmha edit --print | grep -v guest_overhead_mib | "
@@ -26,6 +33,8 @@ END_MAINTENANCE = "vmha maintain --undo --yes"
 TIDYING = {
     "resize": "vmha resize {guest} --undo --yes",
     "restore": "vmha backup confirm {guest} --yes",
+    "snapshot": "vmha snapshot delete {guest} soak",
+    "clone": "vmha remove twin --delete-disks --yes",
 }
 # Each needs what the other leaves, so that one is typed before the round if necessary.
 OPPOSITES = {"create": "remove", "remove": "create"}

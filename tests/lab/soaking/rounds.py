@@ -257,6 +257,7 @@ class Soak:
         """Yield the guests that are down. Do nothing but what status asks for."""
         for host in self._cluster.hosts:
             host.power_on()  # a fencing may have lost its controller before "on"
+        yield from self._unstarted()
         for guest in self._silent():
             self._troubled_s = self._timeline.now_s()
             said = []
@@ -271,6 +272,17 @@ class Soak:
                     self._type(kind, self._member(named_site or site), guest, line)
                     break
             yield Violation(DOWN, f"{guest} does not write; status says {said}")
+
+    def _unstarted(self):
+        """Take the round's stops back. Only the site that owns a guest may accept."""
+        events = self._timeline.events
+        for guest in self._guests:
+            for host in self._members:
+                if judge.may_be_stopped(guest, events):
+                    line = operations.START.format(guest=guest)
+                    self._type("start", host, guest, line)
+            if judge.may_be_stopped(guest, events):
+                yield Violation(DOWN, f"no member starts {guest} again")
 
     def _tidy(self, since_s):
         for event in self._events(since_s):

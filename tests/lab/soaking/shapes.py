@@ -57,7 +57,7 @@ SHAPES = {
         mirrored.pair,
         _THREE[:2],
         _but(_FAULTS, "full-storage"),
-        _but(_COMMANDS, "backup", "restore"),
+        _but(_COMMANDS, "backup", "restore", "snapshot", "clone"),
         GUESTS[:1],
         slowness=4,
     ),

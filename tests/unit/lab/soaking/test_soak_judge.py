@@ -101,6 +101,17 @@ def test_a_command_that_succeeds_has_an_effect(kind, host, block, is_broken):
     assert (judge.BROKEN in rules(judge.idle_command(command, writes))) == is_broken
 
 
+def typed(kind, at_s, outcome="done"):
+    return Event(kind, "n1", "db", at_s, at_s + 4, outcome)
+
+
+@pytest.mark.parametrize("kind", ["stop", "power-off", "restart"])
+@pytest.mark.parametrize(("boot", "expected"), [("a", [judge.BROKEN]), ("b", [])])
+def test_a_stop_that_succeeds_ends_the_boot(kind, boot, expected):
+    writes = wrote("n1", "a", 1, 20) + wrote("n1", boot, 20, 30)
+    assert rules(judge.idle_command(typed(kind, 15.5), writes)) == expected
+
+
 def fault_on(host, kind, ended_s=math.inf):
     return Event(kind, host, "db", 50, ended_s, reach=frozenset([host]))
 
@@ -119,6 +130,12 @@ def fault_on(host, kind, ended_s=math.inf):
         ("stopped", None, 95, [], False),
         ("stopped", None, 60, [], True),
         ("stopped", None, 60, [Event("site-move", "n1", "db", 55, 70, "done")], False),
+        ("stopped", None, 60, [typed("stop", 55, "killed")], False),
+        ("stopped", None, 60, [typed("stop", 55, "refused")], True),
+        ("stopped", None, 60, [typed("stop", 30), typed("start", 40)], True),
+        ("stopped", None, 60, [typed("stop", 55), typed("start", 90)], False),
+        ("stopped", None, 60, [typed("restart", 55)], True),
+        ("down", None, 60, [typed("stop", 55)], True),
         ("unknown", "n1", 60, [], True),
         ("down", None, 200, [], True),
         ("down", None, 95, [], False),
