@@ -87,6 +87,25 @@ def copy(
     Work(task).wait(watch)
 
 
+def share(source: str, target: str, watch: Watch) -> bool:
+    """Make a qcow2 file that shares the blocks of one which ``copy`` has just compared.
+
+    Returns False if the file system has no reflinks. Raises as ``copy`` does.
+    """
+
+    def task(work: Work) -> None:
+        work.begin("sharing blocks")
+        with written(target):
+            work.run(["cp", "--reflink=always", "--", source, target])
+        check_new(work, target)
+
+    try:
+        Work(task).wait(watch)
+    except Failed:
+        return False
+    return True
+
+
 def fill(source: str, device: str, watch: Watch, is_zeroed: bool = False) -> None:
     """Write a copy's whole content to a block device; raises Refused or OSError.
 

@@ -26,8 +26,8 @@ def each(
 
     A step is ended the next time that it reports its progress.
     """
-    if len(items) == 1:
-        return [step(items[0], say)]
+    if len(items) <= 1:
+        return [step(item, say) for item in items]
     is_over = threading.Event()
     speaking = threading.Lock()
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import Callable, NamedTuple
 
@@ -252,33 +252,53 @@ def alone(guest: NewGuest) -> AbstractContextManager[None]:
     return exclusive(first.with_name(f".{first.name}.vmha-lock"), f"writes {first}")
 
 
-def make(
+def write(
     guest: NewGuest,
     attempt: Allocation,
     say: Callable[[str], None],
-    checked: AbstractContextManager[object] | None = None,
-    renew: Callable[[NewGuest], str] = lambda _: "",
-) -> str:
-    """Make and publish the guest's files, while ``alone``; raises OSError, AgentError.
+    written: Mapping[str, str] | None = None,
+) -> dict[str, str]:
+    """Write the guest's files, while ``alone``; raises OSError, AgentError.
 
-    ``checked`` verifies the copy meanwhile. ``renew`` changes the files before they get
-    their paths, and returns why it has not; so does this.
+    Returns where they are until ``publish``, by their sources. As ``written``, that
+    lets another guest share their blocks.
     """
-    write = _unpack if guest.folders else _write
-    mask = os.umask(0o077)  # an image is readable by others only if the original is
-    try:
+    with _privately():
+        staged = _staged(guest, attempt.staged)
         for path in guest.paths:  # released versions wrote it here
             trees.remove(f"{path}.{images.NEW}")
-        staged = _staged(guest, attempt.staged)
-        with checked or nullcontext():
-            for file, new in zip(guest.files, staged.files):
-                write(file, new.path, say)
-        not_renewed = renew(staged)
+        for file, new in zip(guest.files, staged.files):
+            if guest.folders:
+                _unpack(file, new.path, say)
+            else:
+                _write(file, new.path, say, (written or {}).get(file.source))
+    return {file.source: file.path for file in staged.files}
+
+
+def publish(
+    guest: NewGuest,
+    attempt: Allocation,
+    renew: Callable[[NewGuest], str] = lambda _: "",
+) -> str:
+    """Give the written files their paths; raises OSError, AgentError.
+
+    ``renew`` changes them before, and returns why it has not; so does this.
+    """
+    with _privately():
+        not_renewed = renew(_staged(guest, attempt.staged))
         attempt.note(guest.xml)
         attempt.publish(guest.paths)
+    return not_renewed
+
+
+@contextmanager
+def _privately() -> Iterator[None]:
+    """An image is readable by others only if the original is."""
+    mask = os.umask(0o077)
+    try:
+        yield
     finally:
         os.umask(mask)
-    return not_renewed
 
 
 def _staged(guest: NewGuest, inside: Callable[[str], str]) -> NewGuest:
@@ -292,10 +312,11 @@ def _unpack(file: File, new: str, say: Callable[[str], None]) -> None:
     trees.unpack(file.source, new, Watch(file.path, say, os.path.dirname(file.path)))
 
 
-def _write(file: File, new: str, say: Callable[[str], None]) -> None:
+def _write(file: File, new: str, say: Callable[[str], None], twin: str | None) -> None:
     if file.path.endswith(images.COPIED):
         watch = Watch(file.path, say, os.path.dirname(file.path))
-        images.copy(file.source, images.COPIED, new, watch, options=file.options)
+        if twin is None or not images.share(twin, new, watch):
+            images.copy(file.source, images.COPIED, new, watch, options=file.options)
     else:
         with images.written(new):
             if file.texts:

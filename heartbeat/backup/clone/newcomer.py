@@ -7,7 +7,7 @@ on every node, and a resource. ``apply.registration`` takes them back after a fa
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from typing import NamedTuple, TypeVar
@@ -149,20 +149,25 @@ class _Attempt:
             context, consent, new.wanted.name, self.allocation, new.place
         )
 
-    def write(self, say: Say, verifies: bool = True) -> str:
-        """Write its disks, and return why it was not renewed."""
+    def fill(self, storage: VolumeStorage, say: Say) -> str:
+        """Make its volumes and its seed, and return why it was not renewed."""
         new = self.new
-        guest = new.guest
-        if storage := new.storage.volumes:
-            made, not_renewed = _fill(new, storage, say)
-            new_guest.make(guest, self.allocation, say)
-            self.xml = volumes.defined(guest.xml, new.copy, storage.form, made)
-            return not_renewed
-        checked = None
-        if verifies:
-            checked = verification.checked(guest.place.parent, new.copy.name, say)
-        renew = partial(_renew, new.is_clone, say)
-        return new_guest.make(guest, self.allocation, say, checked, renew)
+        made, not_renewed = _fill(new, storage, say)
+        self.write(say)
+        new_guest.publish(new.guest, self.allocation)
+        self.xml = volumes.defined(new.guest.xml, new.copy, storage.form, made)
+        return not_renewed
+
+    def write(
+        self, say: Say, written: Mapping[str, str] | None = None
+    ) -> dict[str, str]:
+        """Write its files; see ``new_guest.write``."""
+        return new_guest.write(self.new.guest, self.allocation, say, written)
+
+    def publish(self, say: Say) -> str:
+        """Renew and publish its files, and return why it was not renewed."""
+        renew = partial(_renew, self.new.is_clone, say)
+        return new_guest.publish(self.new.guest, self.allocation, renew)
 
     def define(self, _: Say) -> None:
         """Give all hosts its definition."""
@@ -191,12 +196,22 @@ def join(context: Context, consent: Consent, *guests: Newcomer) -> list[str]:
 
 
 def _write(attempts: Sequence[_Attempt], say: Say) -> list[str]:
-    """Volumes are made one after the other: they would race for their numbers."""
-    first = attempts[0].new
-    if first.storage.volumes or len(attempts) == 1:
-        return [attempt.write(say) for attempt in attempts]
-    verification.check_chain(first.guest.place.parent, first.copy.name, say)
-    return batch.each(partial(_Attempt.write, verifies=False), attempts, say)
+    """Volumes are made one after the other: they would race for their numbers.
+
+    No guest is renewed before all are written: the others share the first one's blocks.
+    """
+    first, *further = attempts
+    new = first.new
+    if new.storage.volumes:
+        return [
+            attempt.fill(storage, say)
+            for attempt in attempts
+            if (storage := attempt.new.storage.volumes)
+        ]
+    with verification.checked(new.guest.place.parent, new.copy.name, say):
+        written = first.write(say)
+    batch.each(partial(_Attempt.write, written=written), further, say)
+    return batch.each(_Attempt.publish, attempts, say)
 
 
 def _fill(new: Newcomer, storage: VolumeStorage, say: Say) -> tuple[list[Volume], str]:

@@ -104,7 +104,8 @@ def test_the_tree_of_a_container_is_taken_back_only_unchanged(tmp_path, has_run)
     file, folder = new_guest.File(archive, str(tree), ""), Folder("/", str(tree))
     guest = new_guest.NewGuest("box2", "12", "xml", (file,), (), tmp_path, (folder,))
     killed, later = (new_guest.allocation(guest, FolderStorage()) for _ in range(2))
-    new_guest.make(guest, killed, print, renew=partial(newcomer._renew, True, print))
+    new_guest.write(guest, killed, print)
+    new_guest.publish(guest, killed, partial(newcomer._renew, True, print))
     assert (tree / "etc/hostname").read_text() == "box2\n"
     undefined = []
     if has_run:

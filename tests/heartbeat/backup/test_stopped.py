@@ -2,11 +2,13 @@
 
 import json
 import os
+import subprocess
 
 import pytest
 from lab.backups.site import BLOCK, blocks, run
 from lab.clusters.context import Killed
 from lab.operations.backup import NOW, UUID, Protected
+from lab.storage import loop
 from lxml import etree
 
 from vmha.agents.protocol.errors import Refused
@@ -185,6 +187,23 @@ def test_a_template_gives_several_connected_guests_in_one_change(context):
     ]
 
 
+@pytest.mark.long
+def test_with_reflinks_clones_share_blocks_but_no_renewal(context, monkeypatch):
+    def renew(name, paths):
+        assert blocks(paths[0], "qcow2") == (NOW,)
+        if name == "new1":
+            run("qemu-io", "-c", f"write -P 7 0 {BLOCK}", paths[0])
+        return ""
+
+    monkeypatch.setattr(newcomer.sysprep, "renew", renew)
+    with loop.mounted("xfs", context.folder / "xfs", 4) as folder:
+        code, _, err = context.vmha(*THREE, "--disks", str(folder))
+        assert code == 0, err
+        made = sorted(folder.iterdir())
+        assert [blocks(path, "qcow2") for path in made] == [(7,), (NOW,), (NOW,)]
+        assert b"shared" in subprocess.check_output(["filefrag", "-v", made[2]])
+
+
 def test_if_one_of_several_fails_none_is_left(context, monkeypatch):
     def copy(source, kind, target, *more, real=images.copy, **options):
         if "new2" in target:
@@ -192,6 +211,7 @@ def test_if_one_of_several_fails_none_is_left(context, monkeypatch):
         real(source, kind, target, *more, **options)
 
     monkeypatch.setattr(images, "copy", copy)
+    monkeypatch.setattr(images, "share", lambda *_: False)
     code, _, err = context.vmha(*THREE)
     assert (code, "is full" in err, context.made(), context.effects) == (
         2,

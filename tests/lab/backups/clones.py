@@ -1,6 +1,6 @@
 """The files of a clone, made as ``vmha clone`` does, in an empty cluster."""
 
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from types import SimpleNamespace
 
 from lab.clusters.context import FakeContext
@@ -23,4 +23,6 @@ def attempt(guest):
 def make(guest, checked=None):
     """Give a guest its files."""
     with attempt(guest) as allocation:
-        new_guest.make(guest, allocation, print, checked)
+        with checked or nullcontext():
+            new_guest.write(guest, allocation, print)
+        new_guest.publish(guest, allocation)

@@ -178,11 +178,13 @@ TIERS = (
         ),
         verbose=True,
         workers=2,
+        long_packages=("xfsprogs",),
     ),
     Tier(
         "cluster",
         14,
         (
+            "xfsprogs",
             *BUILD,
             *LAB,
             *WEB,
