@@ -25,7 +25,6 @@ from lab.waiting import until
 pytestmark = pytest.mark.timeout(1100)
 
 GUEST = "web"
-MORE = [*root.BARE, "chrony", "dnsmasq-base"]
 # Debian would start a cluster of one node on each machine.
 DISABLED = ("corosync", "pacemaker", "pcsd", "pcsd-ruby", "logd")
 
@@ -33,9 +32,11 @@ DISABLED = ("corosync", "pacemaker", "pcsd", "pcsd-ruby", "logd")
 class Servers(Lab):
     """Bare machines on the root of the usual nodes."""
 
+    packages = (*root.BARE, "chrony", "dnsmasq-base")
+
     def _lower(self, suite, remote=False):
         base = root.base(suite, self.progress)
-        server = root.extra_layer("server", MORE, base, self.progress)
+        server = root.extra_layer("server", [*self.packages], base, self.progress)
         debs = [Path(deb) for deb in self._plan.debs]
         vmha = root.layer([server, base], debs, self.progress)
         return [str(vmha), str(server), str(base)]

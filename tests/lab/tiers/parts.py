@@ -51,6 +51,7 @@ MINUTES = {
     "cluster/fencing": 10,
     "cluster/guest_clusters": 20,
     "cluster/guests": 30,
+    "cluster/guides/first_week": 30,
     "cluster/guides/getting_started": 40,
     "cluster/guides/guide": 25,
     "cluster/health": 10,
