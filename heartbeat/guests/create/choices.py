@@ -20,6 +20,7 @@ from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests.create.machine import Card, Machine, NewDisk, mac
 from vmha.heartbeat.guests.create.source import Offer
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.render.health import DIRECTORY
 from vmha.heartbeat.text.sizes import size
 
 NO_NETWORK = "none"
@@ -142,7 +143,7 @@ def require_new(machine: Machine, known: Sequence[KnownDefinition]) -> None:
 
 
 def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
-    """Return the one folder of all guests' disks, or the one that all nodes mount."""
+    """Return the one folder of all guests' disks, or else the cluster's one storage."""
     used = {
         os.path.dirname(disk.path)
         for guest in known
@@ -154,10 +155,15 @@ def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
         for name in cib.of_agents(("Filesystem",))
         if any(outer.tag == "clone" for outer in cib.outer(name))
     } - {TPM_FOLDER, "."}
-    for folders in (used, mounted):
+    watched = {
+        os.path.normpath((cib.parameters(name) or {}).get(DIRECTORY, ""))
+        for name in cib.of_agents(("StorageGuard",))
+    } - {TPM_FOLDER, "."}
+    for folders in (used, mounted, watched):
         if len(folders) == 1:
             return folders.pop()
-    in_use = f" (in use: {listed(used | mounted)})" if used | mounted else ""
+    candidates = used | mounted | watched
+    in_use = f" (in use: {listed(candidates)})" if candidates else ""
     text = f"name a folder that all nodes share with --storage{in_use}"
     raise CannotDo(text, "--storage")
 

@@ -93,6 +93,8 @@ def set_up(week):
     write_accounts(week.nodes, week.desk)
     for node in week.nodes:
         typed(node, MOUNT, STAND_INS["/usr/sbin/mount.nfs"])
+        # At a random time it would make a guest busy.
+        typed(node, "systemctl mask vmha-backup.timer")
     asked(week.desk, "vmha setup node1 node2 node3 --bridge --controllers controllers")
     Cluster(week.nodes).wait_online()
     Cluster(week.nodes).ignore_load()
@@ -151,7 +153,7 @@ def test_a_guest_that_hangs_blocks_nobody_and_is_powered_off(week):
         week.vmha("start tmpl")
         assert "stays down" not in week.vmha("status", codes=(0, 1))
         week.vmha("power-off app --if-stopping --yes")
-        assert "at most" in restart.result()
+        assert "may take 3 min" in restart.result()
     assert week.guests()["app"]["state"] == "running"
     week.vmha("power-off app --yes")
     week.vmha("stop tmpl --yes")
@@ -247,7 +249,7 @@ def test_a_colleague_starts_one_guest_and_is_named_for_it(week):
 def test_a_node_is_maintained_while_the_debian_runs_on(week):
     booted = week.in_db(NEW, "cat /proc/sys/kernel/random/boot_id")
     week.vmha("move db --yes")
-    week.vmha(f"maintain {week.guests()['db']['node']} --yes -- true")
+    week.vmha(f"maintain {week.guests()['db']['node']} --uncovered --yes -- true")
     assert week.in_db(NEW, "cat /proc/sys/kernel/random/boot_id") == booted
     week.vmha("balance", codes=(0, 1))
     week.vmha("power")
