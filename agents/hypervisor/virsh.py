@@ -219,6 +219,12 @@ def agent_reply(output: str) -> Any:
     return json.loads(output)["return"]
 
 
+def set_note(uri: str, uuid: str, namespace: str, prefix: str, element: str) -> str:
+    """Return the script that replaces an element in a running guest's <metadata>."""
+    options = ("--live", "--key", prefix, "--set", element)
+    return _line(uri, "metadata", uuid, namespace, *options)
+
+
 def console(uri: str, uuid: str, takes_over: bool) -> str:
     """Return the script that connects its terminal to a guest's first console."""
     # The LXC driver accepts no flags, and lets sessions share a console.

@@ -127,7 +127,11 @@ class ReplaceAddress(Operation[AddressPlan, Trial]):
         )
         reach = partial(address.answering, context, sorted(members))
         confirm = partial(self._is_confirmed, context, exchange)
-        return Trial(*address.execute(exchange, plan.details.agent, reach, confirm))
+        guest, agent, state = plan.details
+        trial = Trial(*address.execute(exchange, agent, reach, confirm))
+        if trial.is_kept:
+            address.note_replaced(context, guest, exchange, state)
+        return trial
 
     def _refusals(self, state: AddressState) -> list[Refusal]:
         request = self.request

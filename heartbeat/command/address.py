@@ -112,8 +112,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             "references to it: in DNS, in /etc/hosts, in the settings of services."
         )
         streams.line(
-            f"vmha list may show {old} until then. To remove it sooner: "
-            f"vmha address {guest} {old} {arguments.new} --release"
+            f"To remove it sooner: vmha address {guest} {old} {arguments.new} --release"
         )
     else:
         streams.say(f"not confirmed: {guest} has {old} as before")

@@ -18,7 +18,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
 from vmha.agents.protocol.files import read_text
 from vmha.heartbeat.cluster.parallel import together
-from vmha.heartbeat.domain import hardware, measuring
+from vmha.heartbeat.domain import hardware, measuring, replaced_addresses
 from vmha.heartbeat.domain.hardware import Hardware
 from vmha.heartbeat.operation.node_call import NodeCall
 from vmha.heartbeat.text.record import SAME_VERSION, Record
@@ -222,7 +222,8 @@ def _in_libvirt(
             wanted[guest] = parsed
     details.update(_measured(libvirt, domains, queries, details, deadline))
     for guest, source, pairs in _addresses(libvirt, domains, wanted, deadline):
-        if own := reachable(pairs, wanted[guest].attributes(MAC, "address")):
+        macs = wanted[guest].attributes(MAC, "address")
+        if own := reachable(pairs, macs, replaced_addresses.of(wanted[guest])):
             known = details[guest]
             details[guest] = known._replace(addresses=own, address_source=source)
     return details
@@ -325,17 +326,21 @@ def described(
 
 
 def reachable(
-    pairs: Iterable[tuple[str, str]], macs: Collection[str]
+    pairs: Iterable[tuple[str, str]],
+    macs: Collection[str],
+    replaced: Collection[str] = (),
 ) -> tuple[str, ...]:
     """Return the addresses that others could use. Pure.
 
     Those of the guest's own cards come before those of its inner bridges, and IPv4
-    before IPv6. A guest's agent may say anything.
+    before IPv6. ``replaced`` ones come last among their equals. A guest's
+    agent may say anything.
     """
-    ranks: dict[str, tuple[bool, int]] = {}
+    ranks: dict[str, tuple[bool, int, bool]] = {}
     for mac, text in pairs:
         with suppress(ValueError):
             ip = ipaddress.ip_address(text.partition("%")[0])
             if not (ip.is_loopback or ip.is_link_local or ip.is_unspecified):
-                ranks.setdefault(str(ip), (mac.lower() not in macs, ip.version))
+                rank = (mac.lower() not in macs, ip.version, str(ip) in replaced)
+                ranks.setdefault(str(ip), rank)
     return tuple(sorted(ranks, key=ranks.__getitem__))

@@ -20,10 +20,12 @@ import shlex
 from functools import partial
 from typing import NamedTuple
 
+from vmha.agents.hypervisor import virsh
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.domain import replaced_addresses
 from vmha.heartbeat.domain.guest_agent import Failed
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.text.durations import duration
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from vmha.heartbeat.domain.guest_agent import GuestAgent
+    from vmha.heartbeat.domain.running import ActiveGuest
     from vmha.heartbeat.operation.context import Context
 
 FOREVER_S = 2**32 - 1  # as the kernel has it
@@ -120,13 +123,15 @@ class AddressState(NamedTuple):
     """The addresses in a guest, and the files there that have the old one.
 
     ``is_used``: another machine has the new one. ``ports`` are those of the old one
-    that have a connection, or a service that is bound to this address.
+    that have a connection, or a service that is bound to this address. Earlier
+    exchanges have left the ``deprecated`` addresses.
     """
 
     addresses: Mapping[str, Assignment]
     files: tuple[str, ...]
     is_used: bool
     ports: tuple[int, ...] = ()
+    deprecated: tuple[str, ...] = ()
 
 
 class Exchange(NamedTuple):
@@ -185,6 +190,7 @@ def look(old: str, new: str, agent: GuestAgent) -> AddressState:
 def read(text: str) -> AddressState:
     """Read the answer to LOOK."""
     addresses = {}
+    deprecated = []
     files = []
     is_used = False
     for line in text.splitlines():
@@ -195,13 +201,19 @@ def read(text: str) -> AddressState:
             addresses[address] = Assignment(
                 device.partition("@")[0], int(prefix), valid_s
             )
+            if "deprecated" in line.split():
+                deprecated.append(address)
         elif line.startswith("file "):
             files.append(line.partition(" ")[2])
         elif line.startswith("neighbour "):
             is_used = " lladdr " in line and "FAILED" not in line
     ports = {int(port, 16) for port in re.findall(r"(?m)^port ([0-9A-F]+)$", text)}
     return AddressState(
-        addresses, tuple(sorted({*files})), is_used, tuple(sorted(ports))
+        addresses,
+        tuple(sorted({*files})),
+        is_used,
+        tuple(sorted(ports)),
+        tuple(deprecated),
     )
 
 
@@ -300,6 +312,21 @@ def execute(
             with uninterrupted():
                 _drop(exchange, agent)
     return reached, False
+
+
+def note_replaced(
+    context: Context, guest: ActiveGuest, kept: Exchange, before: AddressState
+) -> None:
+    """Let ``vmha list`` show the new address; a failure is only a warning."""
+    note = replaced_addresses.note({*before.deprecated, kept.old} - {kept.new})
+    namespace = (replaced_addresses.NAMESPACE, replaced_addresses.PREFIX)
+    script = virsh.set_note(guest.uri, guest.domain, *namespace, note)
+    try:
+        context.nodes.run(guest.node, script, context.deadline())
+    except AgentError as error:
+        context.notice(
+            f"warning: vmha list may show {kept.old} until it expires ({error})"
+        )
 
 
 def _keep(exchange: Exchange, agent: GuestAgent) -> None:

@@ -26,7 +26,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.vm.presence.record import PAUSED, STOPS, Record, RecordStore
 from vmha.heartbeat.cluster import checkpoints, precedence
 from vmha.heartbeat.cluster.checkpoints import REPLICA
-from vmha.heartbeat.domain import disks, export
+from vmha.heartbeat.domain import disks, export, replaced_addresses
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.domain.freeze import Safeguard
@@ -164,7 +164,7 @@ def with_running_disks(stored: str, running: document.Document) -> str:
 def without_note(definition: str) -> bytes:
     """Return the definition that travels: it must not change with each cycle."""
     root = etree.fromstring(definition.encode())
-    etree.strip_elements(root, NOTE)
+    etree.strip_elements(root, NOTE, replaced_addresses.NOTE)
     for metadata in root.findall("metadata"):
         if not len(metadata):
             root.remove(metadata)

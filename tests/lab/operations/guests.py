@@ -82,10 +82,14 @@ class Network(Cluster):
     def __init__(self, seen=SEEN):
         super().__init__()
         self.reached, self.seen, self.ran = [OLD, NEW], seen, []
+        self.notes = []
 
     def carry_out(self, node, script):
         if script.startswith("ping"):
             return "yes" * (node == "n2" and any(a in script for a in self.reached))
+        if " metadata " in script:
+            self.notes.append(script)
+            return ""
         if "guest-exec-status" not in script:
             steps = {"neighbour": "look", "trap": "keep", "delete": "drop", "": "try"}
             step = next(name for word, name in steps.items() if word in script)

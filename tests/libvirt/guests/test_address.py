@@ -23,6 +23,7 @@ from vmha.heartbeat.domain.guest_agent import GuestAgent
 from vmha.heartbeat.guests import address
 from vmha.heartbeat.guests.address import Exchange
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.site.running import without_note
 
 BRIDGE, NODE = "lan6", "192.0.2.1"
 OLD, NEW = "192.0.2.5", "192.0.2.50"
@@ -100,7 +101,8 @@ def test_a_new_address_goes_by_itself_or_is_confirmed_and_kept(
 ) -> None:
     context, name = Context({}), administered.name
     context.nodes = Alpha(alpha)
-    agent = GuestAgent(context, running.ActiveGuest(name, alpha.name, name))
+    guest = running.ActiveGuest(name, alpha.name, name)
+    agent = GuestAgent(context, guest)
     until(60, lambda: answers(alpha, name), "its agent does not answer")
     until(30, lambda: reaches(alpha, OLD), "it does not answer pings")
     check_listing(alpha, name)
@@ -138,10 +140,16 @@ def test_a_new_address_goes_by_itself_or_is_confirmed_and_kept(
     def needed() -> list[object]:
         return list(address.needed(name, NEW, OLD, address.look(NEW, OLD, agent)))
 
-    back = address.exchange(NEW, OLD, address.look(NEW, OLD, agent), 300, 3600)
+    before = address.look(NEW, OLD, agent)
+    back = address.exchange(NEW, OLD, before, 300, 3600)
     assert needed(), "nothing has replaced it yet"
     assert address.execute(back, agent, reach, lambda *_: True)[1]
     assert needed() == []
+    assert address.look(NEW, OLD, agent).deprecated == (NEW,)
+    until(60, lambda: listed(alpha, name) == ([NEW, OLD], "agent"), "it lacks one")
+    address.note_replaced(context, guest, back, before)
+    until(60, lambda: listed(alpha, name) == ([OLD, NEW], "agent"), "the order stays")
+    assert b"replaced" not in without_note(alpha.virsh("dumpxml", name))
     address.release(NEW, back.place, agent)
     until(30, lambda: reaches(alpha, OLD), "the confirmed one went as well")
     assert not reaches(alpha, NEW)

@@ -8,6 +8,8 @@ from typing import Any
 import pytest
 from lab.operations.guests import KEPT, NEW, OLD, SEEN, Network
 
+from vmha.agents.protocol.errors import Refused
+
 
 @pytest.fixture
 def world() -> Network:
@@ -80,3 +82,27 @@ def test_the_old_address_goes_early_only_if_it_is_replaced_and_unused(
     _, answer = exchange(world, NEW, "--release", "--yes")
     assert [one["code"] for one in answer["refused"]] == refused
     assert ("drop" in world.ran) == answer["done"] == (not refused)
+
+
+def test_only_a_kept_address_is_noted_with_those_replaced_before(
+    world: Network,
+) -> None:
+    world.seen += "2: eth0 inet 10.0.0.3/24 scope global deprecated valid_lft 9sec\n"
+    world.reached = [OLD]
+    exchange(world, NEW, "--yes")
+    assert world.notes == []
+    world.reached = [OLD, NEW]
+    exchange(world, NEW, "--yes")
+    assert f">10.0.0.3 {OLD}<" in world.notes[0]
+
+
+def test_the_address_is_kept_if_libvirt_refuses_the_note(world: Network) -> None:
+    def carry_out(node: str, script: str) -> str:
+        if " metadata " in script:
+            raise Refused("libvirt does not answer")
+        return Network.carry_out(world, node, script)
+
+    world.carry_out = carry_out
+    code, _, err = world.context.vmha("address", "web1", OLD, NEW, "--yes")
+    assert (code, world.ran[-1]) == (0, "keep")
+    assert f"may show {OLD}" in err
