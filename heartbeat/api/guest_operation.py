@@ -182,7 +182,7 @@ def result_of(
 ) -> GuestResult:
     """Look at all that a finished change concerns."""
     if not problem and (plan.others or plan.action == RESTART):
-        context.cluster.settle(context.deadline(plan.limit_s))
+        context.settle(plan.limit_s)
     after = context.state(context.deadline())
     names = [effect.resource for effect in plan.effects]
     for failure in after.failures:

@@ -94,8 +94,8 @@ def _confirm(context: Context, node: str, names: Names) -> None:
         sides = [reply.side(name) for name in names]
         return all(s.state.is_connected and not repair.is_diskless(s) for s in sides)
 
-    context.progress(f"waiting until the resync to {node} begins")
-    if not context.deadline(CONNECTS_S).until(is_receiving, PAUSE_S):
+    deadline = context.begin_wait(f"the resync to {node} begins", CONNECTS_S)
+    if not deadline.until(is_receiving, PAUSE_S):
         raise Refused(f"the resync to {node} has not begun: dmesg there says why")
 
 

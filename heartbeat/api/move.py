@@ -25,7 +25,7 @@ from vmha.heartbeat.nodes.balance import fitness, moving, trial
 from vmha.heartbeat.nodes.balance.decision import Move
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
-from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.context import IDLE, Context
 from vmha.heartbeat.operation.refusal import of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Plan
 from vmha.heartbeat.render.timeouts import LINK_MIB_PER_S, PASSES
@@ -47,7 +47,7 @@ class MoveGuest(guest_operation.RestartGuest):
 
     def plan(self, context: Context) -> Plan[GuestPlan]:
         """Give Pacemaker a moment to finish what the last command has begun."""
-        deadline = context.deadline()
+        deadline = context.begin_wait(IDLE)
         deadline.until(lambda: context.cluster.is_idle(deadline), lifecycle.POLL_S)
         return super().plan(context)
 

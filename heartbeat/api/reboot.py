@@ -65,7 +65,6 @@ class Reboot(Operation[ActiveGuest, Restart]):
     def execute(self, context: Context, plan: Plan[ActiveGuest]) -> Restart:
         """Restart the guest and wait for it; raises Refused if libvirt declines."""
         guest = plan.details
-        context.progress(f"waiting until {guest.name} has restarted")
         restart = self._attempt(context, guest, is_reset=False)
         if restart.restarted_s is None and self.may_reset:
             # A script of its own, because one on another node outlives Ctrl-C.
@@ -79,7 +78,9 @@ class Reboot(Operation[ActiveGuest, Restart]):
         )
         began_s = context.now_s()
         limit = context.deadline(self.limit_s)
-        output = context.nodes.run(guest.node, script, context.deadline(self.attempt_s))
+        goal = "is back from its reset" if is_reset else "has restarted"
+        deadline = context.begin_wait(f"{guest.name} {goal}", self.attempt_s)
+        output = context.nodes.run(guest.node, script, deadline)
         restart = virsh.restart_times(output)
         if restart.restarted_s is not None:
             took_s = restart.answered_s or restart.restarted_s

@@ -180,8 +180,7 @@ class Delete(Operation[DeletionPlan, str]):
             if problem:
                 return f"{problem}, so no file was deleted"
         elif files.is_repeat:  # the guest may still be stopping
-            context.progress("waiting until Pacemaker has finished ...")
-            context.cluster.settle(context.deadline(self.limits.wait_s or STOPS_S))
+            context.settle(self.limits.wait_s or STOPS_S, f"{self.guest} has stopped")
         try:
             cib = context.view().cib
             if why := stopped.why_unproven(cib, self.guest):
@@ -245,7 +244,7 @@ def _await_probes(context: Context, limits: Limits, guest: str) -> None:
     """Give Pacemaker time to probe a guest that was added a moment ago."""
     cib = Configuration(context.cluster.read(context.deadline(limits.timeout_s)))
     if stopped.UNPROBED in stopped.unproven_hosts(cib, guest).values():
-        context.cluster.settle(context.deadline(PROBES_S))
+        context.settle(PROBES_S, f"all nodes have probed {guest}")
 
 
 def _out_of_reach(

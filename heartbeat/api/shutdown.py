@@ -230,7 +230,12 @@ class ClusterStartup(Operation[Schedule, Started]):
             context.cluster.amend(lambda c: guests.written(c, None), context.deadline())
         guests.turn_round(context, by_ups=False)
         limit = context.deadline(self.limit_s)
-        if not limit.until(lambda: guests.step_up(context), PAUSE_S):
+
+        def have_started() -> bool:
+            context.show_wait("all guests have started", limit)
+            return guests.step_up(context)
+
+        if not limit.until(have_started, PAUSE_S):
             raise Refused("the guests are still starting: vmha startup continues that")
         view = context.view(READ_S)
         homes = plan.details.homes
@@ -272,9 +277,11 @@ class ClusterStartup(Operation[Schedule, Started]):
                     "console, or go on with vmha startup --force"
                 )
             if pause.expired():
-                context.progress(f"waiting for {names or 'quorum'}")
+                goal = f"the cluster has {names or 'quorum'}"
+                context.show_wait(goal, limit)
                 for node, why in hosts.bring_back(context, cib, missing).items():
                     context.notice(f"switch {node} on by hand: {why}")
+                    context.show_wait(goal, limit)  # the notice has replaced it
                 pause = context.deadline(hosts.ASKS_S)
             limit.sleep(PAUSE_S)
 

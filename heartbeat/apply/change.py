@@ -121,9 +121,8 @@ class ConfigurationChange(Operation[Optional[Proposal], str]):
         _spread_keys(context, proposal)
         if wait_s is None:
             return ""
-        context.progress("waiting until Pacemaker has finished ...")
         problems = []
-        if not context.cluster.settle(context.deadline(wait_s)):
+        if not context.settle(wait_s, "Pacemaker has finished"):
             limit = duration(wait_s, exact=True)
             problems.append(f"Pacemaker has not finished within {limit}")
         try:

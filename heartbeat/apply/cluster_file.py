@@ -17,7 +17,7 @@ from vmha.agents.protocol.files import STDIN
 from vmha.heartbeat.apply import succession
 from vmha.heartbeat.clusterfile import editing, reading
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
-from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.context import IDLE, Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.records.revisions import (
     Missing,
@@ -185,6 +185,7 @@ def await_idle(context: Context, deadline: Deadline) -> None:
 
     A change that is planned from a busy cluster is outdated at its next status update.
     """
+    context.show_wait(IDLE, deadline)
     if not deadline.until(lambda: context.cluster.is_idle(deadline), POLL_S):
         raise Refused("Pacemaker has an operation under way: try again later")
 

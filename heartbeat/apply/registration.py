@@ -27,7 +27,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.storage.allocation import Allocation
-from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.durations import at_most, duration
 
 ANSWERS_S = 60.0
 SPREADS_S = 120.0
@@ -136,7 +136,9 @@ class Registration:
             if patience.expired():
                 waited = duration(WAITS_S)
                 raise Refused(f"{unrest}; waited {waited}: try again later")
-            context.progress(f"{self._name}: waiting while {unrest}")
+            left_s = round(patience.remaining_s())
+            text = f"{self._name}: waiting while {unrest}, at most {at_most(left_s)}"
+            context.progress(text, limit_s=left_s)
             patience.sleep(POLL_S)
 
     def _unrest(self) -> str:

@@ -26,7 +26,7 @@ from typing import NamedTuple
 from vmha.agents.cib import GUEST_AGENTS, Configuration, number
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import connections
-from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.durations import at_most, duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -141,6 +141,7 @@ def wait(
                 f"it; waited {duration(WAITS_S)}: try again when no guest migrates"
             )
         if migrations != shown:
-            tell(f"waiting while {described(migrations)}")
+            limit = at_most(round(deadline.remaining_s()))
+            tell(f"waiting while {described(migrations)}, at most {limit}")
             shown = migrations
         deadline.sleep(POLL_S)

@@ -36,6 +36,7 @@ def is_agreed(question: str, streams: Streams) -> bool:
     """
     if not sys.stdin.isatty():
         return False
+    streams.end_progress()
     streams.err.write(f"{question} [y/N] ")
     streams.err.flush()
     return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -64,7 +64,7 @@ def find(context: Context, name: str) -> ActiveGuest:
 
 def require_unchanged(context: Context, guest: ActiveGuest) -> None:
     """Raise Refused if Pacemaker is busy, or the guest is no longer as it was found."""
-    if not context.cluster.settle(context.deadline()):
+    if not context.settle():
         raise Refused("Pacemaker has an operation under way: try again later")
     if find(context, guest.name)._replace(answers=guest.answers) != guest:
         raise Refused(f"{guest.name} has moved, changed or become busy: try again")

@@ -105,9 +105,15 @@ class Course:
         self.stages.append(stage)
         self._context.stage(_line(stage), stage)
 
-    def follow(self, is_over: Callable[[Course], bool], deadline: Deadline) -> bool:
+    def follow(
+        self, goal: str, is_over: Callable[[Course], bool], deadline: Deadline
+    ) -> bool:
         """Look until it is over; return whether that came about in time."""
+        shown_stages = None
         while not deadline.expired():
+            if shown_stages != len(self.stages):  # each stage replaces the progress
+                shown_stages = len(self.stages)
+                self._context.show_wait(goal, deadline)
             try:
                 self.note(self._context.state(deadline.part(LOOK_S)))
             except AgentError:

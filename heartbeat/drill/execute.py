@@ -92,13 +92,15 @@ class DrillRun:
             began_s = self._break()
             course = Course(self._context, plan.view.state, plan.now.node, began_s)
             limit = self._context.deadline(self._hold_s + RECOVERS_S)
-            course.follow(lambda seen: self._is_recovered(seen, limit), limit)
+            goal = "the cluster has recovered"
+            course.follow(goal, lambda seen: self._is_recovered(seen, limit), limit)
             with uninterrupted():
                 self._armed.repair(self._context.deadline(REPAIR_S))
             services = ServiceWait(self._context, plan.view.cib, course)
             services.wait(self._context.deadline(ANSWERS_S))
             silent = list(services.differences())
-            course.follow(self._is_back, self._context.deadline(self._wait_s))
+            goal = f"{plan.now.node} is back"
+            course.follow(goal, self._is_back, self._context.deadline(self._wait_s))
             self._finish(course, silent)
             self._keep_proof(course)
         finally:
@@ -148,7 +150,8 @@ class DrillRun:
                 self._armed.arm(step, self._context.deadline(ARMING_S))
         if self._plan.fault == POWER:
             began_s = time.monotonic()
-            switch_off(self._plan, self._context.deadline(OFF_S))
+            goal = f"{self._plan.now.node} is off"
+            switch_off(self._plan, self._context.begin_wait(goal, OFF_S))
         return began_s
 
     def _is_recovered(self, course: Course, limit: Deadline) -> bool:
@@ -180,8 +183,8 @@ class DrillRun:
             return all(p.guest in now and now[p.guest].secondary for p in paired)
 
         if paired and not are_paired():
-            self._context.progress("waiting until the guests are in lockstep again")
-            self._context.deadline(self._wait_s).until(are_paired, 1.0)
+            goal = "the guests are in lockstep again"
+            self._context.begin_wait(goal, self._wait_s).until(are_paired, 1.0)
         for before in paired:
             guest = before.guest
             after = now.get(before.guest)
@@ -197,11 +200,10 @@ class DrillRun:
     def _finish(self, course: Course, silent: list[Difference]) -> None:
         """Take away what the fault has left, and compare."""
         plan = self._plan
-        cluster = self._context.cluster
-        cluster.settle(self._context.deadline(SETTLES_S))
+        self._context.settle(SETTLES_S)
         after = self._context.state(self._context.deadline(ARMING_S))
         if refresh(plan.view.state, after, self._context.await_migrations):
-            cluster.settle(self._context.deadline(SETTLES_S))
+            self._context.settle(SETTLES_S)
             after = self._context.state(self._context.deadline(ARMING_S))
         node = plan.now.node
         found = Result(

@@ -30,7 +30,7 @@ class ServiceWait:
         """Add a stage for each answer; only what answered before is waited for."""
         expected = {g for g in self._open() if self._before[g].state == ANSWERS}
         if expected:
-            self._context.progress("waiting until the services answer")
+            self._context.show_wait("the services answer", deadline)
         if self._open():
             deadline.until(lambda: self._have_answered(expected), POLL_S)
 

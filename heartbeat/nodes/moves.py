@@ -22,6 +22,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import migrations
 from vmha.heartbeat.cluster.failures import refresh
 from vmha.heartbeat.forecast import scheduler
+from vmha.heartbeat.operation.context import IDLE, Context
 from vmha.heartbeat.render import marks
 from vmha.heartbeat.render.expiring import PULL, date, location
 from vmha.heartbeat.text.durations import duration
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
 
     from vmha.heartbeat.cluster.observed import Observed
     from vmha.heartbeat.forecast.scheduler import Decision
-    from vmha.heartbeat.operation.context import Context
 
     # Guests, each with the node that it goes to; ANYWHERE: it may go, but live.
     Moves = Mapping[str, str]
@@ -239,16 +239,16 @@ class Mover:
         for group in groups:
             now_s = self._context.now_s()
             make = partial(_renewed, moves=group, now_s=now_s, kept_s=kept_s)
-            self.change(make, group)
+            self.change(make, group, _goal(group, done, count))
             done += len(group)
             if tell:
                 tell(done, count)
 
-    def change(self, make: Make, moves: Moves) -> None:
+    def change(self, make: Make, moves: Moves, goal: str = IDLE) -> None:
         """Change the configuration so that these guests move, and no others.
 
         Raises Unfit if the forecast is against it, and nothing was done; Halted if it
-        went otherwise, or Pacemaker does not finish.
+        went otherwise, or Pacemaker does not finish. ``goal`` is shown during the wait.
         """
         before = self._context.state(self._context.deadline(ASKS_S))
 
@@ -261,7 +261,7 @@ class Mover:
             return made
 
         self._cluster.amend(checked, self._context.deadline(ASKS_S))
-        if not self._cluster.settle(self._context.deadline(SETTLES_S)):
+        if not self._context.settle(SETTLES_S, goal):
             raise Halted(f"Pacemaker has not finished within {duration(SETTLES_S)}")
         after = self._context.state(self._context.deadline(ASKS_S))
         problems = failed(moves, before, after, self._may_restart)
@@ -271,6 +271,13 @@ class Mover:
         if has_remote and migrations.forget(
             self._cluster, self._context.deadline(ASKS_S)
         ):
-            self._cluster.settle(self._context.deadline(SETTLES_S))
+            self._context.settle(SETTLES_S)
         if self._may_restart and refresh(before, after, self._context.await_migrations):
-            self._cluster.settle(self._context.deadline(SETTLES_S))
+            self._context.settle(SETTLES_S)
+
+
+def _goal(group: Moves, done: int, count: int) -> str:
+    """Name only the first move, so that the progress fits on one line of a terminal."""
+    guest, node = next(iter(group.items()))
+    moved = f" ({done} of {count} guests moved)" if count > 1 else ""
+    return f"{guest} runs on {node or 'another node'}{moved}"

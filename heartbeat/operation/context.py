@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.records.revisions import Revisions
 
 ANSWERS_S = 30.0
+IDLE = "Pacemaker is idle"
 PER_LOSS_HOST_AND_RESOURCE_S = 0.0003  # ten times a forecast on one processor
 
 
@@ -208,6 +209,24 @@ class Context:
     def progress(self, text: str, **facts: object) -> None:
         """Report what is being done now."""
         self.report(Event(PROGRESS, WORKING, text, facts))
+
+    def show_wait(self, goal: str, deadline: Deadline) -> None:
+        """Report a wait and the time that is left; ``goal`` is "n1 is back"."""
+        from vmha.heartbeat.text.durations import at_most
+
+        left_s = round(deadline.remaining_s())
+        text = f"waiting until {goal}, at most {at_most(left_s)}"
+        self.progress(text, limit_s=left_s)
+
+    def begin_wait(self, goal: str, limit_s: float = ANSWERS_S) -> Deadline:
+        """Report a wait that begins now, and return its deadline."""
+        deadline = self.deadline(limit_s)
+        self.show_wait(goal, deadline)
+        return deadline
+
+    def settle(self, limit_s: float = ANSWERS_S, goal: str = IDLE) -> bool:
+        """Wait until Pacemaker is idle, and report the wait; False at the limit."""
+        return self.cluster.settle(self.begin_wait(goal, limit_s))
 
     def forecast_progress(self, done: int, count: int) -> None:
         """Report how many failures a forecast has decided."""

@@ -63,9 +63,7 @@ class Turn:
         context = self._context
         limit = context.deadline(self._left_s)
         while not limit.expired() and (guests := context.shutting_down()):
-            left_s = round(limit.remaining_s())
-            text = f"waiting until {guests[0]} has stopped, at most {at_most(left_s)}"
-            context.progress(text, limit_s=left_s)
+            context.show_wait(f"{guests[0]} has stopped", limit)
             limit.sleep(SHUTDOWN_POLL_S)
         self._left_s -= limit.elapsed_s()
 
@@ -75,10 +73,7 @@ class Turn:
         limit = context.deadline(min(IDLE_S, self._left_s))
         if limit.expired():
             return False
-        left_s = round(limit.remaining_s())
-        text = f"waiting until Pacemaker is idle, at most {at_most(left_s)}"
-        context.progress(text, limit_s=left_s)
-        is_idle = context.cluster.settle(limit)
+        is_idle = context.settle(limit.remaining_s())
         self._left_s -= limit.elapsed_s()
         return is_idle
 

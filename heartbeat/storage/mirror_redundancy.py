@@ -12,6 +12,7 @@ from vmha.heartbeat.cluster.mirrors import GuestMirror
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.storage.interface import Redundancy, Stranded
+from vmha.heartbeat.text.durations import at_most
 
 REPORT_POLL_S = 1.0
 RESYNC_POLL_S = 3.0
@@ -61,7 +62,7 @@ class MirrorRedundancy(Redundancy):
             every = context.mirrors(cib)
             if deadline.expired() or all(any(m.reports.values()) for m in every):
                 return [_advice(m) for m in every if not m.nodes(*CURRENT)]
-            context.progress("waiting for the state of the mirrors")
+            context.show_wait("the mirrors report their state", deadline)
             deadline.sleep(REPORT_POLL_S)
 
 
@@ -78,7 +79,10 @@ def _wait(context: Context, cib: Configuration, enough: Collection[str]) -> list
         if patience.expired():
             break
         last = max(late, key=lambda m: (m.resync.remaining_s or 0) if m.resync else -1)
-        text = last.text if last.resync else f"waiting for the mirror of {last.guest}"
+        text = last.text
+        if not last.resync:
+            limit = at_most(round(patience.remaining_s()))
+            text = f"waiting for the mirror of {last.guest}, at most {limit}"
         context.progress(text, mirrors=[mirror.as_json() for mirror in late])
         patience.sleep(RESYNC_POLL_S)
         cib = Configuration(context.cluster.read(context.deadline()))

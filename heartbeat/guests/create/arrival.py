@@ -25,8 +25,7 @@ class Arrival(NamedTuple):
 
 def started(context: Context, name: str) -> Arrival:
     """Wait until the guest runs, or Pacemaker has nothing left to try."""
-    context.progress(f"{name}: waiting for its start")
-    deadline = context.deadline(STARTS_S)
+    deadline = context.begin_wait(f"{name} has started", STARTS_S)
     while True:
         is_over = context.cluster.settle(deadline.part(10.0)) or deadline.expired()
         state = context.state(context.deadline())
@@ -48,9 +47,8 @@ def answered(
     Another machine may answer at the ``expected`` one. So that ping only fills the
     node's neighbour table, in which libvirt looks for the guest's MAC address.
     """
-    context.progress(f"{name} runs on {node}; waiting until it answers")
     cib = Configuration(context.cluster.read(context.deadline()))
-    deadline = context.deadline(limit_s)
+    deadline = context.begin_wait(f"{name} answers on {node}", limit_s)
     began_s = context.now_s()
     address = ""
     while not deadline.expired():

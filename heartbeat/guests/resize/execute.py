@@ -23,6 +23,7 @@ from vmha.heartbeat.operation import claim
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render.marks import RESIZE
+from vmha.heartbeat.text.durations import at_most
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
 LONGEST_S = 1800.0
 GUEST_S = 600.0  # a large balloon takes minutes; a guest that does nothing ends earlier
 STEP_S = 30.0
+EDIT_S = 2 * STEP_S
 CLAIM_S = 600.0
 POLL_S = 5.0
 
@@ -134,7 +136,8 @@ class Transaction:
         change = self._change
         was_on = self._cluster.where(change.guest) if self._edits else None
         if change.running.differs:
-            self._tell(f"changing {change.guest} on {change.node}")
+            limit = at_most(GUEST_S)
+            self._tell(f"changing {change.guest} on {change.node}, at most {limit}")
             request = _request(change, calls.RUN, change.running)
             self._nodes.do(change.node, request, self._nodes.deadline(GUEST_S))
         for node, resized in change.definitions.items():
@@ -143,7 +146,9 @@ class Transaction:
                 request = _request(change, calls.DEFINE, resized)
                 self._nodes.do(node, request, self._nodes.deadline(STEP_S))
         for edit in self._edits:
-            self._tell(f"changing {edit.part} on {edit.node}")
+            self._tell(
+                f"changing {edit.part} on {edit.node}, at most {at_most(EDIT_S)}"
+            )
             _edit(change, self._nodes, kinds.DO, edit)
         if self._edits and self._cluster.where(change.guest) != was_on:
             text = f"{change.guest} has started, stopped or moved meanwhile: try again"
@@ -308,7 +313,7 @@ def _undo_volume(change: Change, edits: Sequence[Edit], nodes: Nodes) -> None:
 def _edit(change: Change, nodes: Nodes, step: str, edit: Edit) -> bool:
     """Send an edit to its node; return the answer to IS_TAKEN."""
     request = EditRequest(step, change.source, change.uri, change.operation, edit)
-    return nodes.edit(edit.node, request, nodes.deadline(2 * STEP_S)).is_taken
+    return nodes.edit(edit.node, request, nodes.deadline(EDIT_S)).is_taken
 
 
 def _undo_guest(change: Change, back: _Back, cluster: Pacemaker) -> None:
@@ -360,6 +365,7 @@ def undo_last(context: Context, guest: str) -> list[str] | None:
         except claim.Claimed:
             if deadline.expired():
                 raise
+            context.show_wait("another operation has ended", deadline)
             deadline.sleep(POLL_S)
     return None
 

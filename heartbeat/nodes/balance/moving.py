@@ -75,7 +75,6 @@ def carry_out(
 ) -> str:
     """Move a guest and those that go ``along``; return "", or what happened instead."""
     wanted = {**along, move.guest: move.target}
-    cluster = context.cluster
     until_s = context.now_s() + longest_s(move, cib)
     try:
         mover = moves.Mover(context, meant_to_run(cib), may_restart)
@@ -85,9 +84,9 @@ def carry_out(
     finally:
         with uninterrupted():
             left_s = max(SETTLES_S, until_s - context.now_s())
-            if cluster.settle(context.deadline(left_s)):
+            if context.settle(left_s):
                 release(context, [*wanted])
-    if not cluster.settle(context.deadline(SETTLES_S)):
+    if not context.settle(SETTLES_S):
         return "Pacemaker has not finished afterwards"
     place = context.state(context.deadline(ANSWERS_S)).where(move.guest)
     return "" if place == move.target else f"it went on to {place or 'no node'}"

@@ -146,7 +146,7 @@ class Maintenance:
         return False
 
     def _carry_out(self, make: Make) -> End:
-        if not self._cluster.settle(self._context.deadline(moves.SETTLES_S)):
+        if not self._context.settle(moves.SETTLES_S):
             why = standstill.awaited(self._context) or "see crm_mon"
             raise Halted(f"Pacemaker is still busy: {why}")
         self._cluster.amend(make, self._limit())
@@ -201,7 +201,7 @@ class Maintenance:
         """Check the node and its guests again, and move them away."""
         if record.command and record.node == self._nodes.own:
             return End(OWN, record.node)
-        self._cluster.settle(self._limit())  # the record itself was a change
+        self._context.settle(plan.ASKS_S)  # the record itself was a change
         self._stopwatch = self._limit()
         now = plan.look(self._context, record.node)
         accepted = refusal.Accepted(record.restarts, record.uncovered)
@@ -281,7 +281,8 @@ class Maintenance:
         """Wait until the node is back, and end its standby."""
         try:
             work = Work(self._context, record, self._check_spare)
-            work.wait(self._context.deadline(self._wait_s))
+            goal = f"the work on {record.node} has ended and it is back"
+            work.wait(self._context.begin_wait(goal, self._wait_s))
         except Failed:
             # It is run again by --resume, with another ident.
             self._keep(record._replace(phase=EMPTY, ident=""))
@@ -311,7 +312,7 @@ class Maintenance:
 
     def _check(self, record: Record) -> End | None:
         """Wait until everything else runs there again; else put it on standby again."""
-        limit = self._context.deadline(self._wait_s)
+        limit = self._context.begin_wait(f"{record.node} is healthy", self._wait_s)
         why = "it was not asked yet"
         while why and not limit.expired():
             limit.sleep(PAUSE_S)
@@ -343,7 +344,7 @@ class Maintenance:
         cib = Configuration(self._cluster.read(self._limit()))
         late = redundancy.await_copies(self._context, cib)
         if redundancy.is_used(cib):  # the placement follows the nodes' reports
-            self._cluster.settle(self._context.deadline(moves.SETTLES_S))
+            self._context.settle(moves.SETTLES_S)
         state = self._context.state(self._limit())
         places = {guest: state.where(guest) for guest in record.guests}
         away = {guest: n for guest, n in places.items() if n not in (None, record.node)}
@@ -363,7 +364,7 @@ class Maintenance:
             return records.erased(moves.released(cib), record.node)
 
         self._cluster.amend(make, self._limit())
-        self._cluster.settle(self._context.deadline(moves.SETTLES_S))
+        self._context.settle(moves.SETTLES_S)
         self._context.record(event.STANDBY, record.node, node=record.node, result="off")
         if record.ident:
             script = job.forgotten(record.ident)

@@ -27,7 +27,7 @@ RECORDED = Path(__file__).parents[2] / "data/doctor/recovered.xml"
 HISTORY = "//node_state[@uname='node3']//lrm_resource[@id='web1']"
 RUNS = {"op-status": "-1", "rc-code": "193", "call-id": "-1"}
 DONE = {"op-status": "0", "rc-code": "0", "call-id": "900"}
-WAITING = "waiting while web1 migrates from node3 to node1"
+WAITING = "waiting while web1 migrates from node3 to node1, at most 4 h"
 
 
 def migrating(result=RUNS):
@@ -157,7 +157,8 @@ def test_a_new_guest_is_added_after_the_migration(busy, monkeypatch):
     registration = Registration(context, Consent(), "web9", SimpleNamespace(keep=bool))
     registration.register(lambda: change)
     assert busy.ends_s is None
-    assert "web9: waiting while Pacemaker has an operation under way" in busy.shown()
+    waiting = "web9: waiting while Pacemaker has an operation under way, at most 4 h"
+    assert waiting in busy.shown()
     assert "web9" in Configuration(busy.read(context.deadline())).primitives
 
 
