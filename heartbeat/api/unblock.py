@@ -59,7 +59,6 @@ class Unblock(Operation[Blocked, str]):
 
     def execute(self, context: Context, plan: Plan[Blocked]) -> str:
         """Act on the latest answers of the devices."""
-        context.progress(f"waiting until {self._absent()} counts as off")
         if execute(context, self.blocked):
             self.blocked = self.blocked._replace(stranded=redundancy.stranded(context))
             return ""

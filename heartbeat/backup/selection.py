@@ -17,8 +17,8 @@ from vmha.heartbeat.text import times
 
 ANSWERS_S = 60.0
 SET_UP = (
-    "set backup.folder in the cluster file with vmha edit; without that file, run: "
-    "pcs resource meta {} vmha-backup-folder=/srv/backup"
+    "set backup.folder in the cluster file with vmha edit; for a guest that is not "
+    "in that file, run: pcs resource meta {} vmha-backup-folder=/srv/backup"
 )
 
 

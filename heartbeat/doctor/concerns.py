@@ -33,8 +33,8 @@ REMEDIES = {
     "If the ca_file of a fence device has a copy, "
     "add the new one to that file on all nodes first.",
     DEVICES: "Install the same device at the same address, or keep the guest off that "
-    "node: add the rule {avoid: [GUEST], nodes: [NODE]} with vmha edit. Without a "
-    "cluster file: pcs constraint location GUEST avoids NODE.",
+    "node: add the rule {avoid: [GUEST], nodes: [NODE]} with vmha edit. For a guest "
+    "that is not in the cluster file: pcs constraint location GUEST avoids NODE.",
 }
 _KINDS = {THIN_DATA: "thin pool", THIN_METADATA: "metadata of thin pool"}
 

@@ -138,8 +138,8 @@ def _of_lost_nodes(guest: Resource, now: ObservedPlacement) -> str:
         text += ", and Pacemaker starts nothing until then"
     if not usable and not devices.resets_itself(now.cib, lost):
         return (
-            f"{text}; no fence device can prove it: switch {lost} off, then run pcs "
-            f"stonith confirm {lost}"
+            f"{text}; no fence device can prove it: switch {lost} off, then run vmha "
+            f"unblock --off {lost} (or pcs stonith confirm {lost})"
         )
     count = unproven.attempts(lost, now)
     if count:

@@ -203,13 +203,16 @@ def refusals(blocked: Blocked, seen_off: Collection[str]) -> list[Refusal]:
             )
             return [Refusal("node-on", text, facts={"node": node.name})]
     return [
-        Refusal("power-unknown", _how_to_confirm(node), facts={"node": node.name})
+        Refusal(
+            "power-unknown", _how_to_confirm(node, seen_off), facts={"node": node.name}
+        )
         for node in blocked.absent
         if node.power == UNKNOWN and node.name not in seen_off
     ][:1]
 
 
-def _how_to_confirm(node: Absent) -> str:
+def _how_to_confirm(node: Absent, seen_off: Collection[str]) -> str:
+    options = " ".join(f"--off {name}" for name in (*seen_off, node.name))
     look = "Go there and pull all its power cables; a dark screen proves nothing"
     later = ""
     if node.lacks_proof:
@@ -220,7 +223,7 @@ def _how_to_confirm(node: Absent) -> str:
         later = f". When it is back, vmha drill power {node.name} proves the address"
     return (
         f"it is unknown if {node.name} is off ({node.said}). {look}. Then run vmha "
-        f"unblock --off {node.name}{later}"
+        f"unblock {options}{later}"
     )
 
 
@@ -229,7 +232,7 @@ def execute(context: Context, blocked: Blocked) -> bool:
 
     Raises Refused and Unreachable.
     """
-    deadline = context.deadline(STEP_S)
+    deadline = context.begin_wait("the cluster has quorum", STEP_S)
     if not blocked.has_quorum:
         lower = [QUORUMTOOL, "-e", str(len(blocked.present))]
         _run([running.CMAPCTL, *CANCEL] if blocked.waits else lower, deadline)
@@ -249,7 +252,8 @@ def execute(context: Context, blocked: Blocked) -> bool:
         unproven = set(unproven_hosts(context, state))
         return bool(state.dc) and unproven.isdisjoint(n.name for n in blocked.absent)
 
-    if not context.deadline(FENCES_S).until(is_fenced_or_back, PAUSE_S):
+    fencing_limit = context.begin_wait("the absent nodes count as off", FENCES_S)
+    if not fencing_limit.until(is_fenced_or_back, PAUSE_S):
         return False
     if remote.intersection(node.name for node in blocked.absent):
         _repeat_starts(context)
@@ -258,8 +262,7 @@ def execute(context: Context, blocked: Blocked) -> bool:
 
 def _repeat_starts(context: Context) -> None:
     """If Pacemaker stays busy, the timer on the DC does this later."""
-    context.progress("waiting until Pacemaker has ended the starts that it has begun")
-    if context.cluster.settle(context.deadline(FENCES_S)):
+    if context.settle(FENCES_S, "Pacemaker has ended its starts"):
         cib = Configuration(context.cluster.read(context.deadline(ASKS_S)))
         held_starts.release(context, cib)
 

@@ -173,7 +173,8 @@ def backup_frozen(evidence: Evidence) -> Iterator[Finding]:
     Severity.WARNING,
     "vmha cannot know which backups to keep, so it deletes none of this guest, "
     "here or off site. The backup folder fills up.",
-    "Correct or remove the meta attribute with pcs resource meta. Numbers have no "
+    "If the cluster file has this setting, run vmha apply. Otherwise "
+    "correct or remove the meta attribute with pcs resource meta. Numbers have no "
     "unit, and a time of day is HH:MM; docs/backup.md has the names.",
     (CIB,),
 )

@@ -31,8 +31,8 @@ from vmha.heartbeat.text.durations import duration
     "With no-quorum-policy=ignore, the parts of a divided cluster all start the "
     "guests. A two-node cluster needs two_node in corosync.conf, not this option.",
     "Check first that the cluster has quorum (pcs quorum status; two nodes need "
-    "two_node: 1 in corosync.conf), otherwise this stops all guests. Then run pcs "
-    "property set no-quorum-policy=stop.",
+    "two_node: 1 in corosync.conf), otherwise this stops all guests. Then run vmha "
+    "apply. Without a cluster file: pcs property set no-quorum-policy=stop.",
     (CIB,),
 )
 def no_quorum_policy(evidence: Evidence) -> Iterator[Finding]:

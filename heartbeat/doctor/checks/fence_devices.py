@@ -28,8 +28,9 @@ from vmha.heartbeat.render.fencing import HOST_LIST, OWN_AGENTS
     Severity.ERROR,
     "Without fencing Pacemaker starts the guests of a lost node elsewhere, even if "
     "the node still runs them. Then two copies write to one disk.",
-    "Configure a device for every node, then run pcs property set "
-    "stonith-enabled=true.",
+    "Give every node the key fencing with vmha edit, or run vmha apply if all have it. "
+    "Without a cluster file, configure a device for every node, then run "
+    "pcs property set stonith-enabled=true.",
     (CIB,),
 )
 def fencing_disabled(evidence: Evidence) -> Iterator[Finding]:
@@ -248,8 +249,8 @@ WORKED = "0"
     "A device that was never tested may fail when it is needed. A recurring monitor "
     "tests the login; only a real fencing shows that the power goes off.",
     "Add op monitor interval=60s. Then fence each node once: vmha drill power NODE, "
-    "which restarts its guests on other nodes. To test it without guests: pcs "
-    "node standby NODE, pcs stonith fence NODE, pcs node unstandby NODE.",
+    "typed on another node, restarts its guests elsewhere. To test it without guests: "
+    "pcs node standby NODE, pcs stonith fence NODE, pcs node unstandby NODE.",
     (STATUS,),
 )
 def fence_device_untested(evidence: Evidence) -> Iterator[Finding]:

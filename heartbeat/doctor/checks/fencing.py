@@ -293,7 +293,7 @@ ON_BY_DEFAULT = 3  # Pacemaker's version from which the option is true by defaul
     Severity.WARNING,
     "Pacemaker 2 fences one node at a time unless concurrent-fencing is true. If "
     "one controller does not answer, the guests of all other dead nodes wait, too.",
-    "pcs property set concurrent-fencing=true.",
+    "Run vmha apply. Without a cluster file: pcs property set concurrent-fencing=true.",
     (CIB,),
 )
 def fencing_in_turn(evidence: Evidence) -> Iterator[Finding]:

@@ -238,7 +238,8 @@ def _unreported(evidence: Evidence) -> Iterator[Finding]:
     Severity.WARNING,
     "Pacemaker notices a dead guest at its next monitor. ocf:vmha:GuestWatch reports "
     "it at once, but only on a node where it runs.",
-    "Add the listener: pcs resource create guest-watch ocf:vmha:GuestWatch clone. "
+    "Add the listener with vmha apply. If the cluster file has no guests: "
+    "pcs resource create guest-watch ocf:vmha:GuestWatch clone. "
     "If you have it already, start it again: pcs resource refresh guest-watch.",
     (CIB,),
 )

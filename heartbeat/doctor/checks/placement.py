@@ -30,7 +30,8 @@ from vmha.heartbeat.render import chains
     Severity.WARNING,
     "With placement-strategy=default Pacemaker ignores memory: after a failure it "
     "may start more guests on a node than fit, and the node swaps or kills them.",
-    "First give every node its capacity, for example with a clone of "
+    "Give every node the key capacity with vmha edit, or run vmha apply if all have "
+    "it. Without a cluster file, first give every node its capacity, with a clone of "
     "ocf:vmha:NodeCapacity. Only then run pcs property set "
     "placement-strategy=utilization. In the other order, all guests stop.",
     (CIB,),
@@ -79,7 +80,8 @@ def node_capacity(evidence: Evidence) -> Iterator[Finding]:
     Severity.WARNING,
     "Pacemaker knows a guest's memory only from its utilization. Without it the "
     "guest may start on a full node.",
-    "Let the agent set it (autoset_utilization_hv_memory, the default, once the "
+    "For a guest of the cluster file, run vmha apply. For another one, "
+    "let the agent set it (autoset_utilization_hv_memory, the default, once the "
     "nodes have capacities), or use crm_resource --utilization.",
     (CIB,),
 )

@@ -106,13 +106,13 @@ class Cluster:
         pair = f'<nvpair id="added-{name}" name="{name}" value="{value}"/>'
         self.add(f"//primitive[@id='{resource}']/meta_attributes", pair)
 
-    def mount(self, working):
+    def mount(self, working, guests=("db", "web")):
         self.add("//resources", MOUNT)
         self.inject(*(f"nfs:0_start_0@{node}=0" for node in working))
         self.fail("nfs:0", [node for node in NODES if node not in working])
         self.path.write_text(self.path.read_text().replace("nfs:0", "nfs"))
         self.set("//lrm_resource[@id='nfs']/*", **{"op-digest": NO_PARAMETERS})
-        for guest in ("db", "web"):
+        for guest in guests:
             order = f'<rsc_order id="o-{guest}" first="nfs-clone" then="{guest}"/>'
             self.add("//constraints", order)
 
@@ -301,6 +301,16 @@ def test_status_names_vmha_start_for_a_guest_that_is_not_retried(cluster):
     assert "vmha start" not in made.problems()["guest-down"].text
     made.meta("db", "vmha-recovery", "manual")
     assert "vmha start db" in made.problems()["guest-down"].text
+    plan = StartGuest("db").plan(made.context)
+    assert plan.details.target in NODES
+    assert not plan.refusals
+
+
+def test_status_names_a_mount_that_has_failed_everywhere_and_has_no_guest(cluster):
+    made = cluster(db="n2", web="n1")
+    made.mount(working=[], guests=())
+    assert made.problems()["mount-failed"].subjects == ["nfs"]
+    assert not next(status(made.context)).overview.is_well
 
 
 def test_status_names_a_guest_of_the_file_that_the_cluster_lacks(cluster):

@@ -79,7 +79,7 @@ def test_a_lost_node_that_no_device_can_prove_off_is_to_be_confirmed(kind: str) 
         ill.parameter("vmha-fence-n2", "pcmk_host_list", "n7")
     why = down(situation(ill, None, LOST), "web1")
     assert "no fence device can prove it" in why
-    assert "pcs stonith confirm n2" in why
+    assert "vmha unblock --off n2" in why
 
 
 def test_a_ticket_that_is_not_granted_is_named_and_a_granted_one_is_not() -> None:

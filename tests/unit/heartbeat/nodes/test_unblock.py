@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 from lab.operations.unblock import alone, device
 
 from vmha.heartbeat.api import unblock as api
 from vmha.heartbeat.cluster.observed import NodeState
+from vmha.heartbeat.doctor import unproven
 from vmha.heartbeat.nodes import unblock
 from vmha.heartbeat.nodes.unblock import OFF, ON, UNKNOWN, Absent, Blocked
 from vmha.heartbeat.operation.runner import UNATTENDED, Consent
@@ -110,3 +112,22 @@ def test_a_remote_host_that_cannot_be_fenced_is_asked_after_the_members(monkeypa
     assert api.unblock(context, ["n2"], UNATTENDED).result == ""
     (refusal,) = api.unblock(context, [], UNATTENDED).refusals
     assert "vmha unblock --off far" in refusal.text
+
+
+@pytest.mark.parametrize("has_device", [True, False])
+def test_the_remedy_of_status_confirms_a_node_that_cannot_be_fenced(
+    monkeypatch, has_device
+) -> None:
+    context = alone(monkeypatch, is_off=False)
+    context.observed = context.observed._replace(has_quorum=True)
+    if has_device:
+        device(monkeypatch, exit_code=1)
+    words = re.search(r"vmha ([^(]+)", unproven.remedy("n2"))[1].split()
+    assert context.vmha(*words, "--yes")[0] == 0
+    assert context.effects == [unblock.ADMIN]
+
+
+def test_the_command_in_a_refusal_keeps_the_nodes_that_were_confirmed() -> None:
+    lost = blocked(Absent("node2", UNKNOWN), Absent("node3", UNKNOWN))
+    (refusal,) = unblock.refusals(lost, ["node2"])
+    assert unblock.refusals(lost, re.findall(r"--off (\w+)", refusal.text)) == []
