@@ -93,6 +93,19 @@ def test_a_stopped_guest_loses_a_disk_and_gets_it_back_while_it_runs(two, by, re
 
 
 @long
+def test_a_card_stays_on_its_network_when_its_cable_is_plugged(two, request):
+    host = two.hosts["n1"]
+    define(two, CARD.format("network", MAC, "net9"))
+    host.path("/run/guests/net9.xml").write_text(NETWORK)
+    host.virsh("net-create", "/run/guests/net9.xml")
+    request.addfinalizer(partial(host.virsh, "net-destroy", "net9"))
+    two.start("n1")
+    two.resize("--connect")
+    sent = etree.fromstring(host.virsh("dumpxml", "--migratable", two.guest.name))
+    assert sent.xpath("//source/@network | //link/@state") == ["net9", "up"]
+
+
+@long
 def test_linux_sees_its_cables_on_a_bridge_and_on_a_network(two, request):
     recipe = initramfs.ballooned()
     modules = (*recipe.modules, *initramfs.NETWORK_MODULES)

@@ -18,7 +18,7 @@ from vmha.agents.vm.configuration import bounded
 from vmha.heartbeat.cluster import checkpoints
 from vmha.heartbeat.domain import removed_disks
 from vmha.heartbeat.domain.definition import Definition
-from vmha.heartbeat.guests.resize import definition, layout
+from vmha.heartbeat.guests.resize import cards, definition, layout
 from vmha.heartbeat.guests.resize.edits import devices, drives, size
 from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Edit, EditReply, EditRequest
@@ -226,7 +226,9 @@ class Editor:
             if edit.kind == kinds.BRIDGE:
                 live.provide_vlan(edit.after)
             devices.put(root, edit)
-            live.update_card(devices.xml_of(devices.cards(root)[edit.name]))
+            card = cards.Card(edit.name, devices.xml_of(devices.cards(root)[edit.name]))
+            # With the running XML, libvirt would take the card out of its network.
+            live.update_card(cards.as_defined(card).xml)
         else:
             live.plug(edit.after or edit.before, is_wanted=bool(edit.after))
         patience = self._deadline.part(self._deadline.remaining_s() / 2)
