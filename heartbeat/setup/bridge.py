@@ -74,6 +74,7 @@ def change(site: Site, machine: Machine) -> trial.Change:
     before = network.files[path]
     device = network.devices[card]
     if device.kind == "bond":
+        interfaces.require_way_back(network, before, card)
         after = interfaces.bridged_bond(before, card, name, device.mac)
     else:
         after = interfaces.bridged(before, card, name)

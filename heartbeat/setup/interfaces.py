@@ -42,6 +42,7 @@ _SETS_ADDRESS = re.compile(r"\b(route|ip (-[46] )?(r|ro|rule|a|addr|address))\b"
 _OPTIONS = ("waitport 30", "stp off", "fd 0")
 _OF_BOND = re.compile(r"bond[-_].+|slaves|hwaddress")
 _MAKES_BOND = re.compile(r"bond[-_](slaves|mode)|slaves")
+_JOINS_BOND = ("bond-master", "bond_master")
 # The other modes rewrite MAC addresses, or may echo a guest's frames to the bridge.
 BOND_MODES = ("active-backup", "802.3ad", "balance-xor")
 
@@ -169,6 +170,32 @@ def _lines(text: str, card: str) -> Iterator[tuple[str, str, list[str], bool]]:
         yield line, key, values, is_own
 
 
+def require_way_back(network: Network, text: str, bond: str) -> None:
+    """Raise Refused unless ifup can make a bond again: ifdown deletes it.
+
+    A card with only bond-master joins after the bond's ifup, too late for DHCP.
+    """
+    named: set[str] = set()
+    has_dhcp = False
+    for _, key, values, is_own in _lines(text, bond):
+        if is_own and key in ("bond-slaves", "bond_slaves", "slaves"):
+            named.update(values)
+        if is_own and key == "iface" and "dhcp" in values:
+            has_dhcp = True
+    for card in network.ports(bond):
+        if card in named or (named == {"all"} and card.startswith("eth")):
+            continue
+        remedy = f"name {card} in its bond-slaves"
+        joins = any(
+            is_own and key in _JOINS_BOND and values == [bond]
+            for _, key, values, is_own in _lines(text, card)
+        )
+        if not (joins and card in network.managed):
+            raise Refused(f"{bond} would lose a card that was added by hand: {remedy}")
+        if has_dhcp:
+            raise Refused(f"{bond} would ask DHCP before it has its cards: {remedy}")
+
+
 def bridged_bond(text: str, bond: str, bridge: str, mac: str) -> str:
     """Return the file with a bond's addresses on a bridge; raises Refused.
 
@@ -182,12 +209,15 @@ def bridged_bond(text: str, bond: str, bridge: str, mac: str) -> str:
         is_hook = _HOOK.fullmatch(key) and not _SETS_ADDRESS.search(line)
         if is_own and is_hook and not _SETS_CARD.search(line):
             raise Refused(f'vmha cannot tell if the line "{key} ..." is for the bond')
+        # inet and inet6 may both have an option; ifup would join the two values.
+        is_new = line.split() not in map(str.split, kept)
         if is_own and (is_hook or _OF_BOND.fullmatch(key)):
-            kept.append(line)
+            if is_hook or is_new:
+                kept.append(line)
             is_made |= bool(_MAKES_BOND.fullmatch(key))
         else:
             rest.append(line)
-            if is_own and key == "mtu":
+            if is_own and key == "mtu" and is_new:
                 kept.append(line)
     if not is_made:
         raise Refused(f"{bond} has neither bond-slaves nor bond-mode in /etc/network")
@@ -201,7 +231,7 @@ def bridged(text: str, card: str, bridge: str, mac: str = "") -> str:
     lines: list[str] = []
     has_bridge = False
     for line, key, values, is_own in _lines(text, card):
-        joins_bond = key in ("bond-master", "bond_master") and not is_own
+        joins_bond = key in _JOINS_BOND and not is_own
         if key.startswith("#") or joins_bond or not (is_own or _mentions(card, line)):
             lines.append(line)
         elif key in ("auto", "allow-auto", "allow-hotplug") and card in values:

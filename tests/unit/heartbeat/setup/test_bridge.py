@@ -17,6 +17,7 @@ __all__ = ["servers"]  # a fixture
 
 FILE = "/etc/network/interfaces"
 TEXT = "allow-hotplug eno1\niface eno1 inet dhcp\n"
+JOINING = "".join(f"iface eth{n} inet manual\n bond-master eno1\n" for n in (0, 1))
 BUSY = cib(DEVICE.format(1), DEVICE.format(2), GUEST)
 STANDBY = BUSY.replace(
     "<resources>",
@@ -156,3 +157,47 @@ def test_a_bond_keeps_its_cards_and_options_and_gives_its_address_to_the_bridge(
 def test_a_bond_that_ifenslave_may_not_bring_back_is_refused(lines):
     with pytest.raises(Refused):
         bridged_bond(TEXT + lines, "eno1", "br0", "02:00:00:00:00:07")
+
+
+def bonded(method, lines, started=()):
+    """Return the new file of a node whose bond eno1 has the cards eth0 and eth1."""
+    bond = Device("bond", ("192.0.2.2",), bond_mode="active-backup")
+    card = Device(master="eno1")
+    network = plain(2, eno1=bond, eth0=card, eth1=card)._replace(
+        files={FILE: f"iface eno1 inet {method}\n bond-mode 1\n{lines}"},
+        managed=frozenset({"eno1", *started}),
+    )
+    both = site(bare(1, network=plain(1)), bare(2, network=network))
+    return bridge.change(both, both.machines[1]).after
+
+
+@pytest.mark.parametrize(
+    ("method", "lines", "started", "word"),
+    [
+        ("static", " bond-slaves eth0\n", (), "eth1"),
+        ("static", " bond-slaves eth0\niface eth1 inet manual\n", ["eth1"], "eth1"),
+        ("static", JOINING, ["eth0"], "eth1"),
+        ("dhcp", f" bond-slaves none\n{JOINING}", ["eth0", "eth1"], "DHCP"),
+    ],
+)
+def test_a_bond_that_could_not_go_back_is_refused(method, lines, started, word):
+    with pytest.raises(Refused, match=word):
+        bonded(method, lines, started)
+
+
+@pytest.mark.parametrize(
+    ("method", "lines"),
+    [
+        ("dhcp", " bond_slaves eth0 eth1\n"),
+        ("dhcp", " slaves all\n"),
+        ("dhcp", f" bond-slaves eth0 eth1\n{JOINING}"),
+        ("static", JOINING),
+    ],
+)
+def test_a_bond_or_its_cards_may_name_the_other(method, lines):
+    assert "bridge_ports eno1" in bonded(method, lines, ["eth0", "eth1"])
+
+
+def test_an_option_of_both_address_families_stays_on_the_bond_once():
+    lines = " bond-slaves eth0 eth1\n mtu 9000\niface eno1 inet6 static\n\tmtu 9000\n"
+    assert bonded("static", lines).partition("auto br0")[0].count("mtu") == 1
