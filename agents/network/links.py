@@ -94,7 +94,23 @@ def obstacle(links: Links, vlan: Vlan) -> str:
     """Return why guests cannot get the VLAN, "" if its bridge exists or can be made."""
     if is_by_hand(links, vlan):
         return ""
-    return _unfit_parent(links, vlan.parent) or _conflict(links, vlan)
+    ports = uplinks(links, vlan.parent)
+    used = links.get(vlan.port, Link()).parent
+    if used in ports and is_connected(links, vlan):  # its frames bypass the parent
+        return _conflict(links, vlan, used)
+    return _unfit_parent(links, vlan.parent) or _conflict(links, vlan, ports[0])
+
+
+def risk(links: Links, vlan: Vlan) -> str:
+    """Return what is wrong with a VLAN that guests still get, "" for nothing."""
+    if is_by_hand(links, vlan):
+        # A port without a tag may lead to a switch that adds it.
+        tags = {links[port].tag for port in uplinks(links, vlan.bridge)} - {0}
+        if tags and vlan.tag not in tags:
+            return f"the bridge {vlan.bridge} leads to VLAN {min(tags)}, not {vlan.tag}"
+    elif not obstacle(links, vlan) and (reason := _unfit_parent(links, vlan.parent)):
+        return f"{vlan} works only until the next reboot: {reason}"
+    return ""
 
 
 def _unfit_parent(links: Links, parent: str) -> str:
@@ -114,8 +130,7 @@ def _unfit_parent(links: Links, parent: str) -> str:
     return ""
 
 
-def _conflict(links: Links, vlan: Vlan) -> str:
-    (uplink,) = uplinks(links, vlan.parent)
+def _conflict(links: Links, vlan: Vlan, uplink: str) -> str:
     cards = [name for name, link in links.items() if link.master == uplink]  # of a bond
     for name, link in links.items():
         has_tag = link.tag == vlan.tag

@@ -48,6 +48,14 @@ def cut_off(vlans: Sequence[Vlan], deadline: Deadline) -> list[Vlan]:
     return [vlan for vlan in vlans if links.is_cut_off(devices, vlan)]
 
 
+def risks(vlans: Sequence[Vlan], deadline: Deadline) -> list[str]:
+    """Return a sentence for each fault that does not keep a guest from starting."""
+    if not vlans:
+        return []
+    devices = _look(deadline)
+    return [risk for vlan in vlans if (risk := links.risk(devices, vlan))]
+
+
 def provide(vlans: Sequence[Vlan], deadline: Deadline) -> None:
     """Make what is missing of the VLANs' bridges.
 

@@ -194,6 +194,10 @@ class Create(Operation[CreatePlan, Created]):
                 )
         for tagged in vlan.among(card.source for card in design.machine.cards):
             yield f"{tagged}: the switch must carry it to every node, tagged"
+            yield (
+                f"a guest on {tagged.parent} that tags its own frames, such as a "
+                f"router, loses VLAN {tagged.tag} on each node where this one has run"
+            )
 
     def _place(
         self,

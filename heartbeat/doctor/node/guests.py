@@ -248,6 +248,7 @@ def _absent(
 def _of_vlans(parsed: Document, deadline: Deadline) -> Iterator[str]:
     """A bridge that the next start can make is not missing, unless guests are on it."""
     yield from node.obstacles(vlans(parsed), deadline)
+    yield from node.risks(vlans(parsed), deadline)
     for vlan in node.cut_off(vlans(parsed), deadline):
         yield f"the guests in {vlan} have lost the network here: move them (vmha move)"
 

@@ -283,6 +283,11 @@ def test_only_the_guests_own_answer_counts(site, monkeypatch, known, ping, answe
     assert "192.0.2.7" in made["sentence"]
 
 
+def test_the_plan_warns_that_a_tag_takes_the_vlan_from_a_router(site):
+    plan = answer(site, *site.words(), "--network", "br0,vlan=20", "--dry-run")
+    assert any("loses VLAN 20" in remark for remark in plan["remarks"])
+
+
 def test_a_tag_is_in_the_definition_and_no_later_guest_inherits_it(site):
     made = answer(site, *site.words(), "--network", "br0,vlan=20")
     assert [(c["network"], c["vlan"]) for c in made["cards"]] == [("bridge=br0", 20)]

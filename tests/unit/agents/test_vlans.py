@@ -110,3 +110,41 @@ def test_an_older_bridge_that_happens_to_have_the_name_is_left_alone(ports):
 def test_our_bridge_without_its_port_and_its_parent_is_a_fault():
     assert links.is_cut_off(BRIDGE, VLAN)
     assert links.obstacle(BRIDGE, VLAN) == "there is no bridge br0"
+
+
+@pytest.mark.parametrize(
+    "change", [{"eno2": Link("", "br0")}, {"br0": Link("bridge", filters_vlans=True)}]
+)
+def test_a_working_vlan_takes_guests_though_it_could_not_be_made_again(change):
+    working = {**NODE, **BRIDGE, "br0.t20": PORT}
+    assert not links.risk(working, VLAN)
+    assert not links.obstacle({**working, **change}, VLAN)
+    assert "reboot" in links.risk({**working, **change}, VLAN)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"bond0": Link("bond")},
+        {"eno3": Link("", "br0.v20")},
+        {"br0.t20": PORT._replace(is_up=False)},
+        {"ring": Link("vlan", "", "eno1", 20)},
+    ],
+)
+def test_a_second_uplink_excuses_no_other_fault(change):
+    working = {**NODE, **BRIDGE, "br0.t20": PORT, "eno2": Link("", "br0")}
+    assert links.obstacle({**working, **change}, VLAN)
+
+
+@pytest.mark.parametrize(("tag", "is_reported"), [(0, False), (20, False), (30, True)])
+def test_a_bridge_by_hand_in_another_vlan_is_reported_but_used(tag, is_reported):
+    own = {**NODE, "br0.v20": Link("bridge"), "mine": PORT._replace(tag=tag)}
+    assert not links.obstacle(own, VLAN)
+    assert bool(links.risk(own, VLAN)) == is_reported
+
+
+def test_a_name_that_is_too_long_at_the_other_site_is_a_missing_bridge():
+    sent = identity.parsed(XML)
+    host_ends.detach(sent, {"br0": "br-production"}, "/logs")
+    there = document.parse(identity.written(sent), "web")
+    assert needs.of(there).paths == ["/sys/class/net/br-production.v20"]
