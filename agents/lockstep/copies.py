@@ -88,6 +88,7 @@ def create(
     os.chmod(copy, like.st_mode & 0o777)
     with suppress(PermissionError):  # NFS with root_squash
         os.chown(copy, like.st_uid, like.st_gid)
+    durable.sync_file(copy)
     os.link(copy, copy + VALID)
     durable.sync_folder(folder)
     return copy

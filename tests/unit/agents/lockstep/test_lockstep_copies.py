@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from vmha.agents.lockstep import copies, receiver
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 
 
@@ -37,6 +38,16 @@ def test_no_takeover_follows_a_drop_or_a_cold_start(disk, first):
     with pytest.raises(copies.Displaced):
         copies.take_over(copy)
     assert Path(disk.path).read_text() == "primary"
+
+
+def test_a_copys_mode_is_flushed_before_it_may_take_over(disk, monkeypatch):
+    flushed = []
+    os.chmod(disk.path, 0o660)
+    monkeypatch.setattr(copies, "create_image", lambda *_: None)
+    monkeypatch.setattr(os, "fsync", lambda file: flushed.append(os.fstat(file)))
+    inode = os.stat(copies.create(disk, "raw", 1, 0, Deadline(60))).st_ino
+    own = [(s.st_mode & 0o777, s.st_nlink) for s in flushed if s.st_ino == inode]
+    assert own == [(0o660, 1)]
 
 
 def test_a_displaced_primary_drops_nothing(disk):
