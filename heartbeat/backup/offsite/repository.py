@@ -51,6 +51,7 @@ ENDS_S = 10.0
 MOVED_BYTES = 256 * 1024
 """Less I/O is no progress: an idle restic renews its lock, and wakes its threads."""
 UUID = "uuid="  # begins a tag
+STOPPED = "guest=stopped"  # a tag; no name of a guest has "="
 INCOMPLETE = 3  # restic's exit code for a snapshot without the unreadable files
 TAIL = 4096  # bytes, in which restic's last line of JSON stands
 _LOGIN = re.compile(r"://[^/@\s]+@")
@@ -76,6 +77,7 @@ class Snapshot(NamedTuple):
     at_s: float
     owner: Owner
     is_tagged: bool
+    was_stopped: bool = False
 
     @property
     def copy(self) -> str:
@@ -125,7 +127,10 @@ class Repository:
                 uuids = [t[len(UUID) :] for t in one["tags"] if t.startswith(UUID)]
                 owner = Owner(one["hostname"], uuids[0] if uuids else None)
                 at_s = recorded(one["time"])
-                found.append(Snapshot(one["id"], places, at_s, owner, bool(uuids)))
+                was_stopped = STOPPED in one["tags"]
+                found.append(
+                    Snapshot(one["id"], places, at_s, owner, bool(uuids), was_stopped)
+                )
         return sorted(found, key=lambda one: (one.copy, one.at_s), reverse=True)
 
     def text(self, snapshot: Snapshot, path: str) -> str:
@@ -142,6 +147,8 @@ class Repository:
         at = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(new.at_s))
         words = ["backup", "--json", "--host", new.owner.cluster, "--time", at]
         words += ["--tag", guest, "--tag", f"{UUID}{new.owner.uuid}"]
+        if new.was_stopped:
+            words += ["--tag", STOPPED]
         words += ["--parent", parent] if parent else ["--force"]
 
         def show(_: int, output: IO[bytes]) -> None:

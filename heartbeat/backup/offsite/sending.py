@@ -105,7 +105,7 @@ def _stored(
     places = tuple(str(store.folder / one.name) for one in chain)
     # An earlier snapshot of this copy may lack files. The new one sorts after it.
     at_s = max([copy.at_s, *(one.at_s + 1 for one in before if one.copy == copy.name)])
-    new = Snapshot("", places, at_s, store.owner, True)
+    new = Snapshot("", places, at_s, store.owner, True, copy.was_stopped)
     # Version 1 sent files unchecked, so restic must not take them from its snapshots.
     parent = next(
         (one for one in before if one.is_tagged and one.copy != copy.name), None

@@ -52,7 +52,16 @@ def expired(
     no other one is known to be sound.
     """
     copies = {
-        one.copy: Copy("", one.copy, one.at_s, "", (), 0, verified_s=now_s)
+        one.copy: Copy(
+            "",
+            one.copy,
+            one.at_s,
+            "",
+            (),
+            0,
+            verified_s=now_s,
+            was_stopped=one.was_stopped,
+        )
         for one in snapshots
     }
     kept = {sent, *retention.kept([*copies.values()], rules, now_s)}

@@ -133,6 +133,17 @@ def test_off_site_only_what_the_settings_keep_stays(site: Site) -> None:
     assert site.off_site() == made[-2:]
 
 
+def test_a_stopped_guests_backups_displace_none_from_when_it_ran(site: Site) -> None:
+    as_documented(site, "restic init")
+    made = []
+    for days_ago in (3, 2, 1):
+        made.append(site.copy(days_ago))
+        copies.noted(site.folder / made[-1], was_stopped=days_ago < 3)
+        send(site)
+        shutil.rmtree(site.folder / made[-1])
+    assert site.off_site() == [made[0], made[2]]
+
+
 @contextmanager
 def another_node_sends(site: Site) -> Iterator[None]:
     """Hold the lock of a transfer, which leaves no snapshot."""
