@@ -35,7 +35,7 @@ from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.snapshot import barrier, container, listing, running, stopped
-from vmha.heartbeat.snapshot.reverting import Reverting
+from vmha.heartbeat.snapshot.reverting import Reverting, skipped
 from vmha.heartbeat.text import durations
 from vmha.heartbeat.text.times import moment, stamp
 
@@ -271,6 +271,9 @@ class RevertSnapshot(_SnapshotOperation[tuple[Snapshot, float]]):
         else:
             paths = [disk.source for disk in disks.chosen(definition)[0]]
             self._reverting = Reverting(paths, kept_stopped, say)
+            if self._is_reviewed or not route.node:
+                for sentence in skipped(guest, definition, self._wanted):
+                    context.notice(f"warning: {sentence}")
         if self.consent.is_dry_run:
             self._reverting.check(self._wanted)
         self._warn_of_stop(context, route.node)

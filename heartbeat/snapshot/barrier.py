@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from vmha.agents.cib import Configuration
@@ -49,8 +49,16 @@ def writer(cib: Configuration, guest: str) -> str:
 
 
 @contextmanager
-def raised(context: Context, proof: StopProof, paths: Sequence[str]) -> Iterator[str]:
-    """Put the images ASIDE, and yield the lock for their writer; raises AgentError."""
+def raised(
+    context: Context,
+    proof: StopProof,
+    paths: Sequence[str],
+    check: Callable[[], None] = lambda: None,
+) -> Iterator[str]:
+    """Put the images ASIDE, and yield the lock for their writer; raises AgentError.
+
+    It waits for its turn. ``check`` repeats the caller's checks after that.
+    """
     guest = proof.guest.name
     own = context.nodes.own
     words = [*RELEASE.split(), guest, "--from", own]
@@ -58,8 +66,10 @@ def raised(context: Context, proof: StopProof, paths: Sequence[str]) -> Iterator
     terms = Terms(LONGEST_S, ending=shlex.join(["vmha", *words]))
     downtime = Downtime(context, guest)
     busy = f"another command changes the snapshots of {guest}"
-    with claimed(context, "snapshot", terms), locked(_lock(guest, "command"), busy):
+    claim = claimed(context, "snapshot", terms, Turn(context))
+    with claim, locked(_lock(guest, "command"), busy):
         proof.confirm()  # the claim may have taken long
+        check()
         for path in paths:
             _require_free(path, path + ASIDE)
         try:

@@ -16,22 +16,43 @@ import time
 from pathlib import Path
 from typing import Callable
 
+from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.locks import exclusive
-from vmha.heartbeat.domain import snapshot
+from vmha.heartbeat.domain import removed_disks, snapshot
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.snapshot import stored
 from vmha.heartbeat.storage import images
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
     from contextlib import AbstractContextManager
 
 KEPT_S = 7 * 86400.0
 
 Stopped = Callable[[Callable[[], bool]], "AbstractContextManager[None]"]
+
+
+def skipped(guest: str, definition: Document, wanted: Snapshot) -> Iterator[str]:
+    """Yield a sentence for each removed disk that is, or may be, part of a snapshot."""
+    for name, removed in removed_disks.read(Definition.of(definition).root).items():
+        text = f"disk {name} was removed, and is not reverted"
+        try:
+            tags = (
+                stored.tags(removed.source) if os.path.isabs(removed.source) else None
+            )
+        except AgentError:
+            tags = None
+        if tags is None:
+            yield text
+        elif wanted.tag in tags:
+            yield (
+                f"{text}: if the reverted system needs it, run vmha resize {guest} "
+                f"--attach-disk {name} before the revert"
+            )
 
 
 class Reverting:

@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import disks, snapshot
@@ -78,11 +79,12 @@ class StoppedGuest:
         _: Say,
     ) -> NewSnapshot:
         """Make a snapshot in all images, or in none; raises AgentError."""
-        self.check(name, parameters, is_patient)
-        made = Snapshot(name, time.time(), ends_s)
+        check = partial(self.check, name, parameters, is_patient)
+        check()
+        waiting = self._context.deadline()
         paths = [disk.source for disk in self._disks]
-        with barrier.raised(self._context, self._proof, paths) as lock:
-            self._require_unused(name)
+        with barrier.raised(self._context, self._proof, paths, check) as lock:
+            made = Snapshot(name, time.time(), ends_s + int(waiting.elapsed_s()))
             try:
                 for path in paths:
                     self._change(path, "-c", made, lock)

@@ -16,7 +16,7 @@ from vmha.agents.protocol.process import Result
 from vmha.heartbeat.backup.clone import newcomer
 from vmha.heartbeat.backup.create import retention
 from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.domain import export, identity
+from vmha.heartbeat.domain import export, identity, removed_disks, snapshot
 from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.render.marks import EXCHANGE
 from vmha.heartbeat.render.model import Backup
@@ -246,6 +246,56 @@ def test_a_start_just_before_the_mark_prevents_the_snapshot(context, monkeypatch
     after(monkeypatch, context.cluster, "amend", lambda: STARTS["by virsh"](context))
     assert context.vmha(*SNAPSHOT)[0] == 2
     assert (context.has_snapshot(), context.is_free()) == (False, True)
+
+
+def behind_a_drill(context, monkeypatch, meanwhile=lambda: None):
+    def end():
+        context.rival = ""
+        context.time_s += 3000
+        meanwhile()
+
+    context.rival = "drill"
+    after(monkeypatch, context, "sleep", end)
+
+
+def test_a_snapshot_waits_for_its_turn_and_counts_from_then(context, monkeypatch):
+    behind_a_drill(context, monkeypatch)
+    assert context.vmha(*SNAPSHOT, "--no-queue")[0] == 2
+    code, _, err = context.vmha(*SNAPSHOT, "--for", "1h")
+    assert (code, context.is_free()) == (0, True), err
+    known = snapshot.read({"vda": stored.tags(str(context.image))})
+    (made,) = [each for each in known if each.name == "off"]
+    assert made.ends_s == pytest.approx(context.time_s + 3600, abs=2)
+
+
+@pytest.mark.parametrize("change", ["start", "disk", "room"])
+def test_a_snapshot_checks_again_after_its_wait(context, monkeypatch, change):
+    changes = {
+        "start": lambda: context.operation.update(PENDING),
+        "disk": lambda: context.edit("vda", "vdb"),
+        "room": lambda: monkeypatch.setattr(snapshot, "LEAST_FREE", 1e15),
+    }
+    behind_a_drill(context, monkeypatch, changes[change])
+    assert (context.vmha(*SNAPSHOT)[0], context.rival) == (2, "")
+    assert (context.has_snapshot(), context.is_free()) == (False, True)
+
+
+@pytest.mark.parametrize("flag", ["--dry-run", "--yes"])
+def test_a_revert_names_the_removed_disk_that_it_skips(context, flag):
+    config = etree.parse(context.folder / "db1.xml")
+    for name in ("vdb", "vdc", "vdd"):
+        path = str(context.folder / name)
+        xml = f"<disk><driver type='qcow2'/><source file='{path}'/></disk>"
+        disk = removed_disks.RemovedDisk(path, xml)
+        removed_disks.remember(config.getroot(), name, disk)
+    config.write(context.folder / "db1.xml")
+    run("cp", context.image, context.folder / "vdb")
+    run("qemu-img", "create", "-fqcow2", context.folder / "vdc", BLOCK)
+    code, _, err = context.vmha("snapshot", "revert", "db1", "update", flag)
+    assert (code, "--attach-disk vdb" in err) == (0, True), err
+    assert "vdc" not in err, "it is not part of the snapshot"
+    assert "disk vdd" in err, "it cannot be read"
+    assert blocks(context.folder / "vdb", "qcow2") == (NOW,)
 
 
 def test_a_failed_snapshot_is_in_no_image(context, monkeypatch):
