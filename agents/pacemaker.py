@@ -36,6 +36,8 @@ FROZEN_ATTRIBUTE = "vmha-frozen-"
 """Begins that of a guest that was not thawed (``vm.frozen``)."""
 STOPPING_ATTRIBUTE = "vmha-stopping-"
 """Begins that of a guest in ``vm.early_shutdown``; it holds until the time it names."""
+STILL_STOPPING_ATTRIBUTE = "vmha-still-stopping-"
+"""Begins a private one, which extends that time while guests move."""
 UNCHECKED_ATTRIBUTE = "vmha-unchecked-"
 """Begins that of a guest that was started without an answer (``vm.unchecked``)."""
 DISCONNECTED = 102

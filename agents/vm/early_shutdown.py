@@ -14,9 +14,9 @@ from contextlib import suppress
 from vmha.agents import attributes
 from vmha.agents.hypervisor import capabilities, domains, migration
 from vmha.agents.hypervisor.state import State
-from vmha.agents.pacemaker import STOPPING_ATTRIBUTE, Cluster
+from vmha.agents.pacemaker import STILL_STOPPING_ATTRIBUTE, STOPPING_ATTRIBUTE, Cluster
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.identity import from_record
 from vmha.agents.vm.presence.observation import Observation, Observer
 from vmha.agents.vm.presence.record import (
@@ -68,8 +68,13 @@ class EarlyShutdown:
         """Keep the mark fresh, and let all nodes show the guest as stopping."""
         self._require_mark()
         self._store.mark(self._resource, SHUTS_DOWN)
-        if not attributes.may_disturb(self._cluster, deadline.part(ANSWERS_S)):
-            until_s = int(time.time() + SHUTS_DOWN_S) // RENEWED_S * RENEWED_S
+        until_s = int(time.time() + SHUTS_DOWN_S) // RENEWED_S * RENEWED_S
+        if attributes.may_disturb(self._cluster, deadline.part(ANSWERS_S)):
+            name = STILL_STOPPING_ATTRIBUTE + self._resource
+            limit = deadline.part(ANSWERS_S)
+            with suppress(AgentError):  # Pacemaker may be too busy; the next call tries
+                self._cluster.set_private_attribute(name, str(until_s), limit)
+        else:
             name = STOPPING_ATTRIBUTE + self._resource
             limit = deadline.part(ANSWERS_S)
             attributes.publish(self._cluster, name, str(until_s), limit)

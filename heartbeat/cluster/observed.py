@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from html import unescape
 from typing import NamedTuple
 
@@ -21,12 +22,13 @@ from vmha.agents.health.node import published
 from vmha.agents.health.node.findings import GOOD, PRESSURE, worst
 from vmha.agents.protocol import crashes, process
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import Unreachable
+from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster import answers, dialect
 from vmha.heartbeat.cluster.live import ENVIRONMENT, Cluster
 from vmha.heartbeat.text.times import recorded
 
 CRM_MON = "/usr/sbin/crm_mon"
+ATTRIBUTES_S = 5.0
 UNDER_WAY = ("Starting", "Migrating", "Stopping", "Promoting", "Demoting")
 """Pacemaker shows these as the role; its attribute ``pending`` is only for monitors."""
 STOPPING = "stopping"
@@ -198,7 +200,19 @@ def _ask(deadline: Deadline, environ: Mapping[str, str]) -> Observed:
             pending.correct(resource, histories)
         for resource in _stopping(root):
             _locate_stop(resource, root, histories)
+    if not environ:  # a saved CIB has no private attributes
+        _extend_shutdowns(root, deadline.part(ATTRIBUTES_S))
     return _observed(root)
+
+
+def _extend_shutdowns(root: etree._Element, deadline: Deadline) -> None:
+    """While guests move, a shutdown's time is renewed only outside of the CIB."""
+    for node, guest, attribute in _shutdowns(root):
+        if not _is_current(attribute):
+            name = pacemaker.STILL_STOPPING_ATTRIBUTE + guest
+            with suppress(AgentError):  # also if no node has it
+                times = pacemaker.Cluster({}).attribute_of_all(name, deadline)
+                attribute.set("value", times.get(node, ""))
 
 
 def _stopping(root: etree._Element) -> list[etree._Element]:
@@ -274,17 +288,26 @@ def _with_shutdowns(
     root: etree._Element, resources: dict[str, ResourceState]
 ) -> dict[str, ResourceState]:
     """Mark the guests whose own node says that they shut down."""
+    for node, guest, attribute in _shutdowns(root):
+        state = resources.get(guest)
+        if _is_current(attribute) and state and state.nodes == (node,):
+            resources[guest] = state._replace(shuts_down=True)
+    return resources
+
+
+def _shutdowns(root: etree._Element) -> Iterator[tuple[str, str, etree._Element]]:
+    """Yield node, guest and attribute of each shutdown, also of an expired one."""
     for node in root.iterfind("node_attributes/node"):
         for attribute in node.iterfind("attribute"):
             name = str(attribute.get("name"))
-            if not name.startswith(pacemaker.STOPPING_ATTRIBUTE):
-                continue
-            state = resources.get(name.removeprefix(pacemaker.STOPPING_ATTRIBUTE))
-            until = str(attribute.get("value"))
-            is_current = until.isdecimal() and int(until) > time.time()
-            if is_current and state and state.nodes == (node.get("name"),):
-                resources[state.id] = state._replace(shuts_down=True)
-    return resources
+            if name.startswith(pacemaker.STOPPING_ATTRIBUTE):
+                guest = name.removeprefix(pacemaker.STOPPING_ATTRIBUTE)
+                yield str(node.get("name")), guest, attribute
+
+
+def _is_current(shutdown: etree._Element) -> bool:
+    until = str(shutdown.get("value"))
+    return until.isdecimal() and int(until) > time.time()
 
 
 def _of_halves(halves: list[ResourceState]) -> ResourceState:

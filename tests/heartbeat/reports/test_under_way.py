@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import time
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,9 @@ from lab.clusters.examples import deadline
 from lxml import etree
 
 from vmha.agents.pacemaker import Cluster
+from vmha.agents.protocol import process
+from vmha.agents.vm.early_shutdown import EarlyShutdown
+from vmha.agents.vm.presence.record import SHUTS_DOWN, RecordStore
 from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.doctor import margin, overview, problems
@@ -156,3 +160,34 @@ def test_an_agent_sees_that_guests_are_about_to_leave(tmp_path, names, moves):
     for name in names:
         etree.SubElement(pairs, "nvpair", id=f"given-{name}", name=name, value="on")
     assert moves_guests(cib, tmp_path) == moves
+
+
+def test_a_shutdown_stays_visible_during_a_long_migration(tmp_path, monkeypatch):
+    cib = during("migrate_to", has_monitors=True)
+    file = tmp_path / "cib.xml"
+    file.write_bytes(etree.tostring(cib))
+    saved = {"CIB_file": str(file)}
+    node = observed.look(deadline(), saved).where("web1")
+    pairs = cib.find(f".//node_state[@uname='{node}']/transient_attributes/*")
+    etree.SubElement(pairs, "nvpair", id="old", name="vmha-stopping-web1", value="1")
+    file.write_bytes(etree.tostring(cib))
+    private = {}
+
+    def keep(_self, name, value, _deadline):
+        private[name] = {node: value}
+
+    def run(words, limit, _environ, real=process.run):
+        assert not words[0].endswith("attrd_updater"), "it would abort the transition"
+        return real(words, limit, saved)
+
+    monkeypatch.setattr(process, "run", run)
+    monkeypatch.setattr(Cluster, "set_private_attribute", keep)
+    monkeypatch.setattr(Cluster, "attribute_of_all", lambda _, name, __: private[name])
+    store = RecordStore(str(tmp_path))
+    store.mark("web1", SHUTS_DOWN)
+    EarlyShutdown("web1", store, None, Cluster({})).renew(deadline())
+    assert observed.look(deadline(), {}).resources["web1"].activity == "stopping"
+    assert observed.look(deadline(), saved).resources["web1"].activity == ""
+    after_kill_s = time.time() + 100
+    monkeypatch.setattr(time, "time", lambda: after_kill_s)
+    assert observed.look(deadline(), {}).resources["web1"].activity == ""
