@@ -14,9 +14,10 @@ import posixpath
 import re
 import stat
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from string import ascii_lowercase
 from typing import IO, Any
 
 from vmha.agents.protocol.errors import NotInstalled, Refused
@@ -157,6 +158,9 @@ class Appliance(Tree):
             else:
                 self.gaps["/"] = f"{obstacle}; of its file systems, {choice}"
         self.filesystems = sorted(self._devices.values())
+        self.unmounted = []
+        if not name:
+            self.unmounted = [n for n, d in usable.items() if not self._devices[d].path]
 
     def _mount_alone(self, device: str) -> None:
         self.has_guest_root = False
@@ -195,18 +199,19 @@ class Appliance(Tree):
         fstab = b""
         if self._handle.is_file("/etc/fstab", followsymlinks=True):
             fstab = self._handle.pread("/etc/fstab", FSTAB_BYTES, 0)
+        # Without one disk, those after it have other letters.
+        targets = [] if self._copy.left_out else [*self._disks.values()]
         for point, source in sorted(mount_points(_text(fstab)).items()):
-            # Without one disk, those after it have other letters.
-            is_unsure = self._copy.left_out and re.match("/dev/(s|h|x?v)d", source)
             real = point
             with suppress(*ERRORS):
                 real = self._handle.realpath(point)
-            if point in devices and not is_unsure:
+            if point in devices and keeps_letter(source, targets):
                 self._mount(devices[point], real)
             else:
                 self.gaps[real] = (
-                    f"the guest mounts {shown(source)} there, which was not found in "
-                    f"the backup; see vmha backup files {self._copy.guest}"
+                    f"the guest mounts {shown(source)} there, which was not identified "
+                    f"in the backup; see vmha backup files {self._copy.guest}, and "
+                    "--filesystem"
                 )
 
     def _mount(self, device: str, point: str) -> None:
@@ -305,6 +310,24 @@ def mount_points(fstab: str) -> dict[str, str]:
     return points
 
 
+def keeps_letter(source: str, targets: Sequence[str]) -> bool:
+    """Return False if a device of fstab may be another disk in the appliance.
+
+    libguestfs takes /dev/vdc for its third disk. That need not hold after a disk was
+    removed, or with several buses. Linux calls an IDE disk sd.
+    """
+    named = re.fullmatch(r"/dev/(sd|hd|x?vd)([a-z]{1,2})\d*", source)
+    if not named:
+        return True
+    bus, letter = named.groups()
+    if len(letter) > 1:
+        return False
+    letters = ascii_lowercase[: ascii_lowercase.index(letter) + 1]
+    first = list(targets[: len(letters)])
+    buses = ("sd", "hd") if bus == "sd" else (bus,)
+    return any(first == [prefix + end for end in letters] for prefix in buses)
+
+
 def from_ntfs(entry: Entry) -> Entry:
     """Return an entry without what ntfs-3g invents, such as the mode 777."""
     entry = entry._replace(mode=0o755 if entry.kind == tree.FOLDER else 0o644)
@@ -339,7 +362,10 @@ def _piped(write: Callable[[str], None]) -> Iterator[IO[bytes]]:
         except Failed:
             if not reasons:  # else the call has failed first, and knows why
                 raise
-    thread.join()
+        finally:
+            # guestfs_close takes no lock: it would free what the call still uses.
+            stream.close()
+            thread.join()
     if not is_done.is_set():
         raise Failed(
             f"libguestfs cannot read all of it ({''.join(reasons)}): the guest's file "

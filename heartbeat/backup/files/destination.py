@@ -92,7 +92,23 @@ def fill(folder: str, source: Tree, paths: Sequence[str], work: Work) -> Written
     for point, reason in source.gaps.items():
         if any(trees.is_within(point, top.path) for top in tops):
             deviations.append(Deviation(point, MISSING, f"missing: {reason}"))
+    deviations += _unmounted(source, tops)
     return Written([t.path for t in tops], writer.files, writer.size_bytes, deviations)
+
+
+def _unmounted(source: Tree, tops: Sequence[Entry]) -> Iterator[Deviation]:
+    """A mount by systemd or by hand looks like an empty folder.
+
+    Windows always has such partitions, for its boot and recovery.
+    """
+    text = (
+        "it may lack files: it is unknown where the guest mounts "
+        f"{shown(', '.join(source.unmounted))}; look there with --filesystem"
+    )
+    for top in tops:
+        may_have_mounts = top.path == "/" or not source.is_windows
+        if source.unmounted and top.kind == tree.FOLDER and may_have_mounts:
+            yield Deviation(top.path, "unmounted", text)
 
 
 def _require_private(descriptor: int, folder: str) -> None:

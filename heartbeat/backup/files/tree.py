@@ -53,12 +53,13 @@ class Tree(ABC):
 
     ``gaps`` are the mount points whose content it lacks, each with the reason.
     ``has_guest_root`` is false for a single file system: absolute links then lead to
-    an unknown place.
+    an unknown place. ``unmounted`` names the file systems that have no known place.
     """
 
     def __init__(self) -> None:
         self.filesystems: list[FileSystem] = []
         self.gaps: dict[str, str] = {}
+        self.unmounted: list[str] = []
         self.has_guest_root = True
         self.is_windows = False
 

@@ -92,6 +92,8 @@ def test_files_come_from_a_chain_with_lvm_and_several_disks(site, disks, tmp_pat
         "/var/null": "special",
         "/var/motd": "relative-link",
         "/mnt/lost": "missing",
+        "/mnt": "unmounted",
+        "/var": "unmounted",
     }
     tool = (out / "var/tool").stat()
     assert (stat.S_IMODE(tool.st_mode), tool.st_uid, tool.st_nlink) == (0o755, 1000, 2)

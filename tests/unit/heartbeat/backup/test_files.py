@@ -1,7 +1,11 @@
 """What paths, links and mounts of a guest mean."""
 
+import threading
+
 import pytest
 
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.backup.files import appliance
 from vmha.heartbeat.backup.files.appliance import from_ntfs, mount_points
 from vmha.heartbeat.backup.files.destination import contained_target
 from vmha.heartbeat.backup.files.tree import LINK, UNKNOWN, Entry, from_windows
@@ -45,3 +49,46 @@ def test_only_mounts_with_data_can_be_missed():
         nas:/a /my\040files/ nfs defaults
     """
     assert mount_points(fstab) == {"/my files": "nas:/a"}
+
+
+@pytest.mark.parametrize(
+    ("source", "targets", "is_sure"),
+    [
+        ("/dev/vdb1", "vda vdb", True),
+        ("/dev/sda2", "hda", True),
+        ("/dev/xvdb", "xvda xvdb", True),
+        ("/dev/vda2", "vda vdc sda", True),
+        ("UUID=1", "vda vdc", True),
+        ("/dev/sdd-group/data", "vda vdc", True),
+        ("/dev/vdc", "vda vdc vdd", False),
+        ("/dev/vdb", "vda vdc vdd", False),
+        ("/dev/vda1", "sda vda", False),
+        ("/dev/sda1", "vda sda", False),
+        ("/dev/vdb1", "vda vdc vdb", False),
+        ("/dev/vdb1", "vda", False),
+    ],
+)
+def test_no_other_disk_passes_for_the_one_in_fstab(source, targets, is_sure):
+    assert appliance.keeps_letter(source, targets.split()) == is_sure
+
+
+def test_no_call_of_libguestfs_outlives_a_failed_extraction():
+    callers = []
+
+    def write(pipe):
+        callers.append(threading.current_thread())
+        try:
+            with open(pipe, "wb", buffering=0) as file:
+                while file.write(bytes(4096)):
+                    pass
+        except BrokenPipeError:
+            threading.Event().wait(0.2)  # the appliance is told to cancel
+
+    def extract():
+        with appliance._piped(write) as stream:
+            stream.read(1)
+            raise Refused("no room")
+
+    with pytest.raises(Refused, match="no room"):
+        extract()
+    assert not callers[0].is_alive()
