@@ -94,6 +94,7 @@ class Sleep(Power[float]):
 
     node: str
     moves_any_guest = True
+    plans_after_wait = True
 
     def plan(self, context: Context) -> Plan[float]:
         """Ask the forecast, the host and its fence device."""

@@ -84,6 +84,7 @@ class Operation(ABC, Generic[Details, Result]):
         False  # it uses ``claimed``, so it waits for its turn before it plans
     )
     moves_any_guest = False  # so it does not begin while one shuts down
+    plans_after_wait = False  # its second look misses what another operation changes
 
     @abstractmethod
     def plan(self, context: Context) -> Plan[Details]:
@@ -123,6 +124,8 @@ def run(
         with ended_by_hangup(), claimed(context, operation.name, plan.claim, turn):
             _require_finished(operation, context)
             has_waited = turn.waits > waits
+            if has_waited and operation.plans_after_wait:
+                continue
             try:
                 new = _shutdowns(operation, context) or operation.look_again(
                     context, plan

@@ -101,6 +101,7 @@ class SiteFailover(Operation[FailoverPlan, Report]):
     """It needs no journal: repeat it after a kill."""
 
     name = "site failover"
+    plans_after_wait = True
 
     guests: Sequence[str]
     site: str

@@ -7,6 +7,8 @@ from lab.clusters.context import FakeContext
 from unit.heartbeat.operation.test_runner import NEVER, Noting
 
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.api.power import Sleep
+from vmha.heartbeat.api.site.failover import SiteFailover
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Claimed, Terms
 from vmha.heartbeat.operation.refusal import Refusal
@@ -110,3 +112,11 @@ def test_no_guest_is_moved_in_the_middle_of_its_shutdown(queue_s, result):
     operation.moves_any_guest, context.rival, context.queue_s = True, "", queue_s
     context.shutting_down = lambda: ["web1"] if context.time_s < 100 else []
     assert runner.run(operation, context, UNATTENDED).result == result
+
+
+@pytest.mark.parametrize("operation", [Sleep("n1"), SiteFailover([], "", "", False)])
+def test_room_that_the_other_operation_has_taken_is_not_counted_on(operation):
+    steps = Noting()
+    operation.plan, operation.execute = steps.plan, steps.execute
+    context = Behind(100, lambda: setattr(steps, "first", [NEVER]))
+    assert runner.run(operation, context, UNATTENDED).refusals == [NEVER]
