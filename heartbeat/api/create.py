@@ -23,7 +23,6 @@ from vmha.heartbeat.apply.registration import Registration
 from vmha.heartbeat.apply.unstarted import unstarted
 from vmha.heartbeat.cluster import disks
 from vmha.heartbeat.clusterfile.guesses import listed
-from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.doctor.assessment import assess, read_source
 from vmha.heartbeat.domain import inventory, prerequisites, vlans
 from vmha.heartbeat.domain.prerequisites import storage
@@ -48,7 +47,6 @@ from vmha.heartbeat.storage import images, kinds
 
 __all__ = ["Limits", "Options", "create"]
 FORCE = "--force"
-LONGEST_NAME = 63  # of a host name
 
 
 class Design(NamedTuple):
@@ -125,7 +123,7 @@ class Create(Operation[CreatePlan, Created]):
         """Ask the source, the nodes and the scheduler."""
         name = self.options.name
         view = context.view()
-        _require_free_name(view, name)
+        register.require_free_name(view, name)
         group = host_groups.chosen(view.cib, self.options.host_group)
         self.options = self.options._replace(host_group=group)
         _require_host(view, self.options)
@@ -155,7 +153,7 @@ class Create(Operation[CreatePlan, Created]):
         place = design.place
         name = self.options.name
         with staging.alone(context, design.nodes, design.machine):
-            _require_free_name(context.view(), name)
+            register.require_free_name(context.view(), name)
             registration = Registration(context, self.consent, name, place.allocation)
             with registration.attempt(place.paths(design.machine)):
                 staged = place.prepare(design.nodes)
@@ -330,20 +328,6 @@ def described(design: Design) -> dict[str, object]:
         "mirror": design.guest.mirror,
         "host_group": design.guest.host_group,
     }
-
-
-def _require_free_name(view: ClusterView, name: str) -> None:
-    if len(name) > LONGEST_NAME:
-        accepted = f"at most {LONGEST_NAME} characters"
-    else:
-        accepted = refused_guest_name(name)
-    if accepted:
-        raise CannotDo(f"{name!r} is not accepted: give {accepted}", "NAME")
-    ids = (element.get("id") for element in view.document.iterfind("configuration//*"))
-    if name in view.cib.hosts or name in ids:
-        what = "a guest" if name in view.guests else "something named"
-        text = f"the cluster already has {what} {name}: choose another name"
-        raise CannotDo(text, "NAME")
 
 
 def _require_host(view: ClusterView, options: Options) -> None:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from lxml import etree
 
 _QUORUM = "no-quorum-policy"
-_REFERENCES = ("rsc", "with-rsc", "first", "then", "id-ref", "reference")
+REFERENCES = ("rsc", "with-rsc", "first", "then", "id-ref", "reference")
 _REFERRERS = {
     "constraints/*": "constraint",
     "fencing-topology/*": "fencing level",
@@ -133,7 +133,7 @@ def named(element: etree._Element) -> set[str]:
     """Return the ids that an element and its children refer to."""
     found = set()
     for one in element.iter("*"):
-        found |= {one.get(name) for name in _REFERENCES}
+        found |= {one.get(name) for name in REFERENCES}
         if one.tag in ("resource_ref", "obj_ref"):
             found.add(one.get("id"))
         elif one.tag == "fencing-level":

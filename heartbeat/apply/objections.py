@@ -1,7 +1,8 @@
 """What speaks against a change of the cluster: guests down, fencing, too few losses.
 
 Called by ``proposal``, with forecasts of the cluster as it would be and as it is. Each
-objection is a sentence, and --force overrules all but those of ``replicated_twins``.
+objection is a sentence, and --force overrules all but those of ``replicated_twins``
+and ``renamed_twins``.
 """
 
 from __future__ import annotations
@@ -13,12 +14,13 @@ from vmha.agents.cib.stopped import forgotten_hosts
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
+from vmha.heartbeat.records import renames
 from vmha.heartbeat.render import mirror
 from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
     from vmha.agents.cib import Configuration
     from vmha.agents.protocol.deadline import Deadline
@@ -76,6 +78,40 @@ def replicated_twins(
                     f"{name} is the same guest as {guest}, which site {record.site} "
                     f"owns, and could run at both sites: keep the name {guest}, or end "
                     f"its replication first (vmha site forget {guest})"
+                )
+                yield name, why
+
+
+def reserved(cib: Configuration, names: Collection[str]) -> str:
+    """Say which unfinished rename needs one of these names, "" if none does."""
+    for guest in cib.of_agents(GUEST_AGENTS):
+        journal = renames.unfinished(cib.meta(guest))
+        if journal and (journal.old in names or journal.new in names):
+            return (
+                f"{journal.old} is being renamed to {journal.new}; if that command was "
+                f"killed, run vmha {journal.command}"
+            )
+    return ""
+
+
+def renamed_twins(
+    live: Configuration, then: Configuration
+) -> Iterator[tuple[str, str]]:
+    """Yield each resource by which an old file or an undo would go behind a rename."""
+    added = then.primitives.keys() - live.primitives.keys()
+    if added and (why := reserved(live, added)):
+        yield min(added), why
+    for guest in live.of_agents(GUEST_AGENTS):
+        for name in renames.former(live.meta(guest)).names:
+            is_replaced = name in added and guest not in then.primitives
+            is_twin = name in then.primitives and any(
+                then.every_value(name, key) & live.every_value(guest, key)
+                for key in ("config", mirror.PARAMETER)
+            )
+            if is_replaced or is_twin:
+                why = (
+                    f"{name} was renamed to {guest}, which has its disks: use that "
+                    f"name, or run vmha rename {guest} {name}"
                 )
                 yield name, why
 

@@ -19,11 +19,18 @@ if TYPE_CHECKING:
 STATE = (
     *("target-role", "maintenance", "standby"),
     *(marks.BEFORE, marks.EXCHANGE, marks.MAINTENANCE, marks.POWER, marks.RESIZE),
+    *(marks.RENAME, marks.FORMER_NAMES),
     *marks.PROOFS,
 )
 """No cluster file has these. They stay whatever their id, or a held guest starts."""
-OF_COMMANDS = ("target-role", marks.BEFORE, marks.EXCHANGE)
-"""vmha stop and a restore write these too, so they are not reported as others'."""
+OF_COMMANDS = (
+    "target-role",
+    marks.BEFORE,
+    marks.EXCHANGE,
+    marks.RENAME,
+    marks.FORMER_NAMES,
+)
+"""vmha stop, rename and a restore write these, so they are not reported as others'."""
 
 
 class Pairs:

@@ -241,6 +241,7 @@ def _unsafe(now: Forecast, then: Forecast, deadline: Deadline) -> list[Conflict]
     unsafe = [
         *lockstep.unstopped(now.cib, then.cib),
         *objections.replicated_twins(now.cib, then.cib, deadline),
+        *objections.renamed_twins(now.cib, then.cib),
     ]
     return [
         *host_groups.conflicts(now, then.cib),

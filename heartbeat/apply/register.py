@@ -32,6 +32,7 @@ from vmha.heartbeat.apply.undo import steps
 from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.cluster.live import Moved
 from vmha.heartbeat.clusterfile import editing, writing
+from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.forecast import newcomer
 from vmha.heartbeat.forecast.failures import Forecast
@@ -45,6 +46,7 @@ from vmha.heartbeat.storage.interface import Storage
 from vmha.heartbeat.text.times import moment
 
 ANSWERS_S = 60.0
+LONGEST_NAME = 63  # of a host name
 Edit = Callable[[etree._Element], etree._Element]
 
 
@@ -53,6 +55,21 @@ def has_file(context: Context, path: str | None) -> bool:
     if path is not None or context.is_saved or os.path.lexists(cluster_file.USUAL):
         return True
     return bool(named(context.cluster.read(context.deadline())))
+
+
+def require_free_name(view: ClusterView, name: str) -> None:
+    """Raise CannotDo unless a guest can get this name."""
+    if len(name) > LONGEST_NAME:
+        accepted = f"at most {LONGEST_NAME} characters"
+    else:
+        accepted = refused_guest_name(name)
+    if accepted:
+        raise CannotDo(f"{name!r} is not accepted: give {accepted}", "NAME")
+    ids = (element.get("id") for element in view.document.iterfind("configuration//*"))
+    if name in view.cib.hosts or name in ids:
+        what = "a guest" if name in view.guests else "something named"
+        text = f"the cluster already has {what} {name}: choose another name"
+        raise CannotDo(text, "NAME")
 
 
 def refusals(view: ClusterView, name: str) -> Iterator[Refusal]:

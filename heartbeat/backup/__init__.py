@@ -33,6 +33,7 @@ What they share:
 - ``verification``  reads copies back
 - ``volumes``       writes a copy to volumes
 - ``hold``          keeps a copy while it is written or read, and deletes the others
+- ``renaming``      takes the copies along when the guest gets another name
 - ``schedule``      which guests are to be copied or tried out now; pure
 
 The copies' records are read by ``records.copies``, their age by ``records.protection``;

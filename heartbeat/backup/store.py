@@ -17,7 +17,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, read_text
 from vmha.agents.protocol.formats import Newer
-from vmha.heartbeat.records import copies, trials
+from vmha.heartbeat.records import copies, renames, trials
 from vmha.heartbeat.records.copies import Copy, Owner
 from vmha.heartbeat.render.backup import backed_up, invalid
 
@@ -36,7 +36,7 @@ DEFINITION_S = 20.0
 
 
 class Store:
-    """The copies under a guest's name; ``parameters`` are those of its resource.
+    """The copies under a name; ``parameters`` and ``meta`` are its resource's.
 
     ``invalid`` are its settings that cannot be read, as NAME=VALUE.
     """
@@ -48,6 +48,7 @@ class Store:
         cluster: str,
         parameters: Mapping[str, str],
         invalid: Sequence[str] = (),
+        meta: Mapping[str, str] | None = None,
     ) -> None:
         self.guest = guest
         self.settings = settings
@@ -55,6 +56,12 @@ class Store:
         self.parameters = parameters
         self.invalid = invalid
         self.folder = Path(settings.folder, name_for(guest))
+        self._meta = meta or {}
+
+    @property
+    def former(self) -> renames.FormerNames:
+        """What the guest was called before a rename; raises BadRecord."""
+        return renames.former(self._meta)
 
     @cached_property
     def owner(self) -> Owner:
@@ -239,7 +246,12 @@ def stores(cib: Configuration) -> dict[str, Store]:
     name = cib.options.get("cluster-name", "")
     return {
         guest: Store(
-            guest, backup, name, cib.parameters(guest) or {}, invalid(cib.meta(guest))
+            guest,
+            backup,
+            name,
+            cib.parameters(guest) or {},
+            invalid(cib.meta(guest)),
+            cib.meta(guest),
         )
         for guest, backup in backed_up(cib).items()
     }

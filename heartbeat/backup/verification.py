@@ -14,6 +14,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.domain import renamed
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, Copy, at, noted
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import Say, Watch
@@ -107,7 +108,10 @@ def definition(copy: Copy, place: Path) -> str:
     digest = hashlib.sha256(content).hexdigest()
     if copy.checksums.get(DEFINITION, digest) != digest:
         _refuse(place.parent, copy, f"{DEFINITION} has changed since it was written")
-    return content.decode(errors="replace")
+    text = content.decode(errors="replace")
+    if copy.former_name:  # its old name and paths may be another guest's by now
+        return renamed.definition(text, copy.guest, copy.renamed_paths)
+    return text
 
 
 def _chain(folder: Path, name: str) -> list[Copy]:

@@ -41,7 +41,7 @@ LONG = (
     *("start", "stop", "power-off", "restart", "move"),
     *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
     *("balance", "resize", "address", "limit", "power", "unblock", "drill"),
-    *("backup", "snapshot", "clone", "create", "setup"),
+    *("backup", "snapshot", "clone", "create", "rename", "setup"),
     *("shutdown", "startup", "mirror", "site"),
 )
 """These take DETACH and NO_QUEUE. The task's process is ``vmha --task ID``."""
@@ -76,6 +76,7 @@ GUESTS: tuple[Subcommand, ...] = (
     Subcommand("create", "make a guest from an image or an ISO, or bring one in"),
     Subcommand("clone", "make new guests from a template or another guest"),
     Subcommand("add", "add a guest that already has a libvirt definition"),
+    Subcommand("rename", "give a stopped guest another name"),
     Subcommand("remove", "remove a guest from the cluster"),
     Subcommand("start", "start a guest where Pacemaker places it"),
     Subcommand("stop", "shut a guest down, and keep it stopped"),

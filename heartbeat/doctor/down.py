@@ -87,6 +87,8 @@ def why_held(guest: Resource) -> str:
         return ""
     command = guest.meta.get(marks.EXCHANGE)
     remedy = f"run vmha {command}" if command else "repeat it"
+    if renaming := marks.why_renaming(guest.meta):
+        return renaming
     return marks.why_moving(guest.meta) or (
         "a restore, revert or snapshot works on its disks, and it cannot start until "
         f"that has ended; if the command was killed, {remedy}"

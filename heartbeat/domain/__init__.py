@@ -36,6 +36,7 @@ What is done with it:
 - ``power_off``   ends the wait for its shutdown
 - ``relay``       has its node carry out an operation on its disks
 - ``identity``    makes the definition of a copy that of another guest; pure
+- ``renamed``     gives a definition the guest's new name and paths; pure
 - ``sandbox``     boots a copy where it reaches nobody
 - ``access``      places where its QEMU may create and open files
 """

@@ -29,7 +29,7 @@ from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
 from vmha.heartbeat.records import event
-from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held
+from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held, why_renaming
 from vmha.heartbeat.text.durations import duration
 
 POLL_S = 0.5
@@ -76,8 +76,14 @@ class Downtime:
 
     def take_over(self, command: str) -> None:
         """Make an open exchange that of another command."""
+        self._require_no_rename()
         if self.ban():
             self._set({EXCHANGE: command})
+
+    def _require_no_rename(self) -> None:
+        """No other command can finish that: the definition may have the old paths."""
+        if why := why_renaming(self._meta()):
+            raise Refused(f"{self._guest}: {why}")
 
     def check_free(self, subcommand: str) -> None:
         """Raise Refused for a replica, or if another subcommand's exchange is open."""
@@ -85,6 +91,7 @@ class Downtime:
         ownership.require_own_disks(cib, self._guest)
         ban = self.ban()
         if ban and (ban.split()[0] != subcommand or ban.startswith(RELEASE)):
+            self._require_no_rename()
             raise Refused(
                 f"the disks of {self._guest} are being exchanged; if that command was "
                 f"killed, finish it first: vmha {ban}; if that fails, use a backup: "
@@ -180,6 +187,7 @@ class Downtime:
     def release(self) -> None:
         """Start a guest that a killed command has left stopped, if it was to run."""
         if self.is_held():
+            self._require_no_rename()
             with uninterrupted(with_children=True):
                 self.lift()
             self._await_start()

@@ -38,6 +38,7 @@ class Feature(Enum):
     CONTROL = "a reboot, or a program inside it, by way of libvirt"
     POWER_OFF = "a stop that does not wait for its shutdown"
     DELETE_DISKS = "the deletion of its disks with it"
+    RENAME = "another name"
 
 
 _LOCKSTEP = (
@@ -54,6 +55,7 @@ UNSUPPORTED = {
     (Kind.LOCKSTEP, Feature.SNAPSHOT): _NO_COPIES,
     (Kind.LOCKSTEP, Feature.RESIZE): _LOCKSTEP.format("changes of hardware and limits"),
     (Kind.LOCKSTEP, Feature.DELETE_DISKS): _LOCKSTEP.format("--delete-disks"),
+    (Kind.LOCKSTEP, Feature.RENAME): _LOCKSTEP.format("a rename"),
     (Kind.LOCKSTEP, Feature.CONTROL): (
         "{guest} is a lockstep guest: do that from inside the guest"
     ),

@@ -6,6 +6,7 @@
 - ``deletion``     deletes its files; ``usage`` has those that other guests need, and
                    ``node_files`` what each node has at a path; ``deletion_journal``
                    lets a killed deletion be repeated
+- ``rename``       another name
 - ``address``      another IP address
 - ``resize``       another size, network cards and limits
 """

@@ -29,7 +29,7 @@ from vmha.heartbeat.storage import kinds, seed
 from vmha.heartbeat.storage.interface import VolumeStorage
 
 _UNLOCKED = '[ ! -f "$p" ] || [ ! -s "$p" ] || qemu-io -f raw -c quit -- "$p"'
-_NOWHERE = "no node has it"
+NOWHERE = "no node has it"
 
 
 class Deletion(NamedTuple):
@@ -137,7 +137,7 @@ def remaining(
 def _require_all(plan: Deletion) -> None:
     """Nothing has been deleted yet, so a missing disk may only be out of sight."""
     for path, why in plan.kept.items():
-        if why == _NOWHERE and path not in plan.per_node:
+        if why == NOWHERE and path not in plan.per_node:
             raise Refused(
                 f"no node has {path}: mount its storage. If it is gone for good, "
                 f"delete {deletion_journal.path_of(plan.guest)} on every node"
@@ -221,7 +221,7 @@ def _without_unread(plan: Deletion, config: str, readers: set[str]) -> Deletion:
 def _still_as_planned(plan: Deletion, now: Deletion) -> list[NodeFile]:
     """Return the files that are left of a plan; raises Refused for any other one."""
     for path, why in now.kept.items():
-        if path in plan.paths and why != _NOWHERE:
+        if path in plan.paths and why != NOWHERE:
             raise Refused(f"{path} must stay, because {why}")
     shown = {file.identity for file in plan.files}
     for file in now.files:
@@ -349,7 +349,7 @@ def _why_kept(
     path: str, views: Sequence[NodeFile], user: str, others: Iterable[KnownDefinition]
 ) -> str:
     if not views:
-        return _NOWHERE
+        return NOWHERE
     if user:
         return f"{user} uses it too"
     for other in others:  # QEMU reaches GlusterFS and NFS also without a mount

@@ -72,6 +72,8 @@ def why_held(cib: Configuration, guest: str) -> str:
         return ""
     command = meta.get(marks.EXCHANGE)
     remedy = f"run vmha {command}" if command else "repeat it"
+    if renaming := marks.why_renaming(meta):
+        return renaming
     return marks.why_moving(meta) or (
         f"a restore, revert or snapshot holds {guest} stopped while it works on its "
         f"disks; if that command was killed, {remedy}"

@@ -42,7 +42,7 @@ CARRIED = frozenset(
         *(MARK, SIZE, ORDER, FORMER_ORDER, AFTER, DELAY, health.EXEMPT),
         *guest_nodes.ATTRIBUTES,
         *replica.ATTRIBUTES,
-        *(recovery.POLICY, recovery.ANSWERS, marks.TAGS),
+        *(recovery.POLICY, recovery.ANSWERS, marks.TAGS, marks.FORMER_NAMES),
         *(guest_clusters.NAME, guest_clusters.KEYS),
     )
 )

@@ -11,6 +11,7 @@
 - ``copies``     the folder of backup copies, and their records
 - ``trials``     restore drills
 - ``protection``  how old the newest restorable copy of each guest is
+- ``renames``    an unfinished rename, and the former names of a guest
 - ``attempts``   backups that failed
 - ``unproven``   nodes whose fencing a set-up has not proven yet
 - ``lines``      lines of log files and of the journal, with their times

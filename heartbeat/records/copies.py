@@ -95,6 +95,9 @@ class Copy(NamedTuple):
     ``cluster`` and ``uuid`` say whose it is (``Owner``). ``checksums`` are those of its
     files that are no disks. They and the ``origins`` are listed by the file's path in
     the copy. Version 1 has none of these four; its UUID is read from its definition.
+
+    After ``vmha rename`` the record has the guest's new name and paths. The definition
+    still has its ``former_name``, and the keys of ``renamed_paths``.
     """
 
     guest: str
@@ -118,6 +121,8 @@ class Copy(NamedTuple):
     origins: Mapping[str, Origin] = {}
     untidy: str = ""
     was_stopped: bool = False
+    former_name: str = ""
+    renamed_paths: Mapping[str, str] = {}
 
     @property
     def is_verified(self) -> bool:

@@ -38,6 +38,10 @@ EXCHANGE = "vmha-exchange"
 """The command that exchanges a guest's disks. The agent refuses a start meanwhile."""
 MOVE = "site move"
 """With the guest's name: that command while the guest leaves for another site."""
+RENAME = "vmha-rename"
+"""The journal of a guest's unfinished ``vmha rename``, which also sets EXCHANGE."""
+FORMER_NAMES = "vmha-former-names"
+"""What a renamed guest and its files were called."""
 TAGS = "vmha-tags"
 """The words by which commands can select a guest, separated by commas."""
 
@@ -61,6 +65,13 @@ def why_moving(meta: Mapping[str, str]) -> str:
         "it is stopped for its move to another site; if that command was killed, run "
         f"vmha {command}, or vmha {command} --abort"
     )
+
+
+def why_renaming(meta: Mapping[str, str]) -> str:
+    """Say how a guest's rename ends, "" if none is open."""
+    if not (meta.get(RENAME) and meta.get(EXCHANGE)):
+        return ""
+    return f"it is being renamed; if that command was killed, run vmha {meta[EXCHANGE]}"
 
 
 def is_held(meta: Mapping[str, str]) -> bool:

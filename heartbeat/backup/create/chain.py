@@ -49,6 +49,13 @@ def base(copies: Sequence[Copy], disks: Collection[SourceDisk], now_s: float) ->
         return Base(None, "its disks do not record changes")
     if last.was_stopped:
         return Base(None, "the guest was stopped at the last copy")
+    if last.former_name:  # libvirt's checkpoint has the definition of that time
+        return Base(None, "the guest was renamed")
+    return _continued(last, copies, now_s)
+
+
+def _continued(last: Copy, copies: Sequence[Copy], now_s: float) -> Base:
+    """Return the last copy, unless its chain is unsound, too long or too old."""
     chain = ancestors(last, copies)
     if chain is None:
         return Base(None, f"a copy that {last.name} needs is missing")

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import verification
+from vmha.heartbeat.backup import renaming, verification
 from vmha.heartbeat.backup.create.node import guest_folder
 from vmha.heartbeat.backup.offsite import owners
 from vmha.heartbeat.backup.offsite.repository import Busy, Repository, Snapshot
@@ -78,7 +78,7 @@ def fetch(store: Store, wanted: Wanted, say: Say) -> Fetched:
 
 def _candidates(repository: Repository, store: Store, wanted: Wanted) -> list[Snapshot]:
     """Return the snapshots that fit, the newest first; raises Refused for none."""
-    every = repository.snapshots(store.guest)
+    every = owners.listed(repository, store)
     if not every:
         raise Refused("the repository has no backup of a guest with this name")
     if wanted.is_foreign:
@@ -144,6 +144,7 @@ class _Way:
         self._stage.mkdir(mode=0o700, exist_ok=True)
         watch = Watch(f"{guest}: fetching {staged.name}", self._say)
         self._repository.restore(snapshot, place, self._stage, watch, size_bytes)
+        renaming.record(staged, guest, self._store.former.paths)
         copy = copies.noted(staged, offsite_s=time.time(), untidy="")
         for name in self._sound:  # an image names the one that it builds on
             (staged.parent / name).symlink_to(self._store.folder / name)

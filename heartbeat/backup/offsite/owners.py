@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from vmha.heartbeat.backup.offsite.repository import Repository, Snapshot
+    from vmha.heartbeat.backup.store import Store
     from vmha.heartbeat.records.copies import Owner
 
 
@@ -31,6 +32,19 @@ def identified(repository: Repository, snapshot: Snapshot) -> Snapshot:
     except Refused:  # the snapshot lacks the file
         text = ""
     return snapshot._replace(owner=snapshot.owner._replace(uuid=uuid_in(text)))
+
+
+def listed(repository: Repository, store: Store) -> list[Snapshot]:
+    """Return all snapshots of a name, and the guest's own from before its renames.
+
+    The newest copy is first. Raises AgentError.
+    """
+    snapshots = repository.snapshots(store.guest)
+    former = store.former
+    for name in former.names:
+        owner = store.owner._replace(uuid=former.uuid)
+        snapshots += own(repository, repository.snapshots(name), owner)
+    return sorted(snapshots, key=lambda one: (one.copy, one.at_s), reverse=True)
 
 
 def own(

@@ -79,7 +79,7 @@ def send(store: Store, backups: Mapping[str, Backup], say: Say, warn: Say) -> li
             f"{duration(every_h * HOUR, exact=True)}"
         )
     repository = Repository(store.settings.offsite_file)
-    before = owners.own(repository, repository.snapshots(guest), store.owner)
+    before = owners.own(repository, owners.listed(repository, store), store.owner)
     if repository.warning:
         warn(repository.warning)
     with held(store.folder, copy.name):
@@ -116,7 +116,8 @@ def _stored(
         store.guest, new, parent.id if parent else "", watch
     )
     sending_s = round(time.monotonic() - began_s, 1)
-    unread = {*map(os.path.basename, parent.places)} if parent else set()
+    # restic knows a file by its path, which a rename of the guest changes.
+    unread = {*map(os.path.basename, {*parent.places} & {*places})} if parent else set()
     try:
         _check(store, [one for one in chain if one.name not in unread], say)
     except AgentError as error:

@@ -114,7 +114,7 @@ def catch_up(
         return
     try:
         repository = Repository(store.settings.offsite_file)
-        own = owners.own(repository, repository.snapshots(store.guest), store.owner)
+        own = owners.own(repository, owners.listed(repository, store), store.owner)
         for at, snapshot in enumerate(own):  # the newest first
             if snapshot.id.startswith(copy.untidy):  # older restics tell a short ID
                 _expire(repository, store, snapshot, own[at + 1 :])

@@ -19,7 +19,7 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import domains
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.domain import access, identity
+from vmha.heartbeat.domain import access, identity, renamed
 from vmha.heartbeat.domain.sandbox import isolation, loop
 from vmha.heartbeat.domain.sandbox.life import Boot, Result, Sign
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, TPM
@@ -178,7 +178,10 @@ def _original(copy: Copy, folder: Path) -> Original:
         except Refused as error:
             raise CannotBoot(f"the backup cannot be opened: {error}") from error
         disks[disk.target] = Chain(images.size_bytes(top), files)
-    return Original(copy.guest, (folder / DEFINITION).read_text("utf-8"), disks, folder)
+    text = (folder / DEFINITION).read_text("utf-8")
+    if copy.former_name:
+        text = renamed.definition(text, copy.guest, copy.renamed_paths)
+    return Original(copy.guest, text, disks, folder)
 
 
 def _overlay(chain: Chain, path: str, devices: ExitStack) -> list[tuple[str, str]]:

@@ -47,6 +47,7 @@ NEEDED = {
     "power-off": ["a"],
     "switch": ["a"],
     "reboot": ["a"],
+    "rename": ["a", "b"],
     "resize": ["a"],
     "address": ["a", "192.0.2.1", "192.0.2.2"],
     "limit": ["vmha.yaml"],

@@ -24,7 +24,7 @@ def answer(word):
         ("delete", "vmha remove GUEST"),
         ("config", "vmha edit"),
         ("template", "vmha clone GUEST NAME"),
-        ("rename", "vmha clone GUEST NAME"),
+        ("domrename", "vmha rename GUEST NAME"),
         ("lst", "did you mean list?"),
         ("staus", "did you mean status?"),
     ],
