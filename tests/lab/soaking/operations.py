@@ -20,7 +20,11 @@ COMMANDS = {
     "restart": "vmha restart {guest} --yes",
     "snapshot": "vmha snapshot create {guest} soak",
     "clone": "vmha clone {guest} twin --force --yes",
+    "rename": "vmha rename before after --yes",
 }
+# Before and after a round with a rename; both must succeed.
+MAKE_RENAMED = COMMANDS["create"].replace("spare", "before --no-start")
+USE_RENAMED = "vmha start after --yes && vmha remove after --delete-disks --yes"
 # When the faults have ended, for a guest that the round may have stopped.
 START = "vmha start {guest} --yes"
 # These run first, and are not killed.

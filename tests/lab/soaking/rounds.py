@@ -66,6 +66,8 @@ class Soak:
         began_s = self._timeline.now_s()
         if violations := self._awaited(lambda: self._unprepared(steps), LEDGER_S):
             return violations
+        if violations := self._awaited(lambda: self._unnamed(steps), LEDGER_S):
+            return violations
         with ThreadPoolExecutor(len(steps)) as pool:
             try:
                 list(pool.map(self._take, steps))
@@ -84,7 +86,8 @@ class Soak:
             violations = [*self._unsafe(), *violations, *self._broken(began_s)]
             return list(dict.fromkeys([*violations, *self._untrue()]))
         self._tidy(began_s)
-        violations = self._awaited(self._stored, NOTICE_S)
+        violations = self._awaited(lambda: self._renamed(steps), LEDGER_S)
+        violations += self._awaited(self._stored, NOTICE_S)
         violations += self._awaited(lambda: self._ledger(began_s), LEDGER_S)
         return [*self._unsafe(), *violations, *self._broken(began_s), *self._untrue()]
 
@@ -126,12 +129,12 @@ class Soak:
     def _events(self, since_s):
         return [event for event in self._timeline.events if event.began_s >= since_s]
 
-    def _has_spare(self, host):
+    def _has_spare(self, host, name="spare"):
         """Return None if status has no answer."""
         answer = self._status(host)
         if answer is None:
             return None
-        return "spare" in [row["name"] for row in answer["guests"]]
+        return name in [row["name"] for row in answer["guests"]]
 
     def _unprepared(self, steps):
         """Give the round's create or remove its work, whatever was killed before."""
@@ -146,6 +149,27 @@ class Soak:
         done = self._type(kind, host, step.guest, line)
         if not done.ok:
             yield Violation(BROKEN, f"{kind} fails without a fault: {done.stderr}")
+
+    def _unnamed(self, steps):
+        """Give the round's rename a stopped guest."""
+        host = self._members[0]
+        if _renames(steps) and not self._has_spare(host, "before"):
+            line = operations.MAKE_RENAMED.format(place=self._cluster.place)
+            yield from self._failure(host, line)
+
+    def _renamed(self, steps):
+        """That guest has one of its names, and runs under the new one."""
+        host = self._members[0]
+        if _renames(steps) and not self._has_spare(host, "before"):
+            yield from self._failure(host, operations.USE_RENAMED)
+        if _renames(steps) and self._has_spare(host, "after"):
+            yield Violation(BROKEN, "the renamed guest stays, or has both names")
+
+    def _failure(self, host, line):
+        done = self._run(host, line)
+        self._timeline.note(f"{host.name}# {line}", done.stdout + done.stderr)
+        if not done.ok:
+            yield Violation(BROKEN, f"{line} fails without a fault: {done.stderr}")
 
     def _take(self, step):
         if self._aborted.wait(step.at_s):
@@ -324,6 +348,8 @@ class Soak:
             if node["is_maintained"]:
                 self._run(member, operations.END_MAINTENANCE)
                 yield Violation(DOWN, f"the maintenance of {node['name']} lasts")
+        if any("vmha rename" in problem["text"] for problem in answer["problems"]):
+            yield from self._failure(member, operations.COMMANDS["rename"])
         for row in answer["guests"]:
             if row["state"] not in ("running", "stopped"):
                 yield Violation(DOWN, "{name} is {state}: {why}".format(**row))
@@ -405,6 +431,10 @@ class Soak:
             yield from judge.untrue_ledger(
                 guest, own, events, outages, unknown_s, notice_s
             )
+
+
+def _renames(steps):
+    return any(step.kind == "rename" for step in steps)
 
 
 def _has_crashed(stderr):

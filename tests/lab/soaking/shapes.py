@@ -49,7 +49,7 @@ SHAPES = {
         embedded.sites,
         ("north1", "north2", "south1"),
         (*_FAULTS, "line"),
-        (*COMMANDS, "site-move"),
+        (*_but(COMMANDS, "rename"), "site-move"),
         GUESTS[:2],
     ),
     # Its volumes are not thin, and it has no third machine for backups.
@@ -57,7 +57,7 @@ SHAPES = {
         mirrored.pair,
         _THREE[:2],
         _but(_FAULTS, "full-storage"),
-        _but(_COMMANDS, "backup", "restore", "snapshot", "clone"),
+        _but(_COMMANDS, "backup", "restore", "snapshot", "clone", "rename"),
         GUESTS[:1],
         slowness=4,
     ),
