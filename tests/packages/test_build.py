@@ -47,6 +47,7 @@ SHARED = (
     "agents/lockstep/published.py",
     "agents/lockstep/validation.py",
     "agents/mirror/",
+    "agents/network/",
     "agents/pacemaker.py",
     "agents/pending.py",
     "agents/protocol/",

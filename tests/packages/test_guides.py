@@ -46,6 +46,7 @@ ELSEWHERE = {
     "capacity.md": "packages/test_capacity.py",
     "cloning.md": "unit/heartbeat/test_pages.py",
     "cluster-file.md": "unit/heartbeat/clusterfile/test_reference.py",
+    "colleagues.md": "heartbeat/commands/test_sudo.py",
     "creating.md": "unit/heartbeat/test_pages.py",
     "containers.md": "unit/heartbeat/test_pages.py",
     "doctor.md": "unit/heartbeat/doctor/test_documentation.py",
@@ -62,6 +63,7 @@ ELSEWHERE = {
     "nodes.md": "unit/heartbeat/test_pages.py",
     "planning.md": "heartbeat/placement/test_forecast.py",
     "power.md": "unit/heartbeat/test_pages.py",
+    "renaming.md": "unit/heartbeat/test_pages.py",
     "replication.md": "unit/heartbeat/test_pages.py",
     "report.md": "unit/heartbeat/test_pages.py",
     "resizing.md": "unit/heartbeat/test_pages.py",
@@ -71,10 +73,11 @@ ELSEWHERE = {
     "single-files.md": "unit/heartbeat/test_pages.py",
     "sla.md": "unit/heartbeat/test_pages.py",
     "timing.md": "unit/heartbeat/test_pages.py",
+    "vlans.md": "unit/heartbeat/test_pages.py",
     "watchdog.md": "machines/fencing/test_watchdog.py",
 }
 KINDS = {"sh pcs", "sh crm", "sh here", "sh setup", "sh nodes", "xml", "yaml", "text"}
-KINDS |= {"sh", "console"}
+KINDS |= {"sh", "console", "sudoers"}
 # Each begins with the same guest and configures by itself.
 STARTS_WITH_A_GUEST = (
     "disasters.md",
