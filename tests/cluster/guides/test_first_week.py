@@ -267,7 +267,7 @@ def test_a_node_loses_its_power(week):
     until(STEP_S, runs_elsewhere, "it stays down")
     boot(lost)
     Cluster(week.nodes).wait_online()
-    assert re.search(f"{home}.*fenced", week.vmha("history", other))
+    assert re.search(f"{home} stopped answering.*tmpl", week.vmha("history", other))
 
 
 def test_the_cluster_goes_off_and_returns_as_it_was(week):
