@@ -16,7 +16,7 @@ from vmha.agents.hypervisor import capabilities, domains, migration
 from vmha.agents.hypervisor.state import State
 from vmha.agents.pacemaker import STILL_STOPPING_ATTRIBUTE, STOPPING_ATTRIBUTE, Cluster
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.presence.identity import from_record
 from vmha.agents.vm.presence.observation import Observation, Observer
 from vmha.agents.vm.presence.record import (
@@ -28,6 +28,7 @@ from vmha.agents.vm.presence.record import (
 from vmha.agents.vm.presence.states import Presence
 
 ANSWERS_S = 5.0
+REFUSES_S = 1.0
 RENEWED_S = 30  # each new value of the attribute makes Pacemaker plan again
 
 
@@ -87,10 +88,16 @@ class EarlyShutdown:
         methods, _ = capabilities.fitting_methods(seen.identity.driver, modes or [""])
         first = earlier % len(methods)
         for method in methods[first:] + methods[:first]:
-            with suppress(Refused):
-                limit = deadline.part(ANSWERS_S)
+            limit = deadline.part(REFUSES_S)
+            try:
                 domains.shut_down(seen.connection, limit, seen.sight.domain, method)
-                return
+            except Refused:
+                continue
+            except Unreachable:
+                # Through a guest agent libvirt answers only when that has ended
+                # (qemuAgentShutdown). ``progress`` notices a libvirt that hangs.
+                pass
+            return
         if not earlier:  # later on, its agent may have ended with the shutdown
             raise Refused("libvirt refuses to shut it down")
 

@@ -162,11 +162,11 @@ def _handle(
     from vmha.agents.vm.presence.observation import Observer
     from vmha.agents.vm.presence.record import RecordStore
 
-    observer = Observer()
     states = dict.fromkeys(request.modes, Progress.IMPOSSIBLE)
     shutdowns = {}
     for guest, modes in request.modes.items():
-        shutdown = EarlyShutdown(guest, RecordStore(), observer, context.tools)
+        # A connection for each: libvirtd serves only five open requests of one.
+        shutdown = EarlyShutdown(guest, RecordStore(), Observer(), context.tools)
         try:
             if not request.earlier:
                 shutdown.begin(deadline)
