@@ -258,6 +258,10 @@ class Cluster:
         """Remove a transient attribute of this node."""
         self._run(["attrd_updater", "--name", name, "--delete"], deadline)
 
+    def remove_private_attribute(self, name: str, deadline: Deadline) -> None:
+        """A deletion creates an unknown attribute, and fixes whether it is private."""
+        self._run(["attrd_updater", "--name", name, "--delete", "--private"], deadline)
+
     def messages(self, deadline: Deadline) -> str:
         """Return Corosync's counts of messages, which change with each attribute.
 

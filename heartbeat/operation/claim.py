@@ -164,7 +164,7 @@ class Claim:
     def release(self, deadline: Deadline) -> None:
         """Let others begin; raises what Pacemaker's tool answers."""
         try:
-            self._cluster.remove_attribute(ATTRIBUTE, deadline)
+            self._cluster.remove_private_attribute(ATTRIBUTE, deadline)
         finally:
             self._close()
 

@@ -29,7 +29,7 @@ class Attributes:
     def attribute_of_all(self, _name: str, _: Deadline) -> dict[str, str]:
         return dict(self.values)
 
-    def remove_attribute(self, _name: str, _: Deadline) -> None:
+    def remove_private_attribute(self, _name: str, _: Deadline) -> None:
         self.values.pop("n1", None)
 
 
