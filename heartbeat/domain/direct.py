@@ -69,7 +69,8 @@ def _follows_headers(disk: disks.SourceDisk, links: list[etree._Element]) -> boo
 def unlocked(path: str) -> str:
     """Return the name that opens an image without a lock.
 
-    Its backing files are locked, but only against writers.
+    Its backing files are locked, but only against writers. A data file or the extents
+    of a VMDK are locked too, and those the guest must write.
     """
     return images.named({"file": {"filename": path, "locking": "off"}})
 

@@ -2,8 +2,8 @@
 
 A guest's agent names such an address first for as long as the guest has it, and does
 not say that it expires. The note is in the <metadata> of the running guest only: it
-migrates with the guest, and ends with its stop. It changes the order of the addresses
-and hides none, so an outdated one does no harm.
+migrates with the guest, and outlasts its stop only in a copy of that definition. It
+changes the order of the addresses and hides none, so an outdated one does no harm.
 """
 
 from __future__ import annotations

@@ -38,6 +38,8 @@ from vmha.heartbeat.storage.work import Work
 
 LOOKS_S = 2.0
 ANSWERS_S = 90.0
+OPERATIONS = "status/node_state[@uname='{host}']/lrm/*/*[@id='{guest}']/lrm_rsc_op"
+ARRIVALS = ("start", "migrate_from")
 
 
 def history(cib: Configuration, guest: str) -> list[tuple[int, str, str]]:
@@ -71,10 +73,14 @@ def _is_history_whole(cib: Configuration, guest: str) -> bool:
     """Return whether each host's history reaches back to the last known stop.
 
     Pacemaker erases it when a host is fenced or joins. The guest may have run there.
+    It also stops a guest that has failed to arrive, and so never ran on that host.
     """
-    stopped_s = history(cib, guest)[-1][0]
+    stopped_s, last, _ = history(cib, guest)[-1]
+    for done in cib.root.iterfind(OPERATIONS.format(host=last, guest=guest)):
+        if done.get("operation") in ARRIVALS and done.get("rc-code") != "0":
+            return False
     for host in set(cib.hosts) - _excluded_hosts(cib, guest):
-        path = f"status/node_state[@uname='{host}']/lrm/*/*[@id='{guest}']/lrm_rsc_op"
+        path = OPERATIONS.format(host=host, guest=guest)
         times = (done.get("last-rc-change", "0") for done in cib.root.iterfind(path))
         if all(number(time) > stopped_s for time in times):
             return False

@@ -110,6 +110,11 @@ def _firmware(context: Context, proof: StopProof) -> state.State:
     Work(lambda _: files.read()).wait(watch)
     if proof.ran_here:
         return files
+    if files.missing_count:
+        context.notice(
+            f"warning: {context.nodes.own} lacks files of the firmware of {guest}. "
+            "If it has ever run, another node may have them: copy it while it runs"
+        )
     for origin in files.origins.values():
         store = firmware.store_of(origin.path, context.deadline())
         if store and not store.is_shared:

@@ -154,6 +154,22 @@ def test_it_may_have_run_last_on_a_node_that_has_rebooted(context, probed_s, ran
     assert StopProof(context, "db1").ran_here == ran_here
 
 
+def test_it_has_not_run_where_its_start_failed(context):
+    context.operation = {"last-rc-change": "10"}
+    context.added = context._read(None)
+    own = context.added.find("status/node_state[@uname='n1']//lrm_rsc_op")
+    failed = {"operation": "start", "rc-code": "1", "last-rc-change": "19"}
+    own.addprevious(etree.Element(own.tag, {**own.attrib, **failed, "id": "failure"}))
+    own.attrib.update({**STOP, "last-rc-change": "20", "call-id": "99"})
+    assert not StopProof(context, "db1").ran_here
+
+
+def test_firmware_files_that_another_node_may_have_are_warned_of(context):
+    variables = f"<os><nvram>{context.folder}/db1_VARS.fd</nvram></os>"
+    context.edit("</devices>", f"</devices>{variables}")
+    assert "another node may have them" in context.vmha(*CLONE)[2]
+
+
 def test_a_cable_that_is_unplugged_on_purpose_stays_so():
     cards = "<interface/><interface><link state='down'/></interface>"
     assert "down" in identity.link_up(f"<domain><devices>{cards}</devices></domain>")
