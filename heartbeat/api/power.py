@@ -132,7 +132,7 @@ class Wake(Power[ClusterView]):
         node = self.node
         if not view.state.nodes[node].is_online:
             until_s = context.now_s() + decision.RESTLESS_S
-            context.progress(f"switching {node} on, and waiting until it has booted")
+            context.progress(f"switching {node} on")
             boot.order(context, {node: until_s}, view.state.has_quorum)
             boot.await_member(context, node)
         turn = context.deadline(TURN_S)

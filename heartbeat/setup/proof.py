@@ -26,7 +26,7 @@ from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.records.unproven import FOLDER
 from vmha.heartbeat.setup.machine import fenced
 from vmha.heartbeat.setup.plan import Site, has_proof, unproven
-from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.durations import at_most, duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -150,7 +150,10 @@ class Proof:
             if not off_s:  # the record is of an earlier fencing
                 raise Refused(f"the controller of {node} has failed: see vmha check")
             self._nodes.run(partner, confirm, Deadline(2 * SEES_S))
-        tell(f"{node} was off after {duration(off_s)}; waiting until it is back")
+        tell(
+            f"{node} was off after {duration(off_s)}; waiting until it is back, "
+            f"at most {at_most(BOOT_S)}"
+        )
         self._wait(partner, node, False, waiting.part(NOTICED_S))
         if not self._wait(partner, node, True, waiting):
             raise Unreachable(

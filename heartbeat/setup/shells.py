@@ -16,6 +16,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.heartbeat.cluster import arming, transition
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.text.durations import at_most
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ class Shells(Nodes):
                 text = f"{name} still works for an earlier vmha setup"
                 if deadline.expired():
                     raise Unreachable(f'{text}: "fuser -v {LOCK}" there shows it')
-                tell(f"{text}; waiting")
+                tell(f"{text}; waiting, at most {at_most(FORMER_S)}")
 
     def _is_busy(self, name: str) -> bool:
         try:

@@ -295,7 +295,7 @@ def _proven(
                 "lease; run vmha site resume there, and try again"
             )
         Owners(context, paired).change(waiting, _announced)
-        context.progress(f"waiting until site {paired.site} does without the lease")
+        context.show_wait(f"site {paired.site} does without the lease", deadline)
         deadline.sleep(ASKS_EVERY_S)
 
 

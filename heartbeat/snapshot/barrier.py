@@ -102,7 +102,7 @@ def release(context: Context, guest: str, node: str = "") -> bool:
         definition = definition_of(guest, cib.parameters(guest) or {})
         chosen, _ = disks.chosen(definition)
         paths = [d.source for d in chosen if d.kind == QCOW2 and (d.source or d.pool)]
-        context.progress(f"{guest}: waiting until {host} has finished writing")
+        context.begin_wait(f"{host} has finished writing to {guest}", ENDS_S)
         try:
             has_ended = _has_ended(context, host, guest, paths, ["command", "writer"])
         except AgentError:  # only a node that is fenced or has left may be silent

@@ -186,8 +186,8 @@ class Replacing:
             parts = (v for n in self._mirrors for v in reply.side(n).state.volumes)
             return all(v.is_connected and v.peer_disk != "Diskless" for v in parts)
 
-        context.progress(f"waiting until the resync to {names[0]} begins")
-        if not context.deadline(CLUSTER_S).until(is_receiving, PAUSE_S):
+        deadline = context.begin_wait(f"the resync to {names[0]} begins", CLUSTER_S)
+        if not deadline.until(is_receiving, PAUSE_S):
             raise CannotDo(f"the resync to {names[0]} has not begun: see vmha mirror")
         context.notice("The guests are protected when the resync ends: vmha mirror.")
 

@@ -87,7 +87,7 @@ def urge(context: Context, node: str) -> None:
 
 def await_member(context: Context, node: str) -> None:
     """Wait until a host has booted; raises Halted, and then it is reported."""
-    deadline = context.deadline(BOOT_S)
+    deadline = context.begin_wait(f"{node} has booted", BOOT_S)
 
     def is_member() -> bool:
         if word(context, node) in ("standby", "online"):

@@ -135,7 +135,7 @@ def rejoin(context: Context, cib: Configuration, node: str) -> None:
 
 def _await_left(context: Context, node: str) -> None:
     """Wait until the others see a host as one that was shut down."""
-    if not context.deadline(ASKS_S).until(
+    if not context.begin_wait(f"{node} has left the cluster", ASKS_S).until(
         lambda: word(context, node) == "offline", PAUSE_S
     ):
         raise Halted(f"it has not left the cluster: it is {word(context, node)}")
@@ -162,7 +162,7 @@ def _prove_off(context: Context, node: str) -> None:
             raise Halted(f"{node} does not sleep: it was woken at once")
         return False
 
-    if context.deadline(LEAVES_S).until(has_no_power, PAUSE_S):
+    if context.begin_wait(f"{node} is off", LEAVES_S).until(has_no_power, PAUSE_S):
         return
     keep(context, node, Rest(FAILED, context.now_s()))
     raise Halted(

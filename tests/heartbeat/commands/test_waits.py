@@ -18,6 +18,8 @@ from vmha.heartbeat.operation.events import WORKING
         ("resize", "Resize", ["changing"]),
         ("shutdown", "ClusterStartup", ["have started"]),
         ("drill", "Drill", ["has recovered", "is back", "is idle"]),
+        ("power", "Sleep", ["has left", "is off"]),
+        ("power", "Wake", ["has booted"]),
         ("unblock", "Unblock", ["has quorum", "count as off"]),
     ],
 )
