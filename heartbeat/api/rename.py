@@ -162,6 +162,7 @@ class Rename(Operation[RenamePlan, None]):
 
     def _examined(self, context: Context, view: ClusterView) -> RenamePlan:
         require_at_rest(view.cib, self.old)
+        _require_upgraded(context, view.cib)
         context.progress("asking every node which files the guests use")
         renaming, kept = planned(context, view.cib, self.old, self.new)
         every = (*renaming.files, renaming.definition)
@@ -186,6 +187,15 @@ class Rename(Operation[RenamePlan, None]):
         return RenamePlan(renaming, moves, kept)
 
 
+def _require_upgraded(context: Context, cib: Configuration) -> None:
+    """An older vmha would restore a lost definition with the old name and paths."""
+    nodes = context.nodes
+    others = [host for host in connections.hosts(cib) if host != nodes.own]
+    argv = [Rename.name, "--help"]
+    deadline = context.deadline(CHANGES_S)
+    inventory.of_each(context, others, lambda host: nodes.call(host, argv, deadline))
+
+
 def _hold(context: Context, renaming: Renaming) -> None:
     """Pacemaker takes the mark only for the very CIB that has proven the stop."""
     meta = {marks.EXCHANGE: renaming.command, marks.RENAME: JOURNAL.text(renaming)}
@@ -204,9 +214,12 @@ def _rename_files(context: Context, cib: Configuration, renaming: Renaming) -> N
     online = connections.online(cib)
     # Pacemaker does not see a guest that virsh has started since a kill.
     own_definitions(inventory.take(context, cib, online), renaming.old, renaming.new)
+    store = stores(cib).get(renaming.old)
+    if store:  # the plan may be another node's
+        BackupMove(store, renaming).require_shared(context, online)
     files.move(context, renaming, online)
     files.define(context, renaming, online)
-    if store := stores(cib).get(renaming.old):
+    if store:
         BackupMove(store, renaming).carry_out(context)
 
 

@@ -20,6 +20,7 @@ from vmha.heartbeat.backup.hold import NAMES, UNFINISHED
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.locks import lock_on_storage
 from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.container.trees import mounts_in
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import copies, protection, restores, trials
 from vmha.heartbeat.records.copies import DEFINITION, RECORD, Copy, Owner
@@ -68,6 +69,8 @@ class BackupMove:
         self._require_no_restore()
         self._arrived()  # an unreadable record there would stop the move halfway
         own = [copy for copy in every if self._owner.owns(copy)]
+        if own:
+            self._require_movable()
         for copy in own:
             if (taken := self.target / copy.name).exists():
                 raise Refused(f"{taken} is another backup: move it away")
@@ -105,8 +108,12 @@ class BackupMove:
         for copy in waiting:
             context.progress(f"moving the backup {copy.name}")
             durable.rename(store.folder / copy.name, self.target / copy.name)
-        for place in self._arrived():
-            record(place, guest, self._renaming.paths)
+        paths = self._renaming.paths
+        arrived = [record(place, guest, paths) for place in self._arrived()]
+        newest = copies.newest_verified(arrived)
+        if newest and newest.offsite_s:
+            # The timer sends it again: a new cluster looks only under the new name.
+            copies.noted(self.target / newest.name, offsite_s=0.0, untidy="")
         with suppress(OSError):  # it may have foreign copies
             store.folder.rmdir()
         with suppress(OSError, AgentError):  # a cache, which a timer renews too
@@ -126,6 +133,14 @@ class BackupMove:
             renamed = drill._replace(guest=guest)
             if renamed not in kept.get(guest, ()):
                 trials.add(self.target, renamed)
+
+    def _require_movable(self) -> None:
+        for folder in (self._store.folder, self.target):
+            if folder.is_symlink() or "." in mounts_in(str(folder)):
+                raise Refused(
+                    f"{folder} is a mount point or a link, so the backups cannot move: "
+                    "make it a plain folder"
+                )
 
     def _require_no_restore(self) -> None:
         """Its record has the old paths, and its previous disks have the old names."""

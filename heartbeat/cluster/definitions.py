@@ -39,6 +39,7 @@ if [ -e "$new" ] && ! cmp -s "$new" {path}; then
     echo "there is another file "{path} >&2
     exit 1
 fi
+rm -f "$new"
 sync "$(dirname {path})"
 """
 REMOVE = "if cmp -s - {path}; then rm -f {path}; fi"

@@ -7,6 +7,7 @@ this guest's alone. Nothing is changed here.
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Collection, Sequence
 
 from vmha.agents.cib import Configuration, guest_clusters
@@ -21,6 +22,7 @@ from vmha.heartbeat.guests import deletion, node_files
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.renames import Move, Renaming
 from vmha.heartbeat.render import guest_nodes, replica
+from vmha.heartbeat.storage import staging
 
 
 def obstacle(cib: Configuration, name: str) -> str:
@@ -105,7 +107,44 @@ def planned(
             )
     definition = Move(config, paths.pop(config, config), tuple(e.node for e in own))
     files = tuple(Move(path, paths[path], holders[path]) for path in paths)
+    _require_writable(context, hosts, (definition, *files))
+    _require_no_staging(context, hosts, config, own[0])
     return Renaming(old, new, own[0].uuid, definition, files), kept
+
+
+def _require_writable(
+    context: Context, hosts: Sequence[str], moves: Sequence[Move]
+) -> None:
+    """A rename that has begun holds the guest stopped until each file has moved."""
+    script = 'd=$(dirname "$(readlink -m -- "$p")"); [ -w "$d" ] || printf %s "$d"'
+
+    def check(host: str) -> None:
+        paths = [move.old for move in moves if host in move.hosts]
+        if folders := [*filter(None, node_files.each(context, host, script, paths))]:
+            raise Refused(f"root cannot write {folders[0]}: check its mount and export")
+
+    inventory.of_each(context, hosts, check)
+
+
+def _require_no_staging(
+    context: Context, hosts: Sequence[str], config: str, own: KnownDefinition
+) -> None:
+    """The next create or clone of the old name would take back the files it lists."""
+    paths = [config]
+    for key in ("file", "dir"):
+        paths += own.xml.attributes(".//source", key)
+    folders = sorted({os.path.dirname(path) for path in paths})
+    pattern = f".vmha-*.{shlex.quote(own.resource)}.{'[0-9a-f]' * 32}/{staging.RECORD}"
+    script = f'ls -d -- "$p"/{pattern} 2>/dev/null | head -n 1'
+
+    def check(host: str) -> None:
+        if records := [*filter(None, node_files.each(context, host, script, folders))]:
+            raise Refused(
+                f"the command that made {own.resource} has not ended; if it was "
+                f"killed, delete the folder {os.path.dirname(records[0])}"
+            )
+
+    inventory.of_each(context, hosts, check)
 
 
 def renamed_path(path: str, old: str, new: str) -> str:

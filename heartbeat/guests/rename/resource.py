@@ -27,6 +27,7 @@ from vmha.heartbeat.records import renames
 from vmha.heartbeat.records.renames import Renaming
 from vmha.heartbeat.records.revisions import Revision, named, naming
 from vmha.heartbeat.render import marks
+from vmha.heartbeat.render.start_order import AFTER
 from vmha.heartbeat.storage import kinds
 
 _BEFORE_NAME = (
@@ -94,6 +95,9 @@ def renamed(live: etree._Element, renaming: Renaming) -> etree._Element:
                 element.set(key, ident)
     if Configuration(after).every_value(new, "config") != {renaming.definition.new}:
         raise Refused(f"{old} inherits its config: set that in its own resource first")
+    for pair in after.iterfind(f".//meta_attributes/nvpair[@name='{AFTER}'][@value]"):
+        names = pair.get("value", "").split(",")
+        pair.set("value", ",".join(new if name == old else name for name in names))
     return with_meta(after, new, {marks.FORMER_NAMES: renames.FORMER.text(former)})
 
 

@@ -3,10 +3,12 @@
 import fcntl
 import itertools
 import json
+import shutil
 from pathlib import Path
 
 import pytest
 from lab.clusters.context import Killed
+from lab.commands import run
 from lab.operations.create import DISK, domain, drive
 from lab.operations.rename import BACKUP, UUID, WORDS, Site
 from lxml import etree
@@ -14,10 +16,14 @@ from lxml import etree
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import firmware
 from vmha.heartbeat.backup import verification
+from vmha.heartbeat.backup.offsite import sending
+from vmha.heartbeat.backup.store import stores
+from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.records import copies, trials
 from vmha.heartbeat.records.restores import Phase, Restore, RestoreRecord
 from vmha.heartbeat.records.revisions import Revisions, named
 from vmha.heartbeat.render import mirror, replica
+from vmha.heartbeat.storage.allocation import Allocation
 
 FILE = """\
 cluster: {{name: vmha}}
@@ -185,6 +191,7 @@ def test_a_mirror_keeps_its_name_and_no_undo_gives_it_a_second_resource(site):
     assert "renamed to crm" in refusal(site, "undo", "--yes", "--force")
 
 
+@pytest.mark.long
 def test_a_backup_has_the_present_definition_after_several_renames(site):
     site.define("<domain", "<!-- ours --><domain")
     site.define("<devices>", f"<os><nvram>{site.storage}/app.fd</nvram></os><devices>")
@@ -214,6 +221,7 @@ OBSTACLES = {
     "no node has": lambda site: (site.storage / "app.raw").unlink(),
     "<uuid>": lambda site: site.define(f"<uuid>{UUID}</uuid>", ""),
     "back online": lambda site: site.down.add("n2"),
+    "upgrade that node": lambda site: site.outdated.add("n2"),
     "site forget": lambda site: site.set({replica.SITE: "b"}),
     "guest_cluster": lambda site: site.set({"vmha-guest-cluster": "inner"}),
     "snapshot revert": lambda site: site.set({"vmha-exchange": "snapshot revert app"}),
@@ -237,3 +245,59 @@ def test_a_backup_is_not_moved_while_somebody_reads_it(site):
     with (site.backups / "app" / BACKUP / "domain.xml").open() as file:
         fcntl.flock(file, fcntl.LOCK_SH)
         assert "try again" in refusal(site, *WORDS)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "mode"), [("storage", "ro"), ("backups", "ro"), ("backups/app", "rw")]
+)
+def test_a_mount_that_allows_no_move_is_found_before_it_is_held(site, name, mode):
+    folder = str(site.folder / name)
+    run(["mount", "--bind", "-o", mode, folder, folder], 120)
+    try:
+        assert folder in refusal(site, *WORDS)
+    finally:
+        run(["umount", folder], 120)
+
+
+def test_a_node_that_lacks_the_backups_does_not_finish(site):
+    assert is_killed(site, 1)
+    there = site.backups.rename(site.folder / "n2/backups")
+    site.seen_as["n2"][str(site.backups)] = str(there)
+    (site.backups / "app").mkdir(parents=True)
+    on_node = site.run
+    site.run = lambda *words: on_node(*words).replace(str(there), str(site.backups))
+    assert "n2 has backups" in refusal(site, *WORDS)
+
+
+def test_the_newest_backup_goes_off_site_again_for_a_new_cluster_to_find(site):
+    site.set({"vmha-backup-offsite-file": "/etc/vmha/offsite"})
+    copies.noted(site.backups / "app" / BACKUP, verified_s=2.0, offsite_s=3.0)
+    done(site, *WORDS)
+    store = stores(Configuration(site.cib))["crm"]
+    assert store.settings.offsite_file
+    assert [*sending.due({"crm": store.settings}, {"crm": store.own()})] == ["crm"]
+
+
+def test_a_guest_that_starts_after_it_follows_without_a_stored_file(site):
+    site.adopt("web")
+    site.cib = with_meta(site.cib, "web", {"vmha-after": "app2,app"})
+    done(site, *WORDS)
+    assert site.meta("web")["vmha-after"] == "app2,crm"
+
+
+def test_a_namesake_does_not_take_back_what_a_killed_create_has_made(site, monkeypatch):
+    with monkeypatch.context() as killed:
+        killed.setattr(Allocation, "close", lambda _: None)
+        done(site, *site.words("db"), "--no-start")
+    disk = site.storage / "db-disk0.qcow2"
+    site.adopt("web", drive(disk, more="<readonly/>"))
+    written_ns = disk.stat().st_mtime_ns
+    code, out, err = site.context.vmha("rename", "db", "crm", "--yes")
+    site.context.vmha(*site.words("db"))
+    assert disk.stat().st_mtime_ns == written_ns
+    (left,) = site.storage.glob(".*.db.*/")
+    assert (code, str(left) in out + err) == (1, True)
+    shutil.rmtree(left)
+    done(site, "rename", "db", "crm", "--yes")
+    assert "exists already" in refusal(site, *site.words("db"))

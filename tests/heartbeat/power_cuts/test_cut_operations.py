@@ -11,11 +11,11 @@ from lab.backups.power import cuts
 from lab.backups.site import blocks, run
 from lab.clusters import copied
 from lab.clusters.context import Killed
-from lab.operations import backup, create, moves, pairing
+from lab.operations import backup, create, moves, pairing, rename
 from lab.storage import SURVIVING, mounted
 from lxml import etree
 
-CASES = {**backup.CASES, **create.CASES, **moves.CASES, **pairing.CASES}
+CASES = {**backup.CASES, **create.CASES, **moves.CASES, **pairing.CASES, **rename.CASES}
 
 
 def check_created(case, folder):
@@ -54,7 +54,7 @@ CHECKS = {
     "RevertSnapshot": check_reverted,
     "PairSites": check_paired,
 }
-NAMES = [*CHECKS, "ConfirmRestore", "SiteFailover", "ForgetGuest"]
+NAMES = [*CHECKS, "ConfirmRestore", "SiteFailover", "ForgetGuest", "Rename"]
 
 
 @pytest.fixture

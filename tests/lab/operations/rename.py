@@ -11,6 +11,7 @@ from lab.operations import Case, create
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol import durable
 from vmha.heartbeat.cluster.live import Cluster, raised
+from vmha.heartbeat.cluster.remote import TooOld
 from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.records import copies
 
@@ -28,6 +29,7 @@ class Site(create.Site):
         # Without it crm_diff writes its first format, which knows no positions.
         self.cib.set("crm_feature_set", "3.16.1")
         self.backups = folder / "backups"
+        self.outdated = set()
         self.adopt("app")
         self.define("</name>", f"</name><uuid>{UUID}</uuid>")
         self.set({"target-role": "Stopped", "vmha-backup-folder": str(self.backups)})
@@ -78,11 +80,15 @@ class Site(create.Site):
             self.context.effect(("files", node))
         return super().run(node, script, deadline, stdin)
 
+    def call(self, node, command, deadline):
+        if node in self.outdated:
+            raise TooOld(f"its vmha does not know {command[0]}: upgrade that node")
+
     def is_renamed(self):
         if self.guests() != ["crm"] or "vmha-exchange" in self.meta("crm"):
             return False
         disk = self.storage / "crm.raw"
-        assert self.files() == ["crm.raw", "crm.xml"]
+        assert self.files() == ["crm.raw", "crm.xml"], self.files()
         assert disk.read_bytes() == create.DISK
         definition = etree.parse(self.storage / "crm.xml")
         named = definition.xpath("name/text() | uuid/text() | //source/@file")
