@@ -180,13 +180,13 @@ def _own_files(
 
 
 def _default_nvram(own: KnownDefinition, new: str) -> dict[str, str]:
-    """libvirt finds these by the guest's name, and may choose either format."""
+    """libvirt finds these by the guest's name, and may choose any of these endings."""
     is_given = own.xml.text_at("os/nvram") or own.xml.parts("os/nvram/source")
     default = firmware.nvram_path(own.xml)
     if is_given or not default or own.name == new:
         return {}
     stem, _ = os.path.splitext(default)
-    paths = (f"{stem}.fd", f"{stem}.qcow2")
+    paths = (f"{stem}.fd", f"{stem}.qcow2", f"{stem}.raw")
     return {path: renamed_path(path, own.name, new) for path in paths}
 
 

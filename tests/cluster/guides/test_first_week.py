@@ -227,10 +227,10 @@ def test_the_debian_gets_another_address(week):
 
 
 def test_one_file_comes_from_a_backup(week):
-    week.in_db(NEW, "echo kept >note; sync")
+    week.in_db(NEW, "echo kept >/var/tmp/note; sync")
     week.vmha("backup create db")
-    week.vmha("backup extract db /home/debian/note --to rescued", week.first)
-    assert typed(week.first, "cat rescued/home/debian/note") == "kept\n"
+    week.vmha("backup extract db /var/tmp/note --to rescued", week.first)
+    assert typed(week.first, "cat rescued/var/tmp/note") == "kept\n"
 
 
 def test_a_colleague_starts_one_guest_and_is_named_for_it(week):
