@@ -90,7 +90,7 @@ def test_across_nodes(nodes):
     assert [node.run("virsh list --name") for node in nodes] == ["", ""]
     for guest, tag in TAGS.items():
         node1.run(f"vmha start {guest} --yes")
-        shown = json.loads(node1.run(f"vmha show {guest} --json --timeout 600"))
+        shown = json.loads(node1.run(f"vmha show {guest} --json"))
         assert shown["hardware"]["interfaces"][0]["vlans"] == [tag]
     assert_apart(**homes)
 
