@@ -11,6 +11,7 @@ from lxml import etree
 
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import devices, document
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -49,6 +50,15 @@ def disks_of_others(cib: Configuration, guest: str) -> dict[str, str]:
             paths |= {devices.Disk(disk).path: other for disk in shared}
             paths |= {folder.source: other for folder in folders.mounted(definition)}
     return {os.path.realpath(path): whose for path, whose in paths.items() if path}
+
+
+def other_with_uuid(cib: Configuration, guest: str, uuid: str) -> str:
+    """Return another guest whose definition has this UUID, else ""."""
+    for other in sorted({*cib.of_agents(GUEST_AGENTS)} - {guest}):
+        with suppress(AgentError):  # its definition may be lost as well
+            if declared_uuid(definition_of(other, cib.parameters(other) or {})) == uuid:
+                return other
+    return ""
 
 
 def definition_of(guest: str, parameters: Mapping[str, str]) -> document.Document:

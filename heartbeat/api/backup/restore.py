@@ -24,7 +24,7 @@ from vmha.heartbeat.backup.store import whose
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.domain import hosts
 from vmha.heartbeat.domain.downtime import Downtime
-from vmha.heartbeat.domain.lookup import disks_of_others
+from vmha.heartbeat.domain.lookup import disks_of_others, other_with_uuid
 from vmha.heartbeat.domain.relay import DiskOperation, DiskOutcome, Route, other_node
 from vmha.heartbeat.guests import users
 from vmha.heartbeat.guests.users import GuestFiles
@@ -281,7 +281,7 @@ class Restore(_RestoreOperation):
                 for note in self._machine.plan(self._copy).notes:
                     if note not in self._lost.unrestored:
                         context.notice(f"warning: {note}")
-        refusals = self._in_use(context, "--force")
+        refusals = self._in_use(context, "--force") + self._of_uuid(context)
         is_checked = bool(self._node(context, route))
         # A forced restore that was killed may have given the former one up already.
         has_reason = self._is_forced or refusals or self._machine.is_held()
@@ -327,6 +327,19 @@ class Restore(_RestoreOperation):
             f"Keep what was replaced, until vmha backup confirm {guest} or vmha backup "
             f"revert {guest}.",
         ]
+
+    def _of_uuid(self, context: Context) -> list[Refusal]:
+        """A lost definition comes from the backup, whose guest may be renamed now."""
+        if self._store.owner.uuid is not None or not (self._copy and self._copy.uuid):
+            return []
+        cib = selection.configuration(context)
+        if other := other_with_uuid(cib, self.guest, self._copy.uuid):
+            text = (
+                f"this is a backup of the guest that is now called {other}: choose "
+                "another one with --at, or make a new guest with --as NAME"
+            )
+            return [Refusal("in-use", text)]
+        return []
 
     def _replaced(self, copy: Copy) -> GuestFiles:
         uuid = self._store.owner.uuid

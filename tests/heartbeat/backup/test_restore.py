@@ -3,6 +3,7 @@
 import io
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -370,7 +371,8 @@ def test_a_lost_definition_comes_from_the_copy(nodes):
 
 def test_a_path_of_the_copy_that_is_another_guests_by_now_is_not_written(nodes):
     then_and_now(nodes)
-    shutil.copy(nodes.config, nodes.config.with_name("db2.xml"))
+    other = re.sub("(?<=<uuid>)[^<]+", "b" * 32, nodes.config.read_text())
+    nodes.config.with_name("db2.xml").write_text(other)
     nodes.change(others=["db2"])
     lose(nodes, nodes.config)
     assert "db2 uses" in refused(nodes, *RESTORE, "--foreign")

@@ -143,3 +143,11 @@ def test_the_uefi_variables_of_a_namesake_are_not_overwritten(context, action):
     )
     assert f"db1 on n2 uses {variables}" in refusal(context, action)
     assert variables.read_text() == "namesake"
+
+
+def test_a_lost_definition_does_not_get_the_uuid_of_a_renamed_guest(context):
+    context.others.append("crm")
+    (context.folder / "crm.xml").write_text(XML.format(UUID, "/srv/crm.img"))
+    (context.folder / "db1.xml").unlink()
+    context.image.unlink()
+    assert "now called crm" in refusal(context, "restore", "--foreign", "--force")
