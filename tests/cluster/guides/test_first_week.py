@@ -148,12 +148,13 @@ def test_a_guest_that_hangs_blocks_nobody_and_is_powered_off(week):
         return week.guests()["app"]["activity"] == "stopping"
 
     with ThreadPoolExecutor() as pool:
-        restart = pool.submit(week.vmha, "restart app --yes")
+        restart = pool.submit(tried, week.first, "vmha restart app --yes --json-lines")
         until(STEP_S, is_stopping, "no stop begins")
         week.vmha("start tmpl")
         assert "stays down" not in week.vmha("status", codes=(0, 1))
         week.vmha("power-off app --if-stopping --yes")
-        assert "may take 3 min" in restart.result()
+    assert restart.result().code == 0, restart.result()
+    assert "at most" in restart.result().stdout
     assert week.guests()["app"]["state"] == "running"
     week.vmha("power-off app --yes")
     week.vmha("stop tmpl --yes")
