@@ -89,7 +89,7 @@ MINUTES = {
     "machines/mirror/mirror_faults": 60,
     "machines/mirror/two_servers": 40,
     "machines/networks/kernel": 15,
-    "machines/networks/vlans": 30,
+    "machines/networks/vlans": 20,
     "machines/sites": 30,
     "machines/storage/drbd": 30,
     "machines/storage/gfs2": 20,
