@@ -9,8 +9,6 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from lxml import etree
-
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import identity
 from vmha.heartbeat.domain.definition import Definition
@@ -56,7 +54,7 @@ def check_whole(
     if identity.at(root, "os/nvram") and not (place / NVRAM).exists():
         raise Refused(f"the backup {copy.name} lacks the UEFI variables")
     for disk in Definition(root).disks:
-        if storage.is_volume(disk.source("dev")) and disk.target not in copied:
+        if storage.is_volume(disk.location) and disk.target not in copied:
             raise Refused(f"the backup {copy.name} lacks disk {disk.target}")
 
 
@@ -69,18 +67,7 @@ def defined(definition: str, copy: Copy, form: DiskForm, new: Sequence[Volume]) 
         for copied in copy.disks
     ]
     users.append(identity.at(root, "os/nvram"))
-    former = "|".join([*identity.OF_THE_IMAGE, "driver/metadata_cache"])
     for elements, volume in zip(users, new):
         for element in elements:
-            for child in identity.at(element, former):
-                identity.remove(child)
-            element.text = None
-            element.set("type", form.type)
-            etree.SubElement(element, "source", {form.key: volume.path})
-            for driver in element.iterfind("driver"):
-                identity.strip(driver, "discard")  # not every storage can take one
-                for name, value in form.driver.items():
-                    driver.set(name, value)
-                if driver.get("io") == "native":  # that needs direct I/O
-                    identity.strip(driver, "io")
+            form.point(element, volume.path)
     return identity.written(root)

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.domainxml import devices
 from vmha.heartbeat.domain.definition import Definition
 
 TYPE_CHECKING = False
@@ -124,5 +125,5 @@ def nvram_device(definition: Document) -> str:
     """Return the volume with a guest's UEFI variables, "" for none."""
     from vmha.heartbeat.storage import kinds  # most callers need none of what it loads
 
-    paths = definition.attributes("os/nvram/source", "dev")
+    paths = [devices.Disk(nvram).location for nvram in definition.parts("os/nvram")]
     return next((path for path in paths if kinds.is_volume(path)), "")

@@ -138,6 +138,12 @@ def fill_with_bytes(source: str, device: str) -> None:
             raise Refused(f"{device} does not read back as written")
 
 
+def read_bytes(path: str) -> bytes:
+    """Return all that a small volume or file holds; raises AgentError or OSError."""
+    with open(path, "rb") as volume:
+        return volume.read()
+
+
 @contextmanager
 def written(path: str) -> Iterator[str]:
     """Create a file that only its owner can read, and then flush it and its name.
