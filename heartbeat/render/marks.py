@@ -42,6 +42,8 @@ RENAME = "vmha-rename"
 """The journal of a guest's unfinished ``vmha rename``, which also sets EXCHANGE."""
 FORMER_NAMES = "vmha-former-names"
 """What a renamed guest and its files were called."""
+LIVE_RESTORE = "vmha-live-restore"
+"""The record of a guest whose images still need a backup (``live_restores``)."""
 TAGS = "vmha-tags"
 """The words by which commands can select a guest, separated by commas."""
 
@@ -72,6 +74,13 @@ def why_renaming(meta: Mapping[str, str]) -> str:
     if not (meta.get(RENAME) and meta.get(EXCHANGE)):
         return ""
     return f"it is being renamed; if that command was killed, run vmha {meta[EXCHANGE]}"
+
+
+def why_restoring(meta: Mapping[str, str]) -> str:
+    """Say that a guest's disks are incomplete, "" if no live restore is under way."""
+    if not meta.get(LIVE_RESTORE):
+        return ""
+    return "it still needs its backup: wait until vmha status shows no live restore"
 
 
 def is_held(meta: Mapping[str, str]) -> bool:
