@@ -92,7 +92,10 @@ def _failover_arguments(parser: argparse.ArgumentParser) -> None:
             raise argparse.ArgumentTypeError(f"choose from {', '.join(SCENARIOS)}")
         return name
 
-    text = f"{', '.join(USUAL)} (default: all of these), or no-answer"
+    text = (
+        f"{', '.join(USUAL)} (default: all of these), or no-answer; "
+        "freed and freed-1gbit need 2 GiB of memory for each guest"
+    )
     parser.add_argument("only", nargs="*", type=scenario, metavar="SCENARIO", help=text)
     for flag, least, default in (("--rounds", 1, 3), ("--guests", 2, 25)):
         parser.add_argument(

@@ -74,6 +74,7 @@ ROWS: dict[str, tuple[str | None, bool, list[str], list[str]]] = {
         ["-1", "2000001", "fast"],
     ),
     "migration_auto_converge": ("true", True, ["yes", "0"], ["maybe"]),
+    "migration_auto_parallel": ("true", True, ["yes", "0"], ["maybe"]),
     "migration_compression": ("none", True, ["none", "xbzrle", "mt"], ["sometimes"]),
     "migration_parallel": ("0", True, ["0", "255"], ["-1", "256", "fast"]),
     "migration_postcopy": ("false", True, ["yes", "0"], ["maybe"]),
