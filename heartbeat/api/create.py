@@ -203,11 +203,12 @@ class Create(Operation[CreatePlan, Created]):
         view: ClusterView,
         known: Sequence[inventory.KnownDefinition],
     ) -> Place:
-        name, folder = self.options.name, self.options.storage
-        usual = None if folder else kinds.default(context, view.cib, name)
-        if usual:
+        name = self.options.name
+        if wanted := self.options.storage:
+            return Place(context, kinds.named(context, view.cib, wanted, name), name)
+        if usual := kinds.default(context, view.cib, name):
             return Place(context, usual, name)
-        folder = os.path.abspath(folder or choices.storage(view.cib, known))
+        folder = os.path.abspath(choices.storage(view.cib, known))
         return Place(context, kinds.in_folder(folder), name)
 
     def _designed(

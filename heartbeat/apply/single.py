@@ -19,7 +19,14 @@ from vmha.heartbeat.apply.existing import referrer
 from vmha.heartbeat.cluster import conventions, lockstep, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import guest_nodes, health, mirror, recovery, rendering
+from vmha.heartbeat.render import (
+    guest_nodes,
+    health,
+    mirror,
+    recovery,
+    rendering,
+    storages,
+)
 from vmha.heartbeat.render.configuration import (
     Colocation,
     HostsOnly,
@@ -67,6 +74,8 @@ def added(
         _section(after, "constraints").append(writing.constraint_element(ban))
     if guest.mirror:
         mirror.add(after, guest.name, guest.mirror)
+    if guest.holding:
+        storages.add(after, guest.name, guest.holding)
     if guest.host_group:
         rule = InGroup(f"{guest.name}-group", guest.name, guest.host_group)
         _section(after, "constraints").append(writing.constraint_element(rule))
@@ -111,8 +120,8 @@ def removed(live: etree._Element, name: str) -> etree._Element:
     resources = _section(after, "resources")
     constraints = _section(after, "constraints")
     for constraint in list(constraints):
-        is_of_mirror = constraint.get("id") in mirror.ids(name)
-        if is_of_mirror or name in (constraint.get("rsc"), constraint.get("then")):
+        is_of_storage = constraint.get("id") in (*mirror.ids(name), *storages.ids(name))
+        if is_of_storage or name in (constraint.get("rsc"), constraint.get("then")):
             constraints.remove(constraint)
     element = next((e for e in resources if e.get("id") == name), None)
     if element is None:

@@ -1,0 +1,79 @@
+"""Whether this host's copy of a definition is current (docs/decisions/0063).
+
+Without a shared folder, each host has a copy of a guest's definition and seed. A
+cluster property names their current revision, and each host records the one that it has
+received. ``vmha node-files`` fetches a missed one: see ``storage.host_files``.
+"""
+
+from __future__ import annotations
+
+import os
+
+from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.files import name_for
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from vmha.agents.cib import Configuration
+    from vmha.agents.protocol.deadline import Deadline
+
+FOLDER = "/var/lib/libvirt/images/vmha-guests"
+RECORDS = "/var/lib/vmha/definitions"
+RECEIVED = "received"
+PROPERTY = "vmha-definition-"
+"""With a digest of the definition's path. The value is REVISION:PATH."""
+
+
+def revisions(cib: Configuration) -> dict[str, str]:
+    """Return the current revision of each copied definition, by its path."""
+    values = (text for key, text in cib.options.items() if key.startswith(PROPERTY))
+    return {path: revision for revision, _, path in (v.partition(":") for v in values)}
+
+
+def records_of(config: str) -> str:
+    """Return the folder with this host's records of a definition."""
+    return f"{RECORDS}/{name_for(config)}"
+
+
+def received(config: str) -> str:
+    """Return the revision that this host has, "" if that is unknown."""
+    try:
+        with open(f"{records_of(config)}/{RECEIVED}", "rb") as file:
+            return file.read().decode(errors="replace")
+    except OSError:
+        return ""
+
+
+def current(config: str, environ: Mapping[str, str], deadline: Deadline) -> str:
+    """Ask the cluster for the revision, "" if it has none; raises AgentError."""
+    from vmha.agents import cib, pacemaker
+
+    # The whole CIB is too much for the probe of each guest.
+    words = ["cibadmin", "--query", "--local", "--scope", "crm_config"]
+    saved = {name: environ[name] for name in ("CIB_file",) if name in environ}
+    section = pacemaker.answer(words, deadline, saved)
+    options = cib.parse(f"<cib><configuration>{section}</configuration></cib>")
+    return revisions(options).get(config, "")
+
+
+def require_current(
+    config: str, environ: Mapping[str, str], deadline: Deadline
+) -> None:
+    """Fetch the definition if this host has missed a change; raises Refused.
+
+    For a definition that is not copied, nobody is asked.
+    """
+    if os.path.dirname(config) != FOLDER and not os.path.isdir(records_of(config)):
+        return
+    from vmha.agents import pacemaker
+
+    try:
+        if current(config, environ, deadline) not in ("", received(config)):
+            agent = {
+                n: environ[n] for n in ("CIB_file", "SSH_AUTH_SOCK") if n in environ
+            }
+            pacemaker.answer(["vmha", "node-files", "--fetch", config], deadline, agent)
+    except AgentError as error:
+        raise Refused(f"{config} may be outdated on this host: {error}") from error
