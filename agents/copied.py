@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
 
 FOLDER = "/var/lib/libvirt/images/vmha-guests"
+"""It has a folder for each storage."""
 RECORDS = "/var/lib/vmha/definitions"
 RECEIVED = "received"
 PROPERTY = "vmha-definition-"
@@ -30,6 +31,11 @@ def revisions(cib: Configuration) -> dict[str, str]:
     """Return the current revision of each copied definition, by its path."""
     values = (text for key, text in cib.options.items() if key.startswith(PROPERTY))
     return {path: revision for revision, _, path in (v.partition(":") for v in values)}
+
+
+def is_inside(path: str) -> bool:
+    """Return whether a file is where vmha puts those that it copies."""
+    return path.startswith(f"{FOLDER}/")
 
 
 def records_of(config: str) -> str:
@@ -65,7 +71,7 @@ def require_current(
 
     For a definition that is not copied, nobody is asked.
     """
-    if os.path.dirname(config) != FOLDER and not os.path.isdir(records_of(config)):
+    if not is_inside(config) and not os.path.isdir(records_of(config)):
         return
     from vmha.agents import pacemaker
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 STATE = (
     *("target-role", "maintenance", "standby"),
     *(marks.BEFORE, marks.EXCHANGE, marks.MAINTENANCE, marks.POWER, marks.RESIZE),
-    *(marks.RENAME, marks.FORMER_NAMES),
+    *(marks.RENAME, marks.FORMER_NAMES, marks.LIVE_RESTORE),
     *marks.PROOFS,
 )
 """No cluster file has these. They stay whatever their id, or a held guest starts."""
@@ -29,6 +29,7 @@ OF_COMMANDS = (
     marks.EXCHANGE,
     marks.RENAME,
     marks.FORMER_NAMES,
+    marks.LIVE_RESTORE,
 )
 """vmha stop, rename and a restore write these, so they are not reported as others'."""
 

@@ -129,6 +129,7 @@ def _step(context: Context, request: Request, deadline: Deadline) -> Reply:
     elif request.step == FETCH:
         _fetch(context, config, request.revision, deadline)
     elif request.step == DELETE:
+        _make_folder(Path(config).parent)  # this step precedes each new guest
         with suppress(FileNotFoundError):
             shutil.rmtree(copied.records_of(config))
         for path in request.paths:
@@ -148,8 +149,9 @@ def packed(config: str, text: str | None = None) -> tuple[PackedFile, ...]:
 def _seeds(config: str, content: bytes) -> list[str]:
     definition = document.parse(TextFile(content, config).text, config)
     paths = definition.attributes(f"devices/disk[serial='{SERIAL}']/source", "file")
-    local = (os.path.dirname(config), copied.FOLDER)
-    return [p for p in paths if os.path.dirname(p) in local and os.path.exists(p)]
+    folder = os.path.dirname(config)
+    local = (p for p in paths if copied.is_inside(p) or os.path.dirname(p) == folder)
+    return [path for path in local if os.path.exists(path)]
 
 
 def fetch(context: Context, config: str) -> None:

@@ -53,7 +53,7 @@ class SharedStorage(VolumeStorage):
     def __init__(self, context: Context, name: str) -> None:
         super().__init__(context, name)
         _, self.storage_name, self.owner = Holding.of(self.parameter, name)
-        self.folder = copied.FOLDER
+        self.folder = f"{copied.FOLDER}/{self.storage_name}"
 
     @cached_property
     def settings(self) -> NamedStorage:
@@ -147,7 +147,7 @@ class SharedStorage(VolumeStorage):
         return guest_files.online(self._context, self._cib())
 
     def alone(self) -> AbstractContextManager[None]:
-        """Lock ``owner`` on all storages, because they would give it the same files."""
+        """Take this host's lock, and ask the others for theirs."""
         return guest_files.alone(self._context, self.files[0])
 
     # The guest's files, which go with its volumes unless a resource still needs them.
@@ -214,9 +214,8 @@ class SharedStorage(VolumeStorage):
             guest_files.delete(self._context, self.files[0], self.files)
 
     def _has_files(self, cib: Configuration) -> bool:
-        """A guest keeps its files when its disks move to another storage."""
-        owners = {holding.owner for holding in storages.holdings(cib).values()}
-        return self.owner not in owners and self.files[0] not in host_files.in_use(cib)
+        """Return whether ``files`` are its own, and no longer or not yet a guest's."""
+        return not self.users(cib) and self.files[0] not in host_files.in_use(cib)
 
     def _cib(self) -> Configuration:
         return Configuration(self._context.cluster.read(self._context.deadline()))
