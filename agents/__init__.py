@@ -15,6 +15,7 @@ modules as well:
 - ``attributes``  removes node attributes without disturbing migrations
 - ``blockdevices``  volume groups and multipath, as the kernel shows them
 - ``network``     the bridges of a node, and the VLANs of guests
+- ``tpm``         keeps the state of a TPM on a volume
 - ``hypervisor``  everything that talks to libvirt
 - ``domainxml``   everything that reads a guest's XML
 - ``protocol``    what every agent shares: parameters, metadata, deadline, run()
