@@ -337,6 +337,18 @@ class VolumeStorage(Storage):
     def opened(self) -> AbstractContextManager[None]:
         """Make its volumes usable on this node; that ends also after a kill."""
 
+    def find_lost(self, path: str) -> Volume | None:
+        """Return its volume at a path if that is gone, and ``add`` can make it anew."""
+        return None
+
+    # A running guest that arrives or leaves without its agent.
+
+    def open_for_guest(self) -> None:
+        """Do on this node what the agent's start does; also for unfinished volumes."""
+
+    def close_for_guest(self) -> None:
+        """Do what the agent's stop does; also again, or if the volumes are gone."""
+
     # A resize, also of a running guest.
 
     @abstractmethod

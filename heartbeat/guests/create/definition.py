@@ -66,7 +66,8 @@ def definition(machine: Machine, platform: Platform, files: Files) -> str:
         tpm = _add(devices, "tpm", model="tpm-crb")
         _add(tpm, "backend", type="emulator", version="2.0", persistent_state="yes")
     _add(devices, "panic", model="isa")  # hyperv would cut a dump of Windows short
-    _add(devices, "memballoon", model="virtio")
+    # Memory that Linux reports as free reads as zeros, which a migration skips.
+    _add(devices, "memballoon", model="virtio", freePageReporting="on")
     _add(
         _add(devices, "rng", model="virtio"), "backend", "/dev/urandom", model="random"
     )
