@@ -73,11 +73,6 @@ def remove(uuid: str, deadline: Deadline) -> None:
             point.rmdir()
 
 
-def is_unsaved(uuid: str) -> bool:
-    """Return whether the guest has a swtpm here that runs without a saver."""
-    return not record.has_saver(uuid) and bool(swtpm.find(_states(uuid)))
-
-
 def _states(uuid: str) -> Path:
     return Path(TPM_FOLDER, uuid, swtpm.VERSION_FOLDER)
 

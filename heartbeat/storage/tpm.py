@@ -14,9 +14,11 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.tpm import swtpm, volume
+from vmha.heartbeat.records.copies import TPM
 from vmha.heartbeat.storage.interface import DiskForm
 
 SIZE_BYTES = volume.SIZE_BYTES
+IN_COPY = f"{TPM}/{swtpm.VERSION_FOLDER}/{swtpm.STATE}"  # in a backup or a replica
 AUTHORITY = "/var/lib/swtpm-localca"  # it belongs to the user of swtpm
 # As libvirt calls it (qemuTPMEmulatorRunSetup).
 SETUP = (
