@@ -25,6 +25,8 @@ RECORDS = "/var/lib/vmha/definitions"
 RECEIVED = "received"
 PROPERTY = "vmha-definition-"
 """With a digest of the definition's path. The value is REVISION:PATH."""
+FETCH = ("vmha", "node-files", "--fetch")
+_OF_COMMAND = ("CIB_file", "SSH_AUTH_SOCK")
 
 
 def revisions(cib: Configuration) -> dict[str, str]:
@@ -52,18 +54,6 @@ def received(config: str) -> str:
         return ""
 
 
-def current(config: str, environ: Mapping[str, str], deadline: Deadline) -> str:
-    """Ask the cluster for the revision, "" if it has none; raises AgentError."""
-    from vmha.agents import cib, pacemaker
-
-    # The whole CIB is too much for the probe of each guest.
-    words = ["cibadmin", "--query", "--local", "--scope", "crm_config"]
-    saved = {name: environ[name] for name in ("CIB_file",) if name in environ}
-    section = pacemaker.answer(words, deadline, saved)
-    options = cib.parse(f"<cib><configuration>{section}</configuration></cib>")
-    return revisions(options).get(config, "")
-
-
 def require_current(
     config: str, environ: Mapping[str, str], deadline: Deadline
 ) -> None:
@@ -71,15 +61,15 @@ def require_current(
 
     For a definition that is not copied, nobody is asked.
     """
-    if not is_inside(config) and not os.path.isdir(records_of(config)):
+    if not (is_inside(config) or (config and os.path.isdir(records_of(config)))):
         return
     from vmha.agents import pacemaker
 
+    passed = {name: environ[name] for name in _OF_COMMAND if name in environ}
     try:
-        if current(config, environ, deadline) not in ("", received(config)):
-            agent = {
-                n: environ[n] for n in ("CIB_file", "SSH_AUTH_SOCK") if n in environ
-            }
-            pacemaker.answer(["vmha", "node-files", "--fetch", config], deadline, agent)
+        # The whole CIB is too much for the probe of each guest.
+        current = revisions(pacemaker.Cluster(environ).read_options(deadline))
+        if current.get(config) not in (None, received(config)):
+            pacemaker.answer([*FETCH, config], deadline, passed)
     except AgentError as error:
         raise Refused(f"{config} may be outdated on this host: {error}") from error

@@ -165,6 +165,14 @@ class Cluster:
 
         return cib.parse(self._run(["cibadmin", "--query", "--local"], deadline))
 
+    def read_options(self, deadline: Deadline) -> Configuration:
+        """Return the cluster's options alone."""
+        from vmha.agents import cib
+
+        words = ["cibadmin", "--query", "--local", "--scope", "crm_config"]
+        section = self._run(words, deadline)
+        return cib.parse(f"<cib><configuration>{section}</configuration></cib>")
+
     def read_about(
         self, guest: str, definition: str, deadline: Deadline
     ) -> Configuration:

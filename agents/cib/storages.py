@@ -64,6 +64,11 @@ def properties(storages: Mapping[str, NamedStorage]) -> dict[str, str]:
     return written
 
 
+def is_property(name: str) -> bool:
+    """Return whether a cluster property is one of these, whoever has written it."""
+    return name == DEFAULT or name.startswith(PROPERTY)
+
+
 def configured(cib: Configuration) -> dict[str, NamedStorage]:
     """Return the storages, sorted by name; a newer vmha may have written any kind."""
     storages = {}

@@ -7,7 +7,8 @@ guest reads the record, makes two libvirt calls and ends.
 
 Check levels: 0 is the guest's state, 10 also checks whether it is alive inside
 (``checkup``), 20 also runs the user's scripts. Without a level: state and scripts, as
-with VirtualDomain. A probe always checks the state only.
+with VirtualDomain. A probe always checks the state only. Before, it fetches a
+definition of which this host has missed a change (``copied``).
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from vmha.agents.hypervisor import uri as uris
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import crashes, exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
+from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import Newer
 from vmha.agents.vm import inside
 from vmha.agents.vm.policies import policies
@@ -60,6 +62,8 @@ _WORKING = (State.RUNNING, State.POSTCOPY, State.SILENT)
 
 def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
     """Return 0, 190, 7 or 1 for the resource's guest on this node."""
+    if operation.is_probe:
+        _catch_up(operation)
     held = _is_held(operation, store)
     outcome = _monitor(operation, observer, store)
     # Check again, because a start may have begun meanwhile. Not covered: a start whose
@@ -93,6 +97,18 @@ def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Out
 
         return role.probed(operation, outcome)
     return outcome
+
+
+def _catch_up(operation: Operation) -> None:
+    """Fetch a missed definition: a probe precedes each migration to a new host."""
+    from vmha.agents import copied
+
+    limit = operation.deadline.part(operation.deadline.remaining_s() / 2)
+    source = identities.source_if_any(operation.values)
+    try:
+        copied.require_current(source, operation.environ, limit)
+    except Refused as error:
+        operation.log.warning(f"{error}; a start tries again")
 
 
 def _is_end_expected(operation: Operation, store: RecordStore) -> bool:

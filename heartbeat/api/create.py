@@ -59,6 +59,7 @@ class Design(NamedTuple):
     nodes: list[str]
     absent: list[str]
     group: list[str] | None = None  # those of the nodes that may run it
+    storage_name: str = ""
 
     @property
     def files(self) -> Files:
@@ -208,6 +209,11 @@ class Create(Operation[CreatePlan, Created]):
             return Place(context, kinds.named(context, view.cib, wanted, name), name)
         if usual := kinds.default(context, view.cib, name):
             return Place(context, usual, name)
+        if names := kinds.names(view.cib):
+            raise CannotDo(
+                f"no storage is the default: give --storage, one of {listed(names)}",
+                "--storage",
+            )
         folder = os.path.abspath(choices.storage(view.cib, known))
         return Place(context, kinds.in_folder(folder), name)
 
@@ -229,14 +235,16 @@ class Create(Operation[CreatePlan, Created]):
         owners.require_none(offer.unconfirmed, view.cib, known)
         place = place or self._place(context, view, known)
         group = host_groups.within(view.cib, self.options.host_group, nodes)
+        volumes = place.storage.volumes
+        with_files = set(nodes).intersection(volumes.hosts if volumes else ())
         asked = hosts.ask(
             context,
-            sorted({*group, context.nodes.own}),
+            sorted({*group, *with_files, context.nodes.own}),
             place.files.folder,
             machine.iso,
         )
         place.require(asked, machine)
-        asked = {node: asked[node] for node in group}  # this one only writes the files
+        asked = {node: asked[node] for node in group}  # the others only get the files
         networks = {node: host.networks for node, host in asked.items()}
         named = len(self.options.networks)
         cards = choices.connected(machine.cards, named, networks, known)
@@ -251,6 +259,7 @@ class Create(Operation[CreatePlan, Created]):
             nodes,
             [name for name in view.state.nodes if name not in nodes],
             group,
+            kinds.name_of(view.cib, place.storage.parameters, [place.files.folder]),
         )
 
     def _guest(self, view: ClusterView, machine: Machine, place: Place) -> GuestEntry:
@@ -327,6 +336,7 @@ def described(design: Design) -> dict[str, object]:
         ],
         "files": design.files.of(machine),
         "mirror": design.guest.mirror,
+        "storage": design.storage_name or None,
         "host_group": design.guest.host_group,
     }
 

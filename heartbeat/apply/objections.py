@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from vmha.agents.cib import GUEST_AGENTS
 from vmha.agents.cib.stopped import forgotten_hosts
+from vmha.agents.cib.storages import WITH_VOLUMES
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
@@ -106,7 +107,7 @@ def renamed_twins(
             is_replaced = name in added and guest not in then.primitives
             is_twin = name in then.primitives and any(
                 then.every_value(name, key) & live.every_value(guest, key)
-                for key in ("config", mirror.PARAMETER)
+                for key in ("config", mirror.PARAMETER, *WITH_VOLUMES)
             )
             if is_replaced or is_twin:
                 why = (

@@ -21,8 +21,8 @@ from vmha.heartbeat.clusterfile.flow import Value
 
 SECTION = "storages"
 DEFAULT = "default"
-OF_RBD = ("user", "conf")
-CEPH_CONF = "/etc/ceph/ceph.conf"
+OF_RBD = {"user": "admin", "conf": "/etc/ceph/ceph.conf"}
+"""The further keys of that kind, with their defaults."""
 
 
 def read(root: Section) -> dict[str, NamedStorage]:
@@ -50,7 +50,7 @@ def holding(guest: Section) -> Holding | None:
 
 def location(storage: NamedStorage) -> tuple[str, str, str]:
     """Return what is equal for two entries with the same data."""
-    return storage.kind, storage.place, storage.options.get("conf", CEPH_CONF)
+    return storage.kind, storage.place, storage.options.get("conf", OF_RBD["conf"])
 
 
 def written(storage: NamedStorage) -> dict[str, Value]:

@@ -16,7 +16,13 @@ EXAMPLES = ""
 
 def add(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments."""
-    parser.add_argument(
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument(
+        "--publish",
+        metavar="FILE.xml",
+        help="take no request, but give all hosts this edited definition",
+    )
+    instead.add_argument(
         "--fetch",
         metavar="FILE.xml",
         help="take no request, but bring this definition up to date",
@@ -25,11 +31,13 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do it."""
-    from vmha.heartbeat.api.node_files import fetch, node_files
+    from vmha.heartbeat.api.node_files import fetch, node_files, publish
 
     context = terminal.context(arguments, streams)
     if arguments.fetch:
         fetch(context, arguments.fetch)
+    elif arguments.publish:
+        publish(context, arguments.publish)
     else:
         streams.json(node_files(context, sys.stdin.read()))
     return 0

@@ -68,6 +68,17 @@ def commit(
             context.notice(f"warning: {host} gets the new {config} later: {reply}")
 
 
+def catch_up(context: Context, hosts: Sequence[str], config: str) -> None:
+    """Let these hosts fetch a definition that they have missed."""
+    on_hosts(context, hosts, Request(host_files.FETCH, config))
+
+
+def forget(context: Context, config: str) -> None:
+    """Drop the revision of a path that no resource names, if it has one."""
+    if is_copied(_cib(context), config):
+        delete(context, config, ())
+
+
 def delete(context: Context, config: str, paths: Sequence[str]) -> None:
     """Delete the files of a definition that no resource names, and its revision.
 

@@ -72,7 +72,7 @@ class PackedFile(NamedTuple):
             raise Refused(f"the copy of {self.path} is damaged") from error
         path = Path(self.path)
         if not path.exists() or path.read_bytes() != content:
-            _make_folder(path.parent)
+            make_folder(path.parent)
             write_atomically(self.path, content, self.mode)
 
 
@@ -119,17 +119,17 @@ def _step(context: Context, request: Request, deadline: Deadline) -> Reply:
     if request.step == GIVE:
         return Reply(_own(config, request.revision))
     if request.step == PUT:
-        _make_folder(Path(config).parent)
+        make_folder(Path(config).parent)
         for file in request.files:
             file.write()
     elif request.step == STAGE:
         staged = _staged(config, request.revision)
-        _make_folder(staged.parent)
+        make_folder(staged.parent)
         write_atomically(str(staged), REQUEST.text(request))
     elif request.step == FETCH:
         _fetch(context, config, request.revision, deadline)
     elif request.step == DELETE:
-        _make_folder(Path(config).parent)  # this step precedes each new guest
+        make_folder(Path(config).parent)  # this step precedes each new guest
         with suppress(FileNotFoundError):
             shutil.rmtree(copied.records_of(config))
         for path in request.paths:
@@ -204,7 +204,7 @@ def _fetch(context: Context, config: str, expected: str, deadline: Deadline) -> 
         for file in files:
             file.write()
         records = Path(copied.records_of(config))
-        _make_folder(records)
+        make_folder(records)
         write_atomically(str(records / copied.RECEIVED), revision, 0o644)
         _staged(config, revision).unlink(missing_ok=True)
         for staged in records.glob("*.json"):
@@ -246,10 +246,10 @@ def _staged(config: str, revision: str) -> Path:
     return Path(copied.records_of(config), f"{name_for(revision)}.json")
 
 
-def _make_folder(folder: Path) -> None:
-    """QEMU's user must reach a seed, whatever the caller's umask."""
+def make_folder(folder: Path) -> None:
+    """Make a folder in which QEMU's user reaches a seed, whatever the umask."""
     if not folder.is_dir():
-        _make_folder(folder.parent)
+        make_folder(folder.parent)
         folder.mkdir(exist_ok=True)
         folder.chmod(0o755)
         durable.sync_name(str(folder))

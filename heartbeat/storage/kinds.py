@@ -6,16 +6,18 @@ What no kind in ``WITH_VOLUMES`` knows as its own is in folders.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from vmha.agents.cib import storages
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster.local_files import is_below
 from vmha.heartbeat.storage.folder import FolderStorage
 from vmha.heartbeat.storage.interface import Redundancy, Storage, Volume, VolumeStorage
 from vmha.heartbeat.storage.mirror import MirrorStorage
 from vmha.heartbeat.storage.mirror_redundancy import MirrorRedundancy
-from vmha.heartbeat.storage.shared import SharedStorage
+from vmha.heartbeat.storage.shared import Capacity, SharedStorage
+from vmha.heartbeat.storage.volumes import capacity as capacity_of_mirrors
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
 
     from vmha.agents.cib import Configuration
     from vmha.agents.domainxml.document import Document
+    from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.render.model import GuestEntry
 
@@ -104,6 +107,31 @@ def named(
         f"there is no storage {name_or_folder!r} (known: {known}): give the name of "
         "one, or the path of a shared folder"
     )
+
+
+def name_of(
+    cib: Configuration, parameters: Mapping[str, str], paths: Iterable[str]
+) -> str:
+    """Return the name of the storage of a guest that writes these paths, or ""."""
+    if parameters.get(MirrorStorage.parameter):
+        return storages.MIRROR
+    for kind in storages.WITH_VOLUMES:
+        if value := parameters.get(kind):
+            return storages.Holding.of(kind, value).storage
+    every = storages.configured(cib).values()
+    folders = {s.place: s.name for s in every if s.kind == storages.FOLDER}
+    innermost = {
+        max((top for top in folders if is_below(path, [top])), key=len, default="")
+        for path in paths
+    }
+    return folders.get(innermost.pop(), "") if len(innermost) == 1 else ""
+
+
+def on_own_disk(cib: Configuration, deadline: Deadline) -> dict[str, Capacity]:
+    """Measure this node's part of the storages that no cluster file has, by name."""
+    if not MirrorStorage.is_default(cib):
+        return {}
+    return {storages.MIRROR: Capacity(*capacity_of_mirrors(deadline))}
 
 
 def shared_kind(settings: storages.NamedStorage) -> type[SharedStorage]:
