@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 
 from lxml import etree
 
+from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
@@ -22,6 +23,7 @@ from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.rbd_pool import Pool
 
 ANSWERS_S = 60.0
 
@@ -72,7 +74,7 @@ def unlocked(path: str) -> str:
     Its backing files are locked, but only against writers. A data file or the extents
     of a VMDK are locked too, and those the guest must write.
     """
-    return images.named({"file": {"filename": path, "locking": "off"}})
+    return images.named({"file": images.protocol(path, locking="off")})
 
 
 def stamp(chains: Mapping[str, Sequence[str]]) -> str:
@@ -84,6 +86,9 @@ def stamp(chains: Mapping[str, Sequence[str]]) -> str:
     for path in (path for chain in chains.values() for path in chain):
         if images.has_writer(path):
             raise GaveWay(f"{path} is in use, although the guest was stopped")
+        if image := rbd.at(path):
+            facts.append(Pool.of(image).modified(image.name))
+            continue
         with open(path, "rb") as file:
             now = os.fstat(file.fileno())
             if stat.S_ISREG(now.st_mode):

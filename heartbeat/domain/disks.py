@@ -26,7 +26,7 @@ RECORDING = "qcow2"
 class SourceDisk(NamedTuple):
     """A disk that is copied: its name in the guest, its image and the image's format.
 
-    ``source`` is "" for an image without a path on the node; ``pool`` is then that
+    ``source`` is "" for an image that qemu-img cannot open; ``pool`` is then that
     of its volume, if any. An old one, of qcow2's version 2, cannot record changes.
     """
 
@@ -58,7 +58,7 @@ def chosen(definition: Document) -> tuple[list[SourceDisk], list[str]]:
         else:
             kind = disk.driver("type") or "raw"
             pool = disk.source("pool")
-            found.append(SourceDisk(disk.target, disk.path, kind, pool=pool))
+            found.append(SourceDisk(disk.target, disk.location, kind, pool=pool))
     return found, left_out
 
 

@@ -38,7 +38,7 @@ AHEAD_BYTES = 64 * 1024 * 1024
 FOLLOWS_S = 0.01
 TAIL = 4096  # bytes of a program's output that have its last share, or its reason
 _SUMMARIES = ("tar: Exiting with", "tar: Error is not recoverable")  # after the reason
-_SHARE = re.compile(rb"\(([\d.]+)/100%\)")
+_SHARE = re.compile(rb"[( ]([\d.]+)(?:/100%\)|% complete)")  # of qemu-img, of rbd
 
 
 class Stalled(Refused):

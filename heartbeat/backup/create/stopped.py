@@ -77,7 +77,7 @@ def _volumes_opened(context: Context, proof: StopProof) -> Iterator[None]:
         yield
         return
     storage.require_current("wait until it is")
-    paths = [disk.path for disk in Definition.of(proof.definition).disks]
+    paths = [disk.location for disk in Definition.of(proof.definition).disks]
     for path in (*paths, nvram_device(proof.definition)):
         if storage.is_volume(path) and storage.find(path) is None:
             raise Refused(f"{path} is no volume of {storage}: correct the definition")

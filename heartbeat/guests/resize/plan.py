@@ -282,6 +282,8 @@ def _device_edits(
 
     def user_of(path: str) -> str:
         own = storage.volumes
+        if own and own.find_lost(path):
+            raise Refused(f"{path} no longer exists")
         if own and own.is_volume(path) and own.find(path) is None:
             return f"another {own.noun}"
         return disks_of_others(cib, guest).get(os.path.realpath(path), "")

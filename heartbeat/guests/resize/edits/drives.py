@@ -39,7 +39,7 @@ def of(element: etree._Element) -> Drive:
         disk.driver("type") or "raw",
         disk.device == "disk" and disk.is_written,
         any(disk.source(name) for name in sources),
-        disk.source("dev"),
+        disk.location if disk.kind == "network" else disk.source("dev"),
     )
 
 
