@@ -16,6 +16,7 @@ from vmha.heartbeat.storage.folder import FolderStorage
 from vmha.heartbeat.storage.interface import Redundancy, Storage, Volume, VolumeStorage
 from vmha.heartbeat.storage.mirror import MirrorStorage
 from vmha.heartbeat.storage.mirror_redundancy import MirrorRedundancy
+from vmha.heartbeat.storage.rbd import RbdStorage
 from vmha.heartbeat.storage.shared import Capacity, SharedStorage
 from vmha.heartbeat.storage.volumes import capacity as capacity_of_mirrors
 
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.render.model import GuestEntry
 
-SHARED: tuple[type[SharedStorage], ...] = ()
+SHARED: tuple[type[SharedStorage], ...] = (RbdStorage,)
 WITH_VOLUMES: tuple[type[VolumeStorage], ...] = (MirrorStorage, *SHARED)
 REDUNDANT: tuple[Redundancy, ...] = (MirrorRedundancy(),)
 
