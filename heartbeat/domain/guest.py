@@ -102,22 +102,8 @@ class Guest(NamedTuple):
         return kinds.of_parameters(context, self.parameters)
 
     def obstacle(self, feature: Feature) -> str:
-        """Return why its kind or its storage rules a feature out; or ""."""
-        if sentence := UNSUPPORTED.get((self.kind, feature)):
-            return sentence.format(guest=self.name)
-        return self._without_snapshots() if feature is Feature.SNAPSHOT else ""
-
-    def _without_snapshots(self) -> str:
-        from vmha.heartbeat.storage import kinds
-
-        name = self.name
-        storage = kinds.kind_of(self.parameters)
-        if not storage.has_snapshots:
-            return (
-                f"{name} is on a {storage.noun}, which has no snapshots: use vmha "
-                f"backup create {name}, and vmha backup restore {name} to go back"
-            )
-        return ""
+        """Return why its kind rules a feature out; or ""."""
+        return UNSUPPORTED.get((self.kind, feature), "").format(guest=self.name)
 
     def require(self, feature: Feature) -> None:
         """Raise Refused if there is an ``obstacle``."""

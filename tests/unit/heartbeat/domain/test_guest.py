@@ -17,7 +17,7 @@ def ruled_out(guest):
     [
         (Guest("db", {}), set()),
         (Guest("db", LXC), {Feature.BACKUP_DRILL}),
-        (Guest("db", {"mirror": "db"}), {Feature.SNAPSHOT}),
+        (Guest("db", {"mirror": "db"}), set()),
         (Guest("db", {}, is_lockstep=True), {*Feature}),
     ],
 )
