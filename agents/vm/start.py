@@ -65,6 +65,7 @@ LOCKED = (
 LOCKED_AGAIN_S = 2.0
 LAST_TRY_S = 10.0
 EXCHANGE = "vmha-exchange"  # Pacemaker does not pass meta attributes to an agent
+RESUME = "vmha-resume"
 
 
 def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
@@ -102,7 +103,7 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     # stop must know which guest to look for, and that it may still start.
     write_record(operation, store, seen, pending=True)
     _announce_boot(operation, ours)
-    while not _is_created(operation, seen):
+    while not _is_created(operation, ours, seen):
         operation.deadline.sleep(LOCKED_AGAIN_S)
         # The lock may be that of a copy that runs elsewhere by now.
         unknown = peers.refuse_second_copy(is_shared)
@@ -129,7 +130,7 @@ def _report_unchecked(operation: Operation, ours: Claims, nodes: str) -> None:
         unchecked.end(operation, ours.store)
 
 
-def _is_created(operation: Operation, seen: Observation) -> bool:
+def _is_created(operation: Operation, ours: Claims, seen: Observation) -> bool:
     """Create the guest; return False if its storage is locked and there is time.
 
     A storage server keeps the locks of a fenced node until it misses that node: NFS for
@@ -140,7 +141,7 @@ def _is_created(operation: Operation, seen: Observation) -> bool:
     begun_s = time.time()
     tpm_log = journal.TpmLog(guest.name)
     try:
-        _create(operation, seen)
+        _create(operation, ours, seen)
     except Refused as error:
         said = journal.last_lines(guest.driver, guest.name, since_s=begun_s)
         has_time = operation.deadline.remaining_s() > LAST_TRY_S
@@ -280,7 +281,7 @@ def resources_of(
     return devices.networks(parsed), devices.pools(parsed)
 
 
-def _create(operation: Operation, seen: Observation) -> None:
+def _create(operation: Operation, ours: Claims, seen: Observation) -> None:
     from vmha.agents.domainxml import document, firmware, panic
 
     guest = seen.identity
@@ -292,6 +293,8 @@ def _create(operation: Operation, seen: Observation) -> None:
         _require_storage(operation, parsed)
         _provide_vlans(operation, parsed)
         _warn_of_firmware(operation, guest, parsed)
+        if _is_resumed(operation, ours, seen, xml):
+            return
         if _needs_panic_device(operation, guest, parsed):
             parsed = panic.with_device(parsed)
         domains.create_from_xml(connection, operation.deadline, parsed.text)
@@ -306,6 +309,8 @@ def _create(operation: Operation, seen: Observation) -> None:
     _require_storage(operation, parsed)
     _provide_vlans(operation, parsed)
     _warn_of_firmware(operation, guest, parsed)
+    if _is_resumed(operation, ours, seen, xml):
+        return
     if _needs_panic_device(operation, guest, parsed):
         xml = panic.with_device(parsed).text
         domains.create_changed(connection, operation.deadline, seen.sight.domain, xml)
@@ -313,10 +318,23 @@ def _create(operation: Operation, seen: Observation) -> None:
     domains.create_defined(connection, operation.deadline, seen.sight.domain)
 
 
+def _is_resumed(
+    operation: Operation, ours: Claims, seen: Observation, xml: str
+) -> bool:
+    """Return whether the guest runs with the memory of a snapshot, after a revert."""
+    ticket = ours.has_read() and ours.configuration().meta(ours.resource).get(RESUME)
+    if not ticket:
+        return False
+    from vmha.agents.vm import resume
+
+    connection = _connection_of(seen)
+    return resume.is_resumed(operation, connection, seen.identity, xml, ticket)
+
+
 def _needs_panic_device(
     operation: Operation, guest: Identity, parsed: Document
 ) -> bool:
-    """Return whether to add one. A start always boots, so no saved state lacks it."""
+    """Return whether to add one. A resumed guest keeps the devices that it had."""
     from vmha.agents.domainxml import panic
 
     if operation.values.text("panic_device") != "add" or panic.has_device(parsed):
