@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import time
 
+from vmha.agents import copied
 from vmha.agents.cib import guest_clusters
 from vmha.agents.hypervisor import definitions, domains, journal, resources
 from vmha.agents.hypervisor.connection import Connection
@@ -73,6 +74,8 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     store = ours.store
     validate.require_usable(operation)
     hold(operation, store, operation.instance, STARTS)
+    source = identities.source_of(operation.values)
+    copied.require_current(source, operation.environ, operation.deadline)
     guest = identities.from_parameters(operation.values, operation.deadline)
     # If two resources have the same guest, one starts it and the other one sees that.
     hold(operation, store, f"guest {guest.uuid or guest.name}", STARTS)

@@ -167,6 +167,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-space", "print this node's data for vmha storage"),
     Subcommand("node-stop", "power off a guest that this node is stopping"),
     Subcommand("node-tasks", "print this node's data for vmha tasks"),
+    Subcommand("node-files", "one step on this host's copy of a definition"),
     Subcommand("node-volumes", "one step on this node's volumes of a mirror"),
     Subcommand("send-alerts", "send messages about failures, as a service"),
 )
