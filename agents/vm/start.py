@@ -13,6 +13,7 @@ from vmha.agents import copied
 from vmha.agents.cib import guest_clusters
 from vmha.agents.hypervisor import definitions, domains, journal, resources
 from vmha.agents.hypervisor.connection import Connection
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import (
@@ -369,6 +370,13 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         from vmha.agents.vm import role
 
         role.require_own(operation, parsed.attributes(".//source", "dev"))
+    if parsed.has(".//source[@protocol='rbd']"):
+        from vmha.agents import ceph
+        from vmha.agents.domainxml import rbd
+
+        uri = operation.values.text("hypervisor") or SYSTEM
+        patience = operation.deadline.part(operation.deadline.remaining_s() * 0.75)
+        ceph.provide(rbd.images(parsed), uri, patience)
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
 

@@ -12,6 +12,7 @@ import os
 from collections.abc import Callable
 
 from vmha.agents import pacemaker
+from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.features import HOST_CPU, Features
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import connection as connections
@@ -209,6 +210,7 @@ class Preflight:
             ).problem(transfer, is_unsafe),
             lambda: self._missing_bridge(needed),
             lambda: self._missing_vlan(devices.vlans(parsed)),
+            lambda: self._unusable_ceph(rbd.images(parsed)),
             lambda: self._missing_secret(needed),
             lambda: self._taken_port(devices.display_ports(parsed)),
         ):
@@ -369,6 +371,30 @@ class Preflight:
                 path += f"/brif/{vlan.port}"
             if migration.is_absent(target.connect(), target.limit(), path):
                 return f"it lacks {vlan}: {problem}"
+        self._log_unconfirmed(problem)
+        return ""
+
+    def _unusable_ceph(self, images: list[rbd.Image]) -> str:
+        """Have the target open the images, and give its libvirt the key.
+
+        A target that cannot be asked may have the key already.
+        """
+        if not images:
+            return ""
+        from vmha.agents import ceph
+
+        target = self._target
+        uri = "" if self._is_rehearsal else self._guest.uri
+        limit = self._operation.deadline.part(vlans.ANSWERS_S)
+        try:
+            why = ceph.obstacle(images, uri, limit, [*vlans.SSH, "--", target.node])
+        except AgentError as error:
+            problem = f"it cannot be prepared for Ceph over ssh: {error}"
+        else:
+            return why and f"it cannot open the disks in Ceph: {why}"
+        secrets = [("ceph", image.login.usage) for image in images]
+        if hosting.missing_secret(target.connect(), target.limit(), secrets):
+            return problem
         self._log_unconfirmed(problem)
         return ""
 
