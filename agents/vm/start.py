@@ -31,6 +31,7 @@ from vmha.agents.vm import (
     ownership,
     scripts,
     storage,
+    tpm,
     validate,
 )
 from vmha.agents.vm.peers import Peers
@@ -297,6 +298,7 @@ def _create(operation: Operation, ours: Claims, seen: Observation) -> None:
         _require_storage(operation, parsed)
         _provide_vlans(operation, parsed)
         _warn_of_firmware(operation, guest, parsed)
+        tpm.provide(operation, parsed)
         if _is_resumed(operation, ours, seen, xml):
             return
         if _needs_panic_device(operation, guest, parsed):
@@ -313,6 +315,7 @@ def _create(operation: Operation, ours: Claims, seen: Observation) -> None:
     _require_storage(operation, parsed)
     _provide_vlans(operation, parsed)
     _warn_of_firmware(operation, guest, parsed)
+    tpm.provide(operation, parsed)
     if _is_resumed(operation, ours, seen, xml):
         return
     if _needs_panic_device(operation, guest, parsed):

@@ -25,7 +25,7 @@ from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.vm import configuration, storage
+from vmha.agents.vm import configuration, storage, tpm
 from vmha.agents.vm.migration import announcement, cold, route, streams
 from vmha.agents.vm.migration.attempts import Attempts
 from vmha.agents.vm.migration.convergence import Convergence, Step
@@ -222,6 +222,8 @@ class _Migration:
         hosts = self.preflight.releases(source) if self.options.needs_releases else []
         transfer = self.attempts.transfer(hosts)
         self.preflight.check_needs(seen, transfer, self.options.unsafe)
+        if problem := tpm.prepare_target(self.operation, seen.sight.uuid):
+            raise self.target.untouched(problem)
         if transfer.mode != TUNNELLED:  # libvirt refuses a separate URI for the memory
             transfer.uri = self._data_uri(self.attempts.number)
         if self.options.chooses_streams and self.guest.driver == route.QEMU:

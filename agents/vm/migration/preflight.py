@@ -193,7 +193,7 @@ class Preflight:
         the contents of disks, host devices.
         """
         from vmha.agents.domainxml import devices, document, needs
-        from vmha.agents.vm import firmware
+        from vmha.agents.vm import firmware, tpm
 
         self._check_encryption(transfer)
         text = self._definition_of(seen)
@@ -205,6 +205,7 @@ class Preflight:
         for ask in (
             lambda: self._snapshots(seen),
             lambda: firmware.objection(parsed, self._operation.deadline),
+            lambda: tpm.obstacle(self._operation, parsed, self._is_rehearsal),
             lambda: storage.Storage(
                 parsed, self._target.connect(), self._operation.deadline
             ).problem(transfer, is_unsafe),
