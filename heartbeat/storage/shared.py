@@ -177,7 +177,7 @@ class SharedStorage(VolumeStorage):
         """Finish the volumes, and make this host's files those of all hosts."""
         self.keep_volumes()
         cib = self._cib()
-        configs = {c for g in self.users(cib) for c in cib.every_value(g, "config")}
+        configs = self._configs(cib)
         # A restore has written the definition of an existing guest anew.
         written = [config for config in configs if guest_files.is_copied(cib, config)]
         if self._has_files(cib) and os.path.exists(self.files[0]):
@@ -202,6 +202,9 @@ class SharedStorage(VolumeStorage):
 
     def paths(self) -> list[str]:
         """Return its volumes, and the files that an online host has."""
+        cib = self._cib()
+        if self.files[0] in host_files.in_use(cib) - self._configs(cib):
+            return sorted(self.volume_paths())  # another guest was renamed to ``owner``
         request = Request(host_files.LOOK, self.files[0], paths=self.files)
         replies = guest_files.on_hosts(self._context, self.hosts, request).values()
         files = {path for reply in replies for path in reply.paths}
@@ -212,6 +215,10 @@ class SharedStorage(VolumeStorage):
         self.delete_volumes()
         if self._has_files(self._cib()):
             guest_files.delete(self._context, self.files[0], self.files)
+
+    def _configs(self, cib: Configuration) -> set[str]:
+        users = self.users(cib)
+        return {path for guest in users for path in cib.every_value(guest, "config")}
 
     def _has_files(self, cib: Configuration) -> bool:
         """Return whether ``files`` are its own, and no longer or not yet a guest's."""

@@ -18,6 +18,7 @@ from vmha.heartbeat.backup.clone import newcomer
 from vmha.heartbeat.doctor import concerns
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.node import outlook
+from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.records.outlook import STORAGE, Outlook
 from vmha.heartbeat.render.cib import option_element
 
@@ -121,6 +122,7 @@ def protected(tmp_path, monkeypatch):
     etree.SubElement(rules, "rsc_order", id="wait", first="home-clone", then="db1")
     (home / "bin/findmnt").write_text("#!/bin/sh\necho /srv")
     (home / "bin/findmnt").chmod(0o755)
+    monkeypatch.setattr(trees, "mounts_in", lambda _: ["."])
     monkeypatch.setattr(newcomer, "started", lambda _, new: dict.fromkeys(new, "n1"))
     return context
 

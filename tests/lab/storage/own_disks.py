@@ -37,7 +37,6 @@ class OwnDisks:
     def __init__(self, context, folder, monkeypatch):
         self.context, self.link, self.old = context, folder / "own", set()
         self._turn = threading.RLock()
-        self._others = getattr(context.nodes, "call", None)
         self._script = getattr(context.nodes, "run", None)
         context.nodes.call, context.nodes.run = self._call, self._run
         monkeypatch.setattr(copied, "FOLDER", f"{self.link}/guests")
@@ -75,7 +74,7 @@ class OwnDisks:
 
     def _call(self, host, argv, deadline, stdin=""):
         if argv != ["node-files"]:
-            return self._others(host, argv, deadline, stdin)
+            raise Refused("this host answers only node-files")
         if host in self.old:
             raise TooOld("its vmha does not know node-files: upgrade that node")
         self.context.effect((host, json.loads(stdin)["step"]))
