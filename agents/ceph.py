@@ -46,13 +46,8 @@ open_image() {
 _NO_IMAGE = "vmha-no-such-image"
 
 
-def obstacle(
-    images: Sequence[Image],
-    uri: str,
-    deadline: Deadline,
-    shell: Sequence[str] = SHELL,
-) -> str:
-    """Return why a host cannot open images, or ""; raises AgentError if it is silent.
+def script(images: Sequence[Image], uri: str, deadline: Deadline) -> str:
+    """Return the script that prints why a host cannot open images, or nothing.
 
     The libvirt at ``uri`` gets the keys; with "" nothing is changed. An image without a
     name stands for its pool.
@@ -65,7 +60,17 @@ def obstacle(
         path = image._replace(name=image.name or _NO_IMAGE).path
         needed = f"the image {image.pool}/{image.name}" if image.name else ""
         lines.append(shlex.join(["open_image", path, needed, str(wait_s)]))
-    result = process.run([*shell, "\n".join(lines)], deadline)
+    return "\n".join(lines)
+
+
+def obstacle(
+    images: Sequence[Image],
+    uri: str,
+    deadline: Deadline,
+    shell: Sequence[str] = SHELL,
+) -> str:
+    """Return why a host cannot open images, or ""; raises AgentError."""
+    result = process.run([*shell, script(images, uri, deadline)], deadline)
     if result.exit_code:
         last = result.stderr.rpartition("\n")[2]
         raise Refused(last or f"exit code {result.exit_code}")

@@ -11,7 +11,7 @@ import re
 import secrets
 from collections.abc import Collection, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,6 +23,8 @@ from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.storage.images import SECTOR
 from vmha.heartbeat.storage.interface import RBD, Space, Volume
 from vmha.heartbeat.storage.progress import Watch
@@ -34,6 +36,7 @@ from vmha.heartbeat.text.record import Record
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.render.model import GuestEntry
 
 _IMAGE = re.compile(rf"{PREFIX}(?P<owner>.+)-disk(?P<number>\d+)(-[0-9a-f]{{8}})?")
 
@@ -101,9 +104,25 @@ class RbdStorage(SharedStorage):
         name, _, path = key.partition(" ")
         return (name, Volume(key, path, path)) if cls.is_volume(path) else None
 
+    def objections(self, guest: GuestEntry, deadline: Deadline) -> list[Refusal]:
+        """Object to each online host that cannot use the pool."""
+        reasons = self._unable_hosts(deadline.part(ANSWERS_S))
+        return [Refusal("ceph-host", reason, "--force") for reason in reasons]
+
+    def _unable_hosts(self, limit: Deadline) -> list[str]:
+        script = ceph.script([self._pool.image("")], "", limit)
+        run = self._context.nodes.run
+        questions = {host: partial(run, host, script, limit) for host in self.hosts}
+        return [
+            f"{host} cannot use {self._pool}: {why}"
+            for host, answer in together(questions, limit).items()
+            if (why := str(answer).strip())
+        ]
+
     def remarks(self, sizes: Sequence[int], free_bytes: int) -> list[str]:
-        """Say that the disks are thin."""
-        return [f"its disks are in {self._pool}, and take room as they are written"]
+        """Say that the disks are thin, and where the guest could not start."""
+        thin = f"its disks are in {self._pool}, and take room as they are written"
+        return [thin, *self._unable_hosts(Deadline(ANSWERS_S))]
 
     def planned(self, sizes: Sequence[int]) -> list[Volume]:
         """Refuse a name that has images, and disks that could fill the pool."""

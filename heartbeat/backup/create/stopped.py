@@ -31,10 +31,12 @@ from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
 
 
-def copy(context: Context, guest: str, site: Site, known: Sequence[Copy]) -> Copy:
+def copy(
+    context: Context, guest: str, site: Site, known: Sequence[Copy], own_mark: str = ""
+) -> Copy:
     """Return the new copy, verified; after AgentError or OSError nothing is left."""
     say = context.progress
-    proof = StopProof(context, guest)
+    proof = StopProof(context, guest, own_mark)
     if is_container(proof.definition):
         taken = disks_of_others(configuration(context), guest)
         return container.copy(

@@ -66,6 +66,7 @@ ceph-osd --id 0 --mkfs --osd-uuid {osd}
 ceph-osd --id 0
 ceph osd pool create {pool}
 rbd pool init {pool}
+until ceph df -f json | grep -q '"max_avail":[1-9]'; do sleep 1; done
 """
 
 
@@ -85,6 +86,14 @@ class Ceph:
         argv = [*inside, "sh", "-euc", f"cd {self._folder}\n{script}"]
         environ = {"CEPH_CONF": str(self._folder / "ceph.conf")}
         return run(argv, STEP_S, environ=environ).stdout
+
+    def empty(self) -> None:
+        """Delete all that a test has left in POOL."""
+        self.shell(f"""
+            for image in $(rbd ls {POOL}); do
+                rbd snap purge {POOL}/$image; rbd rm {POOL}/$image
+            done
+            rados -p {POOL} ls | grep ^vmha | xargs -r rados -p {POOL} rm""")
 
     def client_script(self) -> str:
         """Return the script that gives a host ceph.conf and the keyring of USER."""
