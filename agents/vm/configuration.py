@@ -78,6 +78,7 @@ def wanted(operation: Operation) -> bool:
 
 def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
     from vmha.agents.domainxml import comparison, document, identity, secrets
+    from vmha.agents.restore import overlay
 
     if seen.connection is None or not seen.state.is_active:
         raise Unreachable(f"libvirt does not show it running: {seen}")
@@ -89,6 +90,8 @@ def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
     xml = definitions.persistent_xml(seen.connection, bound, seen.sight.domain)
     if comparison.same(xml, begun):
         return
+    if any(overlay.served(document.parse(text, path)) for text in (begun, xml)):
+        raise Refused("it has started during a live restore, with other backing files")
     old = files.read_text(path, _part(operation, WRITES_S))
     if comparison.same(xml, old):
         return

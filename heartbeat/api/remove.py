@@ -36,7 +36,7 @@ from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records.restores import RestoreRecord
-from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED
+from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED, why_restoring
 from vmha.heartbeat.render.model import ClusterFile
 from vmha.heartbeat.storage import kinds
 
@@ -109,6 +109,8 @@ class Remove(Operation[Optional[Proposal], str]):
                 f"resource records that: to finish, run vmha {command}"
             )
             refusals.append(Refusal("unfinished", text, "--force"))
+        elif why := why_restoring(cib.meta(self._guest)):
+            refusals.append(Refusal("unfinished", f"{self._guest}: {why}", "--force"))
         return refusals
 
 

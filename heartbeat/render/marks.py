@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 PREFIX = "vmha-"
 MARK, MARKED = "written-by", "vmha"
-FORMAT = Format("configuration", 2, "vmha-format", "delete it")
-"""Versions 1 and 2 differ in their scores. A later one sets this cluster property."""
+FORMAT = Format("configuration", 3, "vmha-format", "delete it")
+"""Versions 1 and 2 differ in their scores. Only 3, with named storages, is stated."""
 MAINTENANCE = "vmha-maintenance"
 """The attribute of a node on which ``vmha maintain`` has not ended."""
 POWER = membership.POWER
@@ -44,6 +44,7 @@ FORMER_NAMES = "vmha-former-names"
 """What a renamed guest and its files were called."""
 LIVE_RESTORE = "vmha-live-restore"
 """The record of a guest whose images still need a backup (``live_restores``)."""
+RESTORING = "it still needs its backup; let it run until its live restore has ended"
 TAGS = "vmha-tags"
 """The words by which commands can select a guest, separated by commas."""
 
@@ -78,9 +79,7 @@ def why_renaming(meta: Mapping[str, str]) -> str:
 
 def why_restoring(meta: Mapping[str, str]) -> str:
     """Say that a guest's disks are incomplete, "" if no live restore is under way."""
-    if not meta.get(LIVE_RESTORE):
-        return ""
-    return "it still needs its backup: wait until vmha status shows no live restore"
+    return RESTORING if meta.get(LIVE_RESTORE) else ""
 
 
 def is_held(meta: Mapping[str, str]) -> bool:
