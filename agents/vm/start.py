@@ -382,6 +382,10 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         ceph.provide(rbd.images(parsed), uri, patience)
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
+    if operation.values.given("lvm"):
+        from vmha.agents.lvm import activation
+
+        activation.provide(paths, operation.deadline)
 
 
 def _provide_vlans(operation: Operation, parsed: Document) -> None:

@@ -157,6 +157,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-fence", "this node's part in the fencing of a guest"),
     Subcommand("node-guests", "print this node's data for vmha list"),
     Subcommand("node-ledger", "exchange the ledger of outages with another node"),
+    Subcommand("node-lvm", "activate or deactivate volumes of a shared volume group"),
     Subcommand("node-mirror", "one step of vmha mirror on this node"),
     Subcommand("node-recover", "retry failed starts, and probe the guests' services"),
     Subcommand("node-rehearsal", "whether guests of this node could move live now"),
