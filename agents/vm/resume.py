@@ -66,7 +66,7 @@ def is_resumed(
     limit = deadline.part(left_s - min(BOOTS_S, left_s / 2))
     uuid = document.parse(xml, guest.source).text_at("uuid")
     try:
-        ticket = _taken(path, uuid, limit.part(ANSWERS_S))
+        ticket = taken(path, uuid, limit.part(ANSWERS_S))
         if ticket is None:
             return False
         if not comparison.same(xml, ticket.definition):
@@ -92,7 +92,7 @@ def is_resumed(
     return True
 
 
-def _taken(path: str, uuid: str, limit: Deadline) -> Ticket | None:
+def taken(path: str, uuid: str, limit: Deadline) -> Ticket | None:
     """Return the guest's ticket once it is deleted; None if it was used before."""
     contents = []
 

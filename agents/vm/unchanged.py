@@ -15,6 +15,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.configuration import bounded
 
+CEPH_PREFIX = "vmha-"  # of each snapshot there
 # Source: QEMU, docs/interop/qcow2.rst, "Header" and "Snapshots".
 _MAGIC = b"QFI\xfb"
 _HEADER = struct.Struct(">4s32xIQ12xIQ")  # magic; L1 and snapshots: count, offset
@@ -38,8 +39,8 @@ def require(path: str, tag: str, deadline: Deadline) -> None:
 
 def _is_same_in_ceph(image: rbd.Image, tag: str, deadline: Deadline) -> bool:
     words = ["rbd", "--id", image.login.user, "--conf", image.login.conf, "diff"]
-    words += ["--format", "json", "--from-snap", tag, f"{image.pool}/{image.name}"]
-    answer = process.run(words, deadline)
+    words += ["--format", "json", "--from-snap", CEPH_PREFIX + tag]
+    answer = process.run([*words, f"{image.pool}/{image.name}"], deadline)
     if answer.exit_code:
         raise Refused(f"{image.path}: {' '.join(answer.stderr.split())}")
     return answer.stdout.strip() == "[]"

@@ -150,9 +150,7 @@ def shared_disks(definition: Document) -> list[str]:
 
 def locations(definition: Document) -> dict[str, str]:
     """Return by name where the disks of a snapshot are, on any kind of storage."""
-    targets = {disk.target for disk in chosen(definition)[0]}
-    every = Definition.of(definition).disks
-    return {disk.target: disk.location for disk in every if disk.target in targets}
+    return {disk.target: disk.source for disk in chosen(definition)[0]}
 
 
 def without_memory(definition: Document) -> str:
