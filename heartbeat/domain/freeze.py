@@ -35,6 +35,7 @@ from vmha.agents.vm.presence.record import (
     MOVES,
     STILL,
     STOPS,
+    SUSPENDS,
     Record,
     RecordStore,
 )
@@ -51,7 +52,8 @@ guard.main(*sys.argv[2:])
 """
 LONGEST_S = 300.0  # of a container's standstill
 STARTS_S = 20.0
-LOCKS_S = {FREEZES: 10.0, MOVES: 2.0}  # the last guard, or a monitor, may have them
+# The last guard, or a monitor, may have them.
+LOCKS_S = {FREEZES: 10.0, MOVES: 2.0, SUSPENDS: 2.0}
 POLL_S = 0.1
 BUSY = "the guest is being moved, stopped or frozen: try again after that"
 

@@ -24,11 +24,13 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.snapshot import barrier, running
 from vmha.heartbeat.snapshot.running import NewSnapshot
+from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.interface import Snapshots, VolumeStorage
 from vmha.heartbeat.storage.progress import Say
 
 MADE = "made_s"
 VOLUME_S = 1.0  # of the pause
+FORGETS_S = 45.0  # Ceph lists a killed emulator as a client for 30 s
 NVRAM = "nvram"
 
 
@@ -163,6 +165,12 @@ class VolumeGuest:
     def keep(self, before: Snapshot, mark: str) -> None:
         """Make a snapshot of the guest that a revert has stopped."""
         StopProof(self._context, self.guest, mark)
+        limit = self._context.deadline(FORGETS_S)
+        for path in self.paths.values():
+            while holder := images.lock(path):
+                if limit.expired():
+                    raise Refused(f"{path} may still be in use: {holder}")
+                limit.sleep(1.0)
         self.take(before)
 
     def put(self, wanted: Snapshot) -> None:
