@@ -27,8 +27,8 @@ class Login(NamedTuple):
 
     @property
     def usage(self) -> str:
-        """The name of libvirt's secret with the user's key."""
-        return f"vmha:client.{self.user}:{self.conf}"
+        """The name of libvirt's secret with the user's key; it may have no slash."""
+        return f"vmha:client.{self.user}{self.conf.replace('/', ':')}"
 
 
 class Image(NamedTuple):

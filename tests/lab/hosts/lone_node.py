@@ -15,7 +15,7 @@ from pathlib import Path
 
 CIB = "/run/guests/lone.xml"
 EMPTY = """\
-<cib validate-with="pacemaker-3.7" crm_feature_set="3.16.2" epoch="1" num_updates="0"
+<cib validate-with="pacemaker-3.7" crm_feature_set="3.16.0" epoch="1" num_updates="0"
  admin_epoch="0" have-quorum="1" dc-uuid="1"><configuration><crm_config>
 <cluster_property_set id="cib-bootstrap-options">{options}</cluster_property_set>
 </crm_config><nodes><node id="1" uname="alpha"/></nodes><resources/><constraints/>

@@ -3,16 +3,23 @@
 import json
 
 import pytest
-from lab.hosts import lone_node
+from lab.clusters.examples import probed
+from lab.hosts import guests, lone_node
 from lab.hosts.backups import DEVICE
+from lab.hosts.box import NAMED, STATE
+from lab.hosts.command import CIB
 from lab.hosts.operation import Resource
+from lab.hosts.replicas import SIZE, Replicated
 from lab.images import foreign
+from lxml import etree
 
 from vmha.agents import ceph as on_host
 from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.document import parse
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
+from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.storage.interface import RBD
 
 pytestmark = pytest.mark.long
 
@@ -172,6 +179,26 @@ def test_it_is_made_from_an_iso_and_from_a_foreign_guest(node, tmp_path):
     node.host.run("qemu-img", "compare", path(), str(node.image))
     assert {"twin", "web"} <= {*node.host.virsh("list", "--name").split()}
     assert "fast" in node.vmha("storage")
+
+
+def test_it_is_sent_to_the_other_site(node, agent, fresh, tmp_path, monkeypatch):
+    sent = Replicated(node.host, agent, fresh(), tmp_path, monkeypatch)
+    node.ceph.shell(f"rbd create --size {SIZE}B guests/vmha-web-disk0")
+    config = node.host.path(guests.config_path(sent.guest))
+    definition = Definition.of(parse(config.read_text(), "web"))
+    RBD.point(definition.disks[0].element, path())
+    config.write_bytes(etree.tostring(definition.root))
+    sent.call("start")
+    sent.write("-P 2 1M 1M")
+    sent.send()
+    sent.write("-P 3 2M 4k")
+    sent.call("stop")
+    cib = etree.fromstring(node.host.path(CIB).read_bytes())
+    cib.attrib.update({"have-quorum": "1", "dc-uuid": "1"})
+    etree.SubElement(cib.find(".//nodes"), "node", id="1", uname="alpha")
+    cib.find("status").append(etree.fromstring(STATE))
+    node.host.path(CIB).write_bytes(etree.tostring(probed(cib)))
+    sent.send(sent.guest.name, prelude=NAMED)
 
 
 KEYRING = "/etc/ceph/ceph.client.libvirt.keyring"
