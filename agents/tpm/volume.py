@@ -18,12 +18,13 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.protocol.formats import Format
 
 SIZE_BYTES = 1024**2
 COPY_BYTES = SIZE_BYTES // 2
 BLOCK_BYTES = 4096
 MAGIC = b"vmha-tpm"
-VERSION = 1
+FORMAT = Format("TPM state")
 # A copy is this header, the state, and the SHA-256 of both.
 HEADER = struct.Struct(">8sI36sI")  # magic, version, the guest's UUID, state's length
 DIGEST_BYTES = 32
@@ -45,8 +46,7 @@ def read(device: str, uuid: str) -> bytes:
                 break
     if copy is None:
         raise Refused(f"{device} has no intact TPM state")
-    if copy.version != VERSION:
-        raise Refused(f"{device} has TPM state of a newer vmha: upgrade this node")
+    FORMAT.check(copy.version, f"the TPM state in {device}")
     if copy.uuid != uuid:
         raise Refused(f"{device} has the TPM state of another guest, {copy.uuid}")
     return copy.state
@@ -56,7 +56,7 @@ def write(device: str, uuid: str, state: bytes) -> None:
     """Replace the state; both copies are on the storage when this returns."""
     if not 0 < len(state) <= MOST_BYTES:
         raise Refused(f"a TPM state of {len(state)} bytes cannot be on {device}")
-    content = HEADER.pack(MAGIC, VERSION, uuid.encode(), len(state)) + state
+    content = HEADER.pack(MAGIC, FORMAT.version, uuid.encode(), len(state)) + state
     content += hashlib.sha256(content).digest()
     with _opened(device, os.O_RDWR) as descriptor, _blocks(len(content)) as buffer:
         buffer.write(content)

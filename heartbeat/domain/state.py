@@ -49,7 +49,7 @@ class State:
         """Read the files, and name those that cannot be had; raises OSError."""
         kind = "".join(self._running.attributes("os/nvram", "type"))
         if device := nvram_device(self._running):
-            self.contents[NVRAM] = Path(device).read_bytes()
+            self.contents[NVRAM] = images.read_bytes(device)
         elif kind in ("block", "network"):
             self.left_out.append(f"{UEFI_VARIABLES} (on {kind} storage)")
         if nvram := firmware.nvram_path(self._running):

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from vmha.agents.cib import guest_clusters
-from vmha.agents.domainxml import comparison, document, identity, needs, panic
+from vmha.agents.domainxml import comparison, document, identity, needs, panic, rbd
 from vmha.agents.domainxml.devices import disks, display_ports, vlans
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
@@ -204,6 +204,7 @@ def _described(text: str, parsed: Document) -> dict[str, object]:
         "machine": needs.of(parsed).machine[2],
         "display_ports": [str(port) for port in display_ports(parsed)],
         "written_disks": coverage.written(parsed),
+        "ceph_images": [image.path for image in rbd.images(parsed)],
         "has_panic": panic.has_device(parsed),
         "panic_obstacle": panic.obstacle(parsed),
         "passes_errors": passing_errors(parsed),
