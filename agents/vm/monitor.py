@@ -33,6 +33,8 @@ from vmha.agents.vm.presence.record import (
     MOVES,
     PAUSED,
     STARTS,
+    STILL,
+    SUSPENDS,
     UNCHECKED,
     Record,
     RecordStore,
@@ -198,6 +200,8 @@ def _answer(
 ) -> Outcome:
     if seen.state is State.HALTED:
         _find_panic(operation, seen)
+    if seen.state is State.PAUSED and _is_in_snapshot(operation, store):
+        seen.sight.state = State.HELD
     code = _code(operation, store, seen)
     cause = _CAUSES.get(seen.state, "")
     sentence = crashes.labelled(cause, f"{guest} on {host_name()}: {seen}")
@@ -226,6 +230,14 @@ def _answer(
     if operation.is_probe or seen.state not in _WORKING:
         return Outcome(code, sentence)
     return inside.check(operation, store, seen, sentence)
+
+
+def _is_in_snapshot(operation: Operation, store: RecordStore) -> bool:
+    """Return whether a snapshot pauses the guest, or did when this monitor began."""
+    instance = operation.instance
+    if store.is_held(instance, SUSPENDS):
+        return True
+    return store.is_marked_since(instance, STILL, operation.deadline.elapsed_s() + 1)
 
 
 def _find_panic(operation: Operation, seen: Observation) -> None:

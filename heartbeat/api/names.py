@@ -27,10 +27,10 @@ def of_kind(context: Context, kind: str, guest: str) -> list[str]:
 
 
 def _snapshots(context: Context, guest: str) -> list[str]:
-    from vmha.heartbeat.snapshot import listing
+    from vmha.heartbeat.snapshot.catalog import Catalog
 
     cib = Configuration(context.cluster.read(context.deadline()))
     if not context.is_root or guest not in cib.guests("vmha", "VirtualMachine"):
         return []
-    known = listing.of_guest(cib, guest)
+    known = Catalog(context, cib).of(guest).snapshots()
     return [snapshot.name for snapshot in known if not snapshot.problem]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from lxml import etree
 
+from vmha.heartbeat.domain.snapshot import RESUME
 from vmha.heartbeat.render import marks
 from vmha.heartbeat.render.cib import container_id
 from vmha.heartbeat.render.marks import is_own
@@ -21,10 +22,12 @@ STATE = (
     *(marks.BEFORE, marks.EXCHANGE, marks.MAINTENANCE, marks.POWER, marks.RESIZE),
     *(marks.RENAME, marks.FORMER_NAMES, marks.LIVE_RESTORE),
     *marks.PROOFS,
+    RESUME,
 )
 """No cluster file has these. They stay whatever their id, or a held guest starts."""
 OF_COMMANDS = (
     "target-role",
+    RESUME,
     marks.BEFORE,
     marks.EXCHANGE,
     marks.RENAME,

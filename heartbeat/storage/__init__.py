@@ -3,7 +3,7 @@
 What the commands use:
 
 - ``interface``   what they may ask of a ``Storage``, whatever its kind
-- ``kinds``       finds a guest's storage: a ``folder``, a ``mirror``, ``lvm`` or ``rbd``
+- ``kinds``       finds a guest's storage: ``folder``, ``mirror``, ``lvm`` or ``rbd``
 - ``redundancy``  what storage needs of a node that is to leave, or has come back
 - ``allocation``  the disks and files of a new guest, until the cluster has it
 - ``staging``     the folder in which those files are written
