@@ -139,4 +139,4 @@ def test_the_hardware_of_windows_starts_on_a_mirror(pair):
         vmha create eleven --iso /srv/installer.iso --os windows --disk 4M \\
             --storage mirror --node node1 {SMALL}""")
     assert "secure='yes'" in node.run(f"kill -0 {SAVER}; virsh dumpxml eleven")
-    node.run(f"vmha mirror; vmha stop eleven --force --yes; {REMOVE.format('eleven')}")
+    node.run(f"vmha mirror; vmha power-off eleven --yes; {REMOVE.format('eleven')}")
