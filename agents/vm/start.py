@@ -332,10 +332,15 @@ def _is_resumed(
     ticket = ours.has_read() and ours.configuration().meta(ours.resource).get(RESUME)
     if not ticket:
         return False
+    from vmha.agents.domainxml import document
     from vmha.agents.vm import resume
 
     connection = _connection_of(seen)
-    return resume.is_resumed(operation, connection, seen.identity, xml, ticket)
+    if resume.is_resumed(operation, connection, seen.identity, xml, ticket):
+        return True
+    # A TPM's saver serves one swtpm, and the failed attempt may have had it.
+    tpm.provide(operation, document.parse(xml, seen.identity.source))
+    return False
 
 
 def _needs_panic_device(
