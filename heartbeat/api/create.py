@@ -264,7 +264,7 @@ class Create(Operation[CreatePlan, Created]):
 
     def _guest(self, view: ClusterView, machine: Machine, place: Place) -> GuestEntry:
         paths = [place.files.definition]
-        if machine.has_tpm:
+        if place.needs_tpm_folder(machine):
             paths.append(f"{TPM_FOLDER}/")
         guest = GuestEntry(
             machine.name,

@@ -12,6 +12,7 @@ from typing import Protocol
 from vmha.agents.cib import Configuration, storages
 from vmha.agents.cib.storages import Holding, NamedStorage
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.render import lvm
 from vmha.heartbeat.render.cib import constraint_element
 from vmha.heartbeat.render.configuration import Constraint, Primitive
 from vmha.heartbeat.render.marks import FORMAT
@@ -47,7 +48,7 @@ class Rules(Protocol):
         """Return their ids, which are the same for each storage."""
 
 
-RULES: Mapping[str, Rules] = {}
+RULES: Mapping[str, Rules] = {storages.LVM: lvm}
 
 
 def properties(file: ClusterFile) -> dict[str, str]:

@@ -14,6 +14,7 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.local_files import is_below
 from vmha.heartbeat.storage.folder import FolderStorage
 from vmha.heartbeat.storage.interface import Redundancy, Storage, Volume, VolumeStorage
+from vmha.heartbeat.storage.lvm import LvmStorage
 from vmha.heartbeat.storage.mirror import MirrorStorage
 from vmha.heartbeat.storage.mirror_redundancy import MirrorRedundancy
 from vmha.heartbeat.storage.rbd import RbdStorage
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.context import Context
     from vmha.heartbeat.render.model import GuestEntry
 
-SHARED: tuple[type[SharedStorage], ...] = (RbdStorage,)
+SHARED: tuple[type[SharedStorage], ...] = (LvmStorage, RbdStorage)
 WITH_VOLUMES: tuple[type[VolumeStorage], ...] = (MirrorStorage, *SHARED)
 REDUNDANT: tuple[Redundancy, ...] = (MirrorRedundancy(),)
 

@@ -158,7 +158,9 @@ class SharedStorage(VolumeStorage):
         return f"{self.folder}/{self.owner}.xml", f"{self.folder}/{self.owner}-seed.iso"
 
     def publish(self, staging: Staging, paths: Sequence[str], tpm_uuid: str) -> None:
-        """Copy the files to the online hosts."""
+        """Copy the files to the online hosts; a TPM's goes to the shared folder."""
+        if tpm_uuid:
+            staging.publish([], tpm_uuid)
         files = tuple(
             PackedFile.read(str(staging.folder / Path(path).name))._replace(path=path)
             for path in paths

@@ -153,7 +153,7 @@ def on_volumes(
 ) -> tuple[NewGuest, list[Volume]]:
     """Return a guest whose only file is a seed, and the volumes it would get now."""
     volumes.check_whole(storage, verification.definition(copy, place), copy, place)
-    new = storage.planned([*volumes.contents(copy, place).values()])
+    new = storage.planned(volumes.sizes(storage.form, copy, place))
     guest = planned(copy, place, options._replace(folder=storage.folder))
     xml = volumes.defined(guest.xml, copy, storage.form, new)
     seeds = tuple(file for file in guest.files if file.texts)

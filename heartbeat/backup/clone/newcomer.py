@@ -18,7 +18,7 @@ from vmha.agents.cib import Configuration
 from vmha.heartbeat.apply.change import Limits
 from vmha.heartbeat.apply.register import CopiedChange, CopyChange
 from vmha.heartbeat.apply.registration import Registration
-from vmha.heartbeat.backup import verification, volumes
+from vmha.heartbeat.backup import tpm, verification, volumes
 from vmha.heartbeat.backup.clone import (
     batch,
     container,
@@ -132,7 +132,7 @@ def check_room(guests: Sequence[Newcomer], source: Original) -> None:
     first = guests[0]
     if storage := first.storage.volumes:
         if len(guests) > 1:
-            sizes_bytes = list(volumes.contents(first.copy, source.place).values())
+            sizes_bytes = volumes.sizes(storage.form, first.copy, source.place)
             storage.require_room(sizes_bytes * len(guests))
         return
     count = len(guests) if first.copy.name else len(guests) + 1
@@ -235,10 +235,11 @@ def _write(attempts: Sequence[_Attempt], say: Say) -> list[str]:
 def _fill(new: Newcomer, storage: VolumeStorage, say: Say) -> tuple[list[Volume], str]:
     copy = new.copy
     place = new.guest.place
-    made = storage.make([*volumes.contents(copy, place).values()])
+    made = storage.make(volumes.sizes(storage.form, copy, place))
     with storage.opened():
         with verification.checked(place.parent, copy.name, say):
             volumes.fill(made, copy, place, say)
+        tpm.give_new(storage.form, made, new.guest.xml)
         if not new.is_clone:
             return made, UNCHANGED
         say(f"{new.guest.name}: {RENEWING}")
