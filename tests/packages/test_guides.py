@@ -67,6 +67,7 @@ ELSEWHERE = {
     "replication.md": "unit/heartbeat/test_pages.py",
     "report.md": "unit/heartbeat/test_pages.py",
     "resizing.md": "unit/heartbeat/test_pages.py",
+    "san.md": "unit/heartbeat/test_pages.py",
     "scripting.md": "unit/heartbeat/test_pages.py",
     "second-site.md": "unit/heartbeat/test_pages.py",
     "shutdown.md": "cluster/power/test_shutdown.py",

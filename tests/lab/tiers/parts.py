@@ -97,6 +97,7 @@ MINUTES = {
     "machines/storage/gfs2": 20,
     "machines/storage/lvm": 30,
     "machines/storage/nfs": 30,
+    "machines/storage/san": 50,
 }
 
 
