@@ -70,7 +70,8 @@ def settings(cib: etree._Element, sizes: Mapping[str, int]) -> list[str]:
 def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
     """Yield the resources that are no guests, and guests inside of something."""
     remote = {*hosts(known)} & {*known.remote_hosts}
-    own_agents = {*_OWN_AGENTS, *kinds.helpers().values()}
+    helpers = kinds.helpers()  # another resource with dlm's agent is the user's
+    own_agents = {*_OWN_AGENTS, *(a for a in helpers.values() if ":vmha:" in a)}
     for ident, one in known.primitives.items():
         if one.get("template"):
             yield f"resource {ident}: it is made from a template"
@@ -87,6 +88,8 @@ def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
         elif ident in remote:
             if port := (known.parameters(ident) or {}).get("port"):
                 yield f"remote host {ident}: its port {port}"
+        elif ident in helpers:
+            continue
         elif agent[0] != "stonith" and ":".join(agent) not in own_agents:
             yield f"resource {ident} ({':'.join(filter(None, agent))}) is not a guest"
 

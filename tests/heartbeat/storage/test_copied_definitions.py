@@ -10,10 +10,12 @@ from types import SimpleNamespace
 import pytest
 from lab.clusters.context import FakeContext, Killed
 from lab.clusters.examples import deadline, live
+from lab.operations import rename
 from lab.storage.own_disks import OwnDisks
 from lxml import etree
 
 from vmha.agents import copied
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage import guest_files, host_files
 
@@ -169,3 +171,18 @@ def test_the_agent_starts_no_guest_whose_definition_it_cannot_fetch(tmp_path):
     argv = [*apart, sys.executable, agent, "start"]
     done = subprocess.run(argv, env=environ, capture_output=True, check=False)
     assert (done.returncode, b"may be outdated" in done.stderr) == (1, True), done
+
+
+def test_the_revision_follows_a_rename(tmp_path, monkeypatch):
+    site = rename.Site(tmp_path, monkeypatch)
+    disks = OwnDisks(site.context, tmp_path, monkeypatch)
+    config = Path(copied.FOLDER, "san/app.xml")
+    config.parent.mkdir(parents=True)
+    (site.storage / "app.xml").rename(config)
+    site.cib.find(".//nvpair[@name='config']").set("value", str(config))
+    guest_files.commit(site.context, str(config))
+    code, out, err = site.context.vmha(*rename.WORDS)
+    assert code == 0, out + err
+    assert [*copied.revisions(Configuration(site.cib))] == [f"{config.parent}/crm.xml"]
+    assert [*disks.files("n2")] == ["crm.xml"]
+    assert b"crm.raw" in disks.files("n2")["crm.xml"]

@@ -73,6 +73,8 @@ class OwnDisks:
             return self._script(host, *more)
 
     def _call(self, host, argv, deadline, stdin=""):
+        if "--help" in argv:
+            return Result(0, "", "")
         if argv != ["node-files"]:
             raise Refused("this host answers only node-files")
         if host in self.old:
