@@ -67,7 +67,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.guests.resize.change import Presence
-    from vmha.heartbeat.storage.interface import Storage
+    from vmha.heartbeat.storage.images import is_on_network
+from vmha.heartbeat.storage.interface import Storage
 
 Reply = TypeVar("Reply")
 PLANS_S = 120.0
@@ -282,6 +283,8 @@ def _device_edits(
 
     def user_of(path: str) -> str:
         own = storage.volumes
+        if is_on_network(path) and not (own and own.is_volume(path)):
+            return "another storage"
         if own and own.find_lost(path):
             raise Refused(f"{path} no longer exists")
         if own and own.is_volume(path) and own.find(path) is None:

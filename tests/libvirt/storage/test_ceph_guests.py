@@ -5,7 +5,7 @@ import json
 import pytest
 from lab.clusters.examples import probed
 from lab.hosts import guests, lone_node
-from lab.hosts.backups import DEVICE
+from lab.hosts.backups import DEVICE, STORE
 from lab.hosts.box import NAMED, STATE
 from lab.hosts.command import CIB
 from lab.hosts.operation import Resource
@@ -63,7 +63,8 @@ class Node:
 
     def create(self, *more):
         self.do("create", "web", "--image", self.image, *SMALL, *more)
-        meta = ("-r", "web", "-m", "-p", "vmha-backup-folder", "-v", str(self.folder))
+        meta = ("-r", "web", "-m", "-p", "vmha-backup-folder", "-v", STORE)
+        self.host.run("mkdir", "-p", STORE)
         self.host.run("crm_resource", *meta, environ={"CIB_file": lone_node.CIB})
 
     def write(self, byte, at_mib):
@@ -94,7 +95,7 @@ def node(alpha, beta, agent, ceph, tmp_path):
         for guest in ("web", "twin", "shop"):
             host.virsh("destroy", guest, check=False)
             host.path(f"/run/vmha/guests/{guest}.guest").unlink(missing_ok=True)
-        host.run("rm", "-rf", FOLDER)
+        host.run("rm", "-rf", FOLDER, STORE)
         host.run("sh", "-euc", ceph.client_script())
     ceph.empty()
 
@@ -129,6 +130,16 @@ def test_lost_images_come_back_from_the_backup_of_a_stopped_guest(node, lost):
     node.do("backup", "restore", "web")
     assert [node.content(path(number)) for number in (0, 1)] == before
     node.vmha("start", "web")
+
+
+def test_it_is_reverted_to_a_snapshot_in_ceph(node):
+    node.create()
+    node.write(2, 1)
+    node.do("snapshot", "create", "web", "update")
+    assert "update" in node.ceph.shell("rbd snap ls guests/vmha-web-disk0")
+    node.write(3, 2)
+    node.do("snapshot", "revert", "web", "update")
+    assert node.marks() == [1, 2, 0, 0]
 
 
 def test_disks_grow_come_and_go(node):
