@@ -44,6 +44,7 @@ ELSEWHERE = {
     "backup.md": "heartbeat/backup/test_offsite.py",
     "bringing-guests.md": "unit/heartbeat/test_pages.py",
     "capacity.md": "packages/test_capacity.py",
+    "ceph.md": "cluster/storage/test_ceph.py",
     "cloning.md": "unit/heartbeat/test_pages.py",
     "cluster-file.md": "unit/heartbeat/clusterfile/test_reference.py",
     "colleagues.md": "heartbeat/commands/test_sudo.py",

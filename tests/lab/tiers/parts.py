@@ -34,7 +34,7 @@ MINUTES = {
     "libvirt/placement": 5,
     "libvirt/recovery": 10,
     "libvirt/sites": 15,
-    "libvirt/storage": 5,
+    "libvirt/storage": 25,
     "bmc": 15,
     "heartbeat": 45,
     "cluster/agent": 30,
