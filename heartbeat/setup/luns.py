@@ -46,7 +46,7 @@ vgs {UNLOCKED} --noheadings -o vg_name,vg_uuid,pv_name,vg_tags |
 """
 
 
-class Disk(NamedTuple):
+class BlockDevice(NamedTuple):
     """``node`` is the kernel's name for it, and ``name`` the one that people use."""
 
     node: str
@@ -74,7 +74,7 @@ class Member:
 
     def __init__(self, text: str) -> None:
         self._lines = [line.split() for line in text.splitlines() if line.strip()]
-        self.disks = [Disk(*words) for words in self._rows("disk")]
+        self.disks = [BlockDevice(*words) for words in self._rows("disk")]
 
     def words(self, key: str) -> list[str]:
         """Return the words of all lines with a key."""
@@ -95,7 +95,7 @@ class Member:
         return [disk.name for disk in [d for d in own if d.kind == MAP] or own]
 
     @property
-    def given(self) -> Disk | None:
+    def given(self) -> BlockDevice | None:
         """The disk that the administrator has named; None if it is no whole disk."""
         return next((d for d in self.disks if [d.node] == self.words("given")), None)
 
