@@ -28,6 +28,7 @@ from vmha.agents.vm import (
     confirmation,
     forgotten,
     leftovers,
+    live_restore,
     ownership,
     scripts,
     storage,
@@ -387,6 +388,7 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         ceph.provide(rbd.images(parsed), uri, patience)
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
+    live_restore.provide(operation, parsed)
     if operation.values.given("lvm"):
         from vmha.agents.lvm import activation
 

@@ -220,6 +220,9 @@ def _of_guests(overview: Overview) -> Iterator[Problem]:
             f"may be unable to write: {frozen.remedy}."
         )
         yield Problem("guest-frozen", text, [frozen.guest])
+    for name, restore in overview.restoring.items():
+        code = "live-restore-waits" if restore.problem else "live-restore"
+        yield Problem(code, restore.text(name), [name])
     forms = "Guest {} is held", "Guests {} are held"
     yield from _grouped("guest-held", overview.banned, *forms)
     forms = "Guest {} was restarted", "Guests {} were restarted"

@@ -40,7 +40,7 @@ from vmha.agents.protocol.errors import (
     Unreachable,
 )
 from vmha.agents.protocol.text import virsh_domain
-from vmha.agents.vm import leftovers
+from vmha.agents.vm import leftovers, live_restore
 from vmha.agents.vm.migration import storage, vlans
 from vmha.agents.vm.migration.options import unencrypted
 from vmha.agents.vm.presence.identity import Identity
@@ -214,6 +214,9 @@ class Preflight:
             lambda: self._unusable_ceph(rbd.images(parsed)),
             lambda: self._missing_secret(needed),
             lambda: self._taken_port(devices.display_ports(parsed)),
+            lambda: live_restore.hand_over(
+                self._operation, seen, parsed, self._is_rehearsal
+            ),
         ):
             problem = self._unless_silent(ask)
             if problem:
