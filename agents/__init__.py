@@ -10,6 +10,7 @@ modules as well:
 - ``capacity``    ``ocf:vmha:NodeCapacity``: the capacity of a node
 - ``lvm``         ``ocf:vmha:VolumeGroup``, and the volumes on a shared LUN
 - ``mirror``      ``ocf:vmha:Mirror``, and everything that talks to DRBD
+- ``restore``     serves and copies the backup of a live restore
 - ``cib``         reads Pacemaker's configuration
 - ``pacemaker``   runs Pacemaker's command-line tools
 - ``pending``     corrects crm_mon where an old monitor hides an action
