@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import NamedTuple
-from urllib.parse import quote, unquote
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
@@ -58,7 +57,7 @@ def properties(storages: Mapping[str, NamedStorage]) -> dict[str, str]:
     written = {}
     for name, storage in storages.items():
         pairs = [(storage.kind, storage.place), *sorted(storage.options.items())]
-        written[PROPERTY + name] = ",".join(f"{k}:{quote(text)}" for k, text in pairs)
+        written[PROPERTY + name] = ",".join(f"{k}:{_quoted(text)}" for k, text in pairs)
         if storage.is_default:
             written[DEFAULT] = name
     return written
@@ -76,10 +75,10 @@ def configured(cib: Configuration) -> dict[str, NamedStorage]:
         if key.startswith(PROPERTY) and value:
             name = key.removeprefix(PROPERTY)
             (kind, _, place), *more = (part.partition(":") for part in value.split(","))
-            options = {option: unquote(text) for option, _, text in more}
+            options = {option: _unquoted(text) for option, _, text in more}
             is_default = cib.options.get(DEFAULT) == name
             storages[name] = NamedStorage(
-                name, kind, unquote(place), options, is_default
+                name, kind, _unquoted(place), options, is_default
             )
     return storages
 
@@ -104,3 +103,11 @@ def holdings(cib: Configuration) -> dict[str, Holding]:
         for kind in WITH_VOLUMES
         for value in sorted(cib.every_value(guest, kind))
     }
+
+
+def _quoted(text: str) -> str:
+    return text.replace("%", "%25").replace(",", "%2C").replace(" ", "%20")
+
+
+def _unquoted(text: str) -> str:
+    return text.replace("%20", " ").replace("%2C", ",").replace("%25", "%")

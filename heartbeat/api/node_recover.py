@@ -11,6 +11,7 @@ from vmha.agents.protocol.notes import Notes
 from vmha.heartbeat.cluster import failcounts, services
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.records import live_restores
 
 
 def node_recover(context: Context) -> list[str]:
@@ -31,7 +32,20 @@ def node_recover(context: Context) -> list[str]:
             _watch_services(context)
     except (AgentError, OSError) as error:
         problems.append(f"the guests' services cannot be watched: {error}")
+    if _is_dc(context, cib):
+        for guest in live_restores.of(cib):
+            problems += _follow_restore(context, guest)
     return problems
+
+
+def _follow_restore(context: Context, guest: str) -> list[str]:
+    from vmha.heartbeat.backup.restore.following import Following
+
+    try:
+        Following(context, guest).look(may_wait=False)
+    except AgentError as error:
+        return [f"the live restore of {guest} cannot be followed: {error}"]
+    return []
 
 
 def _fetch_definitions(context: Context, cib: Configuration) -> list[str]:

@@ -17,7 +17,7 @@ from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.records import renames
 from vmha.heartbeat.render import mirror
-from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE
+from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE, why_restoring
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -136,6 +136,8 @@ def abandoned(live: Configuration, then: Configuration) -> Iterator[str]:
                 f"{guest} would be removed while its disks are partly exchanged: to "
                 f"finish, run vmha {command}"
             )
+        elif why := why_restoring(live.meta(guest)):
+            yield f"{guest} would be removed, but {why}"
 
 
 def unmirrored(live: Configuration, then: Configuration) -> Iterator[str]:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from vmha.agents import copied
 from vmha.agents.cib import GUEST_AGENTS, Configuration
-from vmha.agents.domainxml import document
+from vmha.agents.domainxml import devices, document
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -26,7 +26,6 @@ from vmha.agents.protocol.files import TextFile, name_for, write_atomically
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.operation.node_call import NodeCall
-from vmha.heartbeat.storage.seed import SERIAL
 from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
@@ -42,6 +41,7 @@ LOOK, PUT, STAGE, FETCH, GIVE, DELETE = (
     "give",
     "delete",
 )
+SEED = "-seed.iso"
 STEP_S = 60.0
 ONE_HOST_S = 15.0
 SPREADS_S = 5.0  # until a change of the CIB has reached this host
@@ -148,7 +148,8 @@ def packed(config: str, text: str | None = None) -> tuple[PackedFile, ...]:
 
 def _seeds(config: str, content: bytes) -> list[str]:
     definition = document.parse(TextFile(content, config).text, config)
-    paths = definition.attributes(f"devices/disk[serial='{SERIAL}']/source", "file")
+    paths = [disk.path for disk in devices.disks(definition) if not disk.is_written]
+    paths = [path for path in paths if path.endswith(SEED)]
     folder = os.path.dirname(config)
     local = (p for p in paths if copied.is_inside(p) or os.path.dirname(p) == folder)
     return [path for path in local if os.path.exists(path)]

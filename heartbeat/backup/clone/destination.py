@@ -62,6 +62,14 @@ def require_shared(
     inventory.of_each(context, hosts, check)
 
 
+def require_tpm_folder(
+    context: Context, cib: Configuration, original: str, xml: str
+) -> None:
+    """Refuse a new guest whose TPM a failover would empty."""
+    if firmware.tpm_path(document.parse(xml, "the new definition")):
+        require_shared(context, cib, original, firmware.TPM_FOLDER)
+
+
 def mounts(cib: Configuration, config: str, xml: str) -> tuple[str, ...]:
     """Return the resources that mount the files of a new guest."""
     definition = document.parse(xml, config)

@@ -103,6 +103,8 @@ def planned(
     else:
         guest = new_guest.planned(copy, folder, options, original.uri, takes_all)
         new = []
+    if takes_all:
+        destination.require_tpm_folder(context, cib, copy.guest, guest.xml)
     new_guest.allocation(guest, storage).require_free(guest.paths)
     place: File | Persistent = Persistent(guest.uuid, original.uri)
     parameters = {"domain": options.name}

@@ -23,7 +23,7 @@ ROOT = Path(__file__).resolve().parents[3]
 HOSTS = ("n1", "n2", "n3")
 SEED = b"\0\xff a password's hash"
 XML = """<domain><name>web</name><devices><disk><source dev='{disk}'/></disk>
-<disk><source file='{seed}'/><serial>vmha-seed</serial></disk></devices></domain>"""
+<disk type='file'><source file='{seed}'/><readonly/></disk></devices></domain>"""
 GUEST = """<primitive id="web" class="ocf" provider="vmha" type="VirtualMachine">
 <instance_attributes id="i"><nvpair id="c" name="config" value="{}"/>
 </instance_attributes></primitive>"""
