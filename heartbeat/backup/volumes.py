@@ -19,6 +19,7 @@ from vmha.heartbeat.records.copies import NVRAM, Copy
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.interface import DiskForm, Volume, VolumeStorage
 from vmha.heartbeat.storage.progress import Say, Watch
+from vmha.heartbeat.storage.tpm import SIZE_BYTES as TPM_BYTES
 
 
 def contents(copy: Copy, place: Path) -> dict[str, int]:
@@ -30,9 +31,11 @@ def contents(copy: Copy, place: Path) -> dict[str, int]:
 
 
 def size_bytes(file: str) -> int:
-    """Return the size of the volume for a disk or the UEFI variables of a backup."""
+    """Return the size of the volume for a file of a backup."""
     if os.path.basename(file) == NVRAM:
         return os.path.getsize(file)
+    if tpm.is_state(file):
+        return TPM_BYTES
     return images.size_bytes(file)
 
 

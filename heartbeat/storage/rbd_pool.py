@@ -6,6 +6,7 @@ pool is full, so each call has a deadline, or ends when nothing moves.
 
 from __future__ import annotations
 
+import errno
 import json
 import re
 from collections.abc import Sequence
@@ -19,7 +20,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused, Unreachable
 from vmha.heartbeat.storage.progress import Watch
-from vmha.heartbeat.storage.work import Work
+from vmha.heartbeat.storage.work import Failed, Work
 from vmha.heartbeat.text.sizes import size
 
 ANSWERS_S = 60.0
@@ -125,7 +126,16 @@ class Pool:
 
     def remove(self, image: str, watch: Watch) -> None:
         """Delete an image; Ceph refuses one that is open or has snapshots."""
-        self._work(["rbd", "rm", image], watch)
+        patience = Deadline(WATCH_ENDS_S)
+        while True:
+            try:
+                return self._work(["rbd", "rm", image], watch)
+            except Failed as error:
+                # A killed deletion is a dead client too, which ``clients`` cannot show.
+                if error.exit_code != errno.EBUSY or patience.expired():
+                    text = f"{self.name}/{image} is not deleted: {error}"
+                    raise Refused(text) from error
+            patience.sleep(LOOKS_S)
 
     def clients(self, image: str) -> list[str]:
         """Return the addresses of all that have an image open, also only to read."""

@@ -61,14 +61,15 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.render import guest_nodes
+from vmha.heartbeat.render.marks import why_restoring
+from vmha.heartbeat.storage.images import is_on_network
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.agents.protocol.deadline import Deadline
     from vmha.heartbeat.guests.resize.change import Presence
-    from vmha.heartbeat.storage.images import is_on_network
-from vmha.heartbeat.storage.interface import Storage
+    from vmha.heartbeat.storage.interface import Storage
 
 Reply = TypeVar("Reply")
 PLANS_S = 120.0
@@ -125,6 +126,8 @@ def place(guest: str, view: ClusterView, may_be_stopped: bool = False) -> Place:
     ownership.require_own_disks(view.cib, guest)
     known = Guest.of(view.cib, guest)
     known.require(Feature.RESIZE)
+    if why := why_restoring(view.cib.meta(guest)):
+        raise Refused(f"{guest}: {why}")
     is_stopped = guest in view.guests and view.state.where(guest) is None
     node = "" if is_stopped and may_be_stopped else view.node_of(guest)
     if is_stopped and (why := why_held(view.cib, guest)):

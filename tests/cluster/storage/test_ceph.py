@@ -1,4 +1,4 @@
-"""docs/ceph.md and the recipe in docs/storage.md, typed as they stand, with a real Ceph.
+"""docs/ceph.md and the recipe in docs/storage.md, typed out, with a real Ceph.
 
 node3 serves Ceph and runs no guest. The other nodes have only what the page gives them.
 Of the page's three monitors, the first one exists; the others refuse connections.
