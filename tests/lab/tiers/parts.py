@@ -98,6 +98,7 @@ MINUTES = {
     "machines/storage/lvm": 30,
     "machines/storage/nfs": 30,
     "machines/storage/san": 50,
+    "machines/storage/life": 60,
 }
 
 
