@@ -97,6 +97,8 @@ def require_at_rest(cib: Configuration, guest: str, own_mark: str = "") -> None:
     if why := why_unproven(cib, guest):
         raise Refused(why)
     meta = cib.meta(guest)
+    if why := marks.why_restoring(meta):
+        raise Refused(f"{guest}: {why}")
     command = meta.get(marks.EXCHANGE)
     if marks.is_held(meta) and command != own_mark:
         remedy = f"run vmha {command}" if command else "repeat it"

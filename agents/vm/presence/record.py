@@ -30,6 +30,8 @@ DAMAGED = "damaged"  # a record that could not be read, and was made again
 GUEST, HEALTH = "guest", "health"  # its identity; the history of its health checks
 NOTE = "definition"  # the definition with which it was started
 LEFT = "left"  # a migration to another node was begun, and the guest may have left
+SWITCHES = "switches"  # vmha move has paused it, and it may have other disks by now
+SWITCHES_S = 600.0  # after which that command and its guard count as killed
 UNNAMED = "unnamed"  # an unknown guest may have arrived by migration
 PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume it
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
@@ -153,7 +155,16 @@ class RecordStore:
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
         marks = (LEFT, UNNAMED, PAUSED, BROKEN, LOST, FROZEN, STILL, QUIET, DUMPS)
-        for kind in (HEALTH, NOTE, *marks, SHUTS_DOWN, SUSPENDED, GUEST, POWER_OFF):
+        for kind in (
+            HEALTH,
+            NOTE,
+            *marks,
+            SWITCHES,
+            SHUTS_DOWN,
+            SUSPENDED,
+            GUEST,
+            POWER_OFF,
+        ):
             self.forget(instance, kind)
 
     def forget(self, instance: str, kind: str) -> None:

@@ -65,7 +65,7 @@ def boot_now(watch: Watch) -> str:
     """Return the id of the boot that counts now."""
     since_s = time.monotonic() + 1
     watch.wait_tick(GUEST, since_s, WORKS_S)
-    return watch.sightings(GUEST, since_s)[-1].boot
+    return watch.sightings(GUEST, since_s)[-1].tick.boot
 
 
 @pytest.mark.long

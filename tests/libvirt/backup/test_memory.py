@@ -2,6 +2,7 @@
 
 import os
 import signal
+import time
 from dataclasses import replace
 
 import pytest
@@ -18,6 +19,16 @@ from vmha.heartbeat.storage.interface import RBD
 
 TCP = {"migration_transport": "tcp", "migrate_options": "--unsafe"}
 DIE = "os.kill(os.getpid(), signal.SIGKILL)"
+WITH_ITS_GUARD = """import time
+    open("{0}", "w").close()
+    while os.path.exists("{0}"):
+        time.sleep(0.1)
+    for pid in (*open("/proc/thread-self/children").read().split(), os.getpid()):
+        os.kill(int(pid), signal.SIGKILL)"""
+TO_A_PIPE = """import glob
+    (file,) = glob.glob("{}/.vmha-snapshots/*/*/memory")
+    os.unlink(file)
+    os.mkfifo(file)"""
 TPM = "<tpm><backend type='emulator' version='2.0'/></tpm></devices>"
 long = pytest.mark.long
 
@@ -144,7 +155,9 @@ def test_the_guest_runs_on_after_a_kill_at_each_step(defined, alpha, tmp_path):
     vm = defined()
     boot = vm.start().boot
     for step in ("suspend", "begin_save", "require_saved", "resume"):
-        assert creating(vm, step, step, DIE).wait(LIMIT_S) != 0
+        child = creating(vm, step, step, DIE)
+        said = child.communicate(timeout=LIMIT_S)
+        assert child.returncode in (-signal.SIGKILL, 128 + signal.SIGKILL), said
         assert vm.tick().boot == boot
     assert not any(vm.listed().values())
     vm.vmha("snapshot", "expire")
@@ -159,15 +172,12 @@ def test_a_monitor_accepts_the_pause_and_the_timer_ends_one_without_a_guard(
     vm = defined(paused_policy="fail")
     boot = vm.start().boot
     reached = tmp_path / "reached"
-    waits = f"open({str(reached)!r}, 'w').close(); signal.pause()"
-    child = creating(vm, "halted", "require_saved", waits)
+    child = creating(vm, "halted", "require_saved", WITH_ITS_GUARD.format(reached))
     until(LIMIT_S, reached.exists, "the memory is not saved")
-    assert vm.resource.call(alpha, "monitor", 60, 10).code == 0
-    for word in ("guard.suspension", "require_saved"):
-        for pid, argv in alpha.processes():
-            if word in " ".join(argv):
-                os.kill(pid, signal.SIGKILL)
-    child.wait(LIMIT_S)
+    code = vm.resource.call(alpha, "monitor", 60, 10).code
+    reached.unlink()
+    child.communicate(timeout=LIMIT_S)
+    assert code == 0
     assert vm.resource.call(alpha, "monitor", 60, 10).code == 1
     vm.vmha("snapshot", "expire")
     assert vm.tick().boot == boot
@@ -183,19 +193,17 @@ def test_a_guest_that_ran_between_its_disks_and_its_memory_gets_no_snapshot(defi
 
 
 @long
-def test_a_slow_save_gives_way_to_a_migration(defined, alpha, beta):
+def test_a_slow_save_gives_way_to_a_migration(defined, alpha, beta, tmp_path):
     vm = defined(is_linux=True)
     boot = vm.start().boot
-    words = '{"execute":"migrate-set-parameters","arguments":{"max-bandwidth":1000}}'
-    slow = (
-        "import libvirt_qemu; any(self.progress() for _ in range(9999)); "
-        f"[libvirt_qemu.qemuMonitorCommand(self._domain, {words!r}, 0) "
-        "for _ in range(500)]"
-    )
-    child = creating(vm, "slow", "begin_save", slow)
-    job = ("domjobinfo", vm.guest.name)
-    until(LIMIT_S, lambda: "Snapshot" in alpha.virsh(*job), "no save begins")
-    assert vm.resource.migrate_to(alpha, beta).answer().code == 0
+    child = creating(vm, "slow", "suspend", TO_A_PIPE.format(tmp_path))
+    until(60, lambda: any(f.is_fifo() for f in tmp_path.rglob("memory")), "no pipe")
+    with memory_of(tmp_path).open("rb") as storage:
+        storage.read(2**20)
+        migration = vm.resource.migrate_to(alpha, beta)
+        while storage.read(2**16):
+            time.sleep(0.1)
+    assert migration.answer().code == 0
     assert "the cluster needed" in child.communicate(timeout=LIMIT_S)[1]
     vm.host = beta
     assert vm.tick().boot == boot
