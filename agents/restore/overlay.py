@@ -30,8 +30,10 @@ if TYPE_CHECKING:
 
 QEMU_IMG = "/usr/bin/qemu-img"
 NAME = "vmha-live"
+PIN = "vmha-needed"
 PORT = 297  # only root can listen there, and NFS clients use none below 512
 SPARE_BYTES = 2 * 1024**3  # the copy leaves so much room for the writes of guests
+RECONNECTS_S = 600  # so long a read waits for a dead keeper to be replaced
 HEADER_BYTES = 4096
 BACKING = struct.Struct(">QI")  # the offset and the length of the backing file's name
 BACKING_AT = 8
@@ -54,15 +56,15 @@ class Layer(NamedTuple):
 
 
 class Needs(NamedTuple):
-    """The record. ``layers`` has the newest first; ``bytes_per_s`` 0 is no limit."""
+    """The record. ``place`` is the backup's folder; ``bytes_per_s`` 0 is no limit.
 
+    ``layers`` has an empty image, and then the backup's, the newest first. libvirt
+    cannot make QEMU wait for a new keeper, so it gets to see only the empty one.
+    """
+
+    place: str
     layers: tuple[Layer, ...]
     bytes_per_s: int = 0
-
-    @property
-    def place(self) -> str:
-        """The folder of the restored backup."""
-        return os.path.dirname(self.layers[0].file)
 
 
 class Overlay(NamedTuple):
@@ -86,13 +88,19 @@ class Overlay(NamedTuple):
         """Return the name under which a layer is served."""
         return f"{NAME}-{self.token}-{layer}"
 
-    def uri(self, layer: int) -> str:
-        """Return a layer as the name of a backing file."""
-        return f"nbd://{self.address}:{PORT}/{self.export(layer)}"
+    def source(self, layer: int) -> dict[str, object]:
+        """Return a layer as QEMU's options (qapi/block-core.json)."""
+        client = {
+            "driver": "nbd",
+            "server": {"type": "inet", "host": self.address, "port": str(PORT)},
+            "export": self.export(layer),
+            "reconnect-delay": RECONNECTS_S,
+        }
+        return {"driver": "qcow2", "file": client}
 
     def pin(self, backups: str) -> str:
         """Return the file in the guest's backup folder that names the needed backup."""
-        return os.path.join(backups, f"{self.token}.{NAME}")
+        return os.path.join(backups, f"{self.token}.{PIN}")
 
     def needs(self) -> Needs | None:
         """Return its record, None if the image is complete."""
@@ -116,7 +124,8 @@ class Overlay(NamedTuple):
     def attach(self, deadline: Deadline) -> None:
         """Name the backup as its backing file; refused while a QEMU has it open."""
         argv = [QEMU_IMG, "rebase", "-u", "-f", "qcow2", "-F", "qcow2"]
-        result = process.run([*argv, "-b", self.uri(0), self.path], deadline)
+        uri = f"nbd://{self.address}:{PORT}/{self.export(0)}"
+        result = process.run([*argv, "-b", uri, self.path], deadline)
         if result.exit_code:
             raise Refused(" ".join(result.stderr.split()))
         durable.sync_file(self.path)
@@ -215,7 +224,7 @@ def _read(path: str) -> Needs | None:
         return None
     try:
         first, *older = map(_layer, pairs["layers"])
-        return Needs((first, *older), int(pairs["bytes_per_s"]))
+        return Needs(str(pairs["place"]), (first, *older), int(pairs["bytes_per_s"]))
     except (KeyError, TypeError, ValueError) as error:
         raise FORMAT.damaged(path, error) from error
 

@@ -10,6 +10,7 @@ Source: the NBD protocol (doc/proto.md), fixed newstyle with simple replies.
 from __future__ import annotations
 
 import errno
+import json
 import select
 import socket
 import struct
@@ -113,7 +114,7 @@ class _Session:
         self._server = server
         self._connection = connection
         self._layer = server.layers[number]
-        self._next_uri = server.image.uri(number + 1).encode()
+        self._backing = f"json:{json.dumps(server.image.source(number + 1))}".encode()
         self._file: VerifiedFile | None = None
         self._cache: dict[int, bytes] = {}
         self._since_s: float | None = None
@@ -161,7 +162,7 @@ class _Session:
             if len(self._cache) == CACHED_BLOCKS:
                 del self._cache[next(iter(self._cache))]
             data = self._verified(number).ljust(BLOCK_BYTES, b"\0")
-            self._cache[number] = data if number else _based_on(self._next_uri, data)
+            self._cache[number] = data if number else _based_on(self._backing, data)
         return self._cache[number]
 
     def _verified(self, number: int) -> bytes:
@@ -193,14 +194,14 @@ class _Session:
                 raise EOFError
 
 
-def _based_on(uri: bytes, block: bytes) -> bytes:
+def _based_on(name: bytes, block: bytes) -> bytes:
     """Let a header that names a backing file name the next layer's export instead."""
     offset, _ = overlay.BACKING.unpack_from(block, overlay.BACKING_AT)
     if not offset:
         return block
     changed = bytearray(block)  # the name is the last thing in the first cluster
-    overlay.BACKING.pack_into(changed, overlay.BACKING_AT, offset, len(uri))
-    changed[offset : offset + len(uri)] = uri
+    overlay.BACKING.pack_into(changed, overlay.BACKING_AT, offset, len(name))
+    changed[offset : offset + len(name)] = name
     return bytes(changed)
 
 

@@ -124,11 +124,9 @@ def lacks_data(image: Overlay) -> bool:
 
     The backup must be served. Raises Refused or OSError.
     """
-    backup = {"driver": "qcow2", "file": {"driver": "nbd", "export": image.export(0)}}
-    server = {"type": "inet", "host": image.address, "port": str(overlay.PORT)}
     options = {
         "file": {"driver": "file", "filename": image.path},
-        "backing": {**backup, "file.server": server},
+        "backing": image.source(0),
     }
     argv = [overlay.QEMU_IMG, "map", "-U", "--output=json", "-f", "qcow2"]
     argv.append(f"json:{json.dumps(options)}")

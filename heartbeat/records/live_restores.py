@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.formats import BadRecord
-from vmha.agents.restore.overlay import NAME
+from vmha.agents.restore.overlay import PIN
 from vmha.heartbeat.records.copies import Copy, ancestors
 from vmha.heartbeat.render.marks import LIVE_RESTORE
 from vmha.heartbeat.text.record import Record
@@ -106,7 +106,7 @@ def alerts(cib: Configuration) -> dict[str, str]:
 def needed(folder: Path, copies: Sequence[Copy]) -> set[str]:
     """Return those copies in a folder that a guest of any cluster runs from."""
     pinned = set()
-    for pin in folder.glob(f"*.{NAME}"):
+    for pin in folder.glob(f"*.{PIN}"):
         with suppress(FileNotFoundError):
             pinned.add(pin.read_text("utf-8", "replace"))
     chains = (ancestors(c, copies) or copies for c in copies if c.name in pinned)

@@ -133,11 +133,13 @@ class Following:
 
 
 def _together(reports: list[Report]) -> Report:
-    """Return the sums of the unfinished images, with the worst problem."""
+    """Return the sums of the unfinished images, with all problems, or one damage."""
     left = [report for report in reports if not report.is_complete]
     if not left:
         return Report(is_complete=True)
-    worst = max(left, key=lambda report: (report.damaged, report.problem))
+    problems = sorted({report.problem for report in left} - {""})
+    damaged = (report for report in left if report.damaged)
+    worst = next(damaged, Report(problem="; ".join(problems)))
     return worst._replace(
         done_bytes=sum(report.done_bytes for report in left),
         total_bytes=sum(report.total_bytes for report in left),

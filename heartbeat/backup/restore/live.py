@@ -23,6 +23,7 @@ from vmha.heartbeat.backup.restore.plan import RestorePlan, Source
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.domain import identity, state
 from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.domain.export import CREATE
 from vmha.heartbeat.domain.hosts import Hosts
 from vmha.heartbeat.domain.lookup import definition_text
 from vmha.heartbeat.records import copies
@@ -111,17 +112,18 @@ class _Preparation:
         file = self._source.file
         new = self._source.part.new
         chain = list(_chain(file))
-        create = [images.QEMU_IMG, "create", "-q", "-f", images.COPIED]
-        create += ["-o", _options(self._source.options)]
+        size_bytes = str(chain[0].disk.size_bytes)
         with images.written(new):
-            work.run([*create, new, str(chain[0].disk.size_bytes)])
+            work.run([*CREATE, "-o", _options(self._source.options), new, size_bytes])
         image = overlay.mark(new)
         image.attach(Deadline(images.ANSWERS_S))
-        layers = tuple(_layer(work, image, link) for link in chain)
+        durable.make_folders(image.folder, 0o700)
+        layers = [_empty_layer(work, Path(image.folder), size_bytes)]
+        layers += [_layer(work, image, link) for link in chain]
         images.check_new(work, new)
         if overlay.at(new) != image or not image.has_backing():
             raise Refused(f"{new} does not read back as written")
-        image.record(Needs(layers, self._bytes_per_s))
+        image.record(Needs(str(file.parent), tuple(layers), self._bytes_per_s))
 
 
 class _Link(NamedTuple):
@@ -145,6 +147,20 @@ def _chain(file: Path) -> Iterator[_Link]:
         file = file.parent.with_name(copy.parent) / file.name
 
 
+def _empty_layer(work: Work, folder: Path, size_bytes: str) -> Layer:
+    """The server replaces the name of its backing file, as in every layer."""
+    file = folder / "empty.qcow2"
+    with images.written(str(file)):
+        work.run(
+            [*CREATE, "-u", "-F", images.COPIED, "-b", "next", str(file), size_bytes]
+        )
+    images.check_new(work, str(file))
+    checksums = blocks.BlockChecksums()
+    sha256 = work.sha256(file, checksums.update)
+    state.keep(folder, {file.name + blocks.SUFFIX: checksums.content(sha256)})
+    return Layer(str(file), f"{file}{blocks.SUFFIX}", file.stat().st_size, sha256)
+
+
 def _layer(work: Work, image: Overlay, link: _Link) -> Layer:
     file, copy, disk = link
     checksums = file.with_name(file.name + blocks.SUFFIX)
@@ -166,7 +182,6 @@ def _make_checksums(work: Work, folder: Path, link: _Link) -> Path:
     if work.sha256(file, checksums.update) != disk.sha256:
         raise blocks.Mismatch(f"{file.name} has changed since it was written")
     name = copy.name + blocks.SUFFIX
-    durable.make_folders(folder, 0o700)
     state.keep(folder, {name: checksums.content(disk.sha256)})
     return folder / name
 

@@ -135,7 +135,7 @@ def test_the_guest_runs_from_its_backup_and_gets_exact_images(machine, compressi
     machine.protect(4, compression)
     before = files(machine.backups)
     assert "live_restore" not in machine.run(0, "restore", "--live")
-    assert machine.records() == [*machine.backups.glob("*.vmha-live")] == []
+    assert machine.records() == [*machine.backups.glob("*.vmha-needed")] == []
     assert "vmha-live-restore" not in machine.host.path(CIB).read_text()
     assert files(machine.backups) == before
     if compression:
@@ -239,7 +239,6 @@ def test_the_copy_waits_for_room_and_for_its_backup_and_a_keeper_is_replaced(
     until(LIMIT_S, lambda: not machine.has_job(), "the copy fills the storage")
     guests.await_tick(alpha, machine.guest)
 
-    alpha.virsh("suspend", machine.name)  # this guest would not survive an I/O error
     machine.kill_keepers()
     away = machine.full.rename(machine.full.with_name("away"))
     alpha.run("mount", "-oremount,size=3g", folder)
@@ -250,6 +249,5 @@ def test_the_copy_waits_for_room_and_for_its_backup_and_a_keeper_is_replaced(
 
     until(LIMIT_S, is_reported, "the missing backup is not reported")
     away.rename(machine.full)
-    alpha.virsh("resume", machine.name)
     machine.finish()
     alpha.run("umount", "--lazy", folder)
