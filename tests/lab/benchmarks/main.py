@@ -58,6 +58,9 @@ def _arguments() -> argparse.Namespace:
         "backup", help="copies and a restore; needs virtnbdbackup"
     )
     copies.add_argument("--mib", type=int, default=2048, help="the size of the disk")
+    copies.add_argument(
+        "--live-mib", type=int, default=8192, help="that of the live restore"
+    )
     copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     _failover_arguments(which.add_parser("failover", help="a full node is lost"))
     which.add_parser("recovery", help="a guest crashes, hangs or lacks its disk")
@@ -310,14 +313,21 @@ def _backup(options: argparse.Namespace) -> int:
             host.start_libvirtd()
             rounds = options.runs or (LONG_BACKUPS if options.long else BACKUPS)
             rows = backup.compared(host, Path(folder), options.mib, rounds)
+            live = backup.live(host, Path(folder), options.live_mib, rounds)
         finally:
             host.end()
     for line in table.lines([backup.HEADING, *(row.cells() for row in rows)], 1):
         print(line)
+    is_kept = all(row.is_kept for row in rows)
+    print(f"live restore of {options.live_mib} MiB: it runs after {live.large_s:.2f} s")
+    for what, ratio, promised in live.ratios():
+        is_kept &= ratio <= promised
+        print(f"  {ratio:.2f} of {what}; promised: {promised}")
     if options.json:
         told = [row._asdict() for row in rows]
+        told.append({"step": "live restore", **live._asdict()})
         options.json.write_text(json.dumps(told, indent=2) + "\n")
-    return int(not all(row.is_kept for row in rows))
+    return int(not is_kept)
 
 
 def _speed(options: argparse.Namespace) -> int:
