@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore.blocks import SUFFIX, BlockChecksums
 from vmha.agents.vm import firmware
 from vmha.heartbeat.backup import hold
 from vmha.heartbeat.backup.create import container
@@ -49,8 +50,9 @@ def copy(
             with proof.reading_images(chosen):
                 origins = origins_of(guest, chosen, say)
                 files = _firmware(context, proof)
-                copied = [_copy_disk(proof, disk, place, site, say) for disk in chosen]
+                copied = dict(_copy_disk(proof, d, place, site, say) for d in chosen)
         contents = {DEFINITION: proof.text.encode(), **files.contents}
+        contents |= {disk.file + SUFFIX: blocks for disk, blocks in copied.items()}
         checksums = state.keep(place, contents)
         made = Copy(
             guest,
@@ -89,7 +91,8 @@ def _volumes_opened(context: Context, proof: StopProof) -> Iterator[None]:
 
 def _copy_disk(
     proof: StopProof, disk: SourceDisk, place: Path, site: Site, say: Say
-) -> CopiedDisk:
+) -> tuple[CopiedDisk, bytes]:
+    """Return the disk in the copy, and the checksums of its blocks."""
     source = direct.unlocked(disk.source)
     if Path(disk.source).is_block_device():
         # It has no times. Past the cache, the comparison shows a write of another host.
@@ -98,10 +101,12 @@ def _copy_disk(
     what = f"{proof.guest.name}: {disk.target}"
     watch = CheckedWatch(what, say, proof.check, site.guarded_folder)
     file = file_of(disk)
+    blocks = BlockChecksums()
     made = export.copy_image(
-        source, disk.kind, str(place / file), watch, site.compression
+        source, disk.kind, str(place / file), watch, site.compression, blocks.update
     )
-    return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
+    copied = CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
+    return copied, blocks.content(copied.sha256)
 
 
 def _firmware(context: Context, proof: StopProof) -> state.State:
