@@ -20,6 +20,7 @@ from vmha.agents.protocol.errors import Refused, Unreachable
 
 ANSWERS_S = 40.0  # libvirt itself waits 30 s for a guest that is busy
 POLL_S = 0.02
+READY, ENDING = "yes", "ending"
 
 
 class Progress(NamedTuple):
@@ -30,9 +31,15 @@ class Progress(NamedTuple):
 
 
 class BlockJobs:
-    """A ``disk`` is its name in the guest, such as vda. Methods raise AgentError."""
+    """A ``disk`` is its name in the guest, such as vda. Methods raise AgentError.
 
-    def __init__(self, connection: Connection, domain: Any) -> None:
+    An agent gives its ``deadline``, which then limits all calls.
+    """
+
+    def __init__(
+        self, connection: Connection, domain: Any, deadline: Deadline | None = None
+    ) -> None:
+        self._deadline = deadline
         self._connection = connection
         self._domain = domain
 
@@ -56,6 +63,27 @@ class BlockJobs:
         """Return how far a disk's job is, None if it has none."""
         job = self._ask(f"look at the job of {disk}", self._domain.blockJobInfo, disk)
         return Progress(job["cur"], job["end"]) if job else None
+
+    def lift_limit(self, disk: str) -> None:
+        """Let a disk's job run as fast as it can."""
+        self._ask(f"speed up the job of {disk}", self._domain.blockJobSetSpeed, disk, 0)
+
+    def copies(self) -> dict[str, str]:
+        """Return the disks that are being copied, each with a word such as READY.
+
+        While libvirt concludes a job, its <mirror> names no job, and the disk has not
+        yet got its new source.
+        """
+        return {
+            disk.attributes("target", "dev")[0]: _state(copy)
+            for disk in self.definition().parts("devices/disk")
+            for copy in disk.parts("mirror")
+            if copy.attribute("job") != "active-commit"
+        }
+
+    def pause_guest(self) -> None:
+        """Stop the guest's processors. QEMU completes its writes, and jobs go on."""
+        self._ask("pause the guest", self._domain.suspend)
 
     def pivot(self, disk: str) -> None:
         """Let a ready copy take the rest, flush its target, and switch the disk to it.
@@ -88,13 +116,20 @@ class BlockJobs:
 
     def end_all(self, deadline: Deadline) -> None:
         """Abort all jobs, and wait for their end."""
-        for disk in self.running():
-            self.abort(disk)
-        self.await_end(deadline)
+        if disks := self.running():
+            for disk in disks:
+                self.abort(disk)
+            self.await_end(deadline)
 
     def _end(self, disk: str, flags: int) -> None:
         flags |= libvirt.VIR_DOMAIN_BLOCK_JOB_ABORT_ASYNC
         self._ask(f"end the job of {disk}", self._domain.blockJobAbort, disk, flags)
 
     def _ask(self, what: str, function: Any, *args: Any) -> Any:
-        return self._connection.call(what, Deadline(ANSWERS_S), function, *args)
+        deadline = self._deadline or Deadline(ANSWERS_S)
+        return self._connection.call(what, deadline, function, *args)
+
+
+def _state(copy: document.Document) -> str:
+    ready = copy.attribute("ready")
+    return ENDING if ready in ("pivot", "abort") or not copy.attribute("job") else ready
