@@ -32,6 +32,7 @@ from vmha.agents.vm import (
     ownership,
     scripts,
     storage,
+    storage_move,
     tpm,
     validate,
 )
@@ -198,6 +199,7 @@ def _refuse_anothers(operation: Operation, ours: Claims, guest: Identity) -> boo
         return False
     ownership.require(ours.configuration(), ours.resource, guest.uuid)
     _refuse_exchange(ours, guest)
+    storage_move.before_start(operation, ours)
     if guest_clusters.hold(ours.configuration(), ours.resource):
         # Pacemaker has ordered this start before the fencing.
         raise Refused(f"{guest} is not started: its guest cluster has fenced it")

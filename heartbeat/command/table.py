@@ -83,7 +83,7 @@ GUESTS: tuple[Subcommand, ...] = (
     Subcommand("power-off", "switch off a guest that does not shut down"),
     Subcommand("reboot", "reboot the operating system; QEMU keeps running"),
     Subcommand("restart", "stop and start QEMU; applies a changed definition"),
-    Subcommand("move", "move a guest live to another node"),
+    Subcommand("move", "move a guest live to another node or storage"),
     Subcommand("console", "open a guest's serial console or its screen"),
     Subcommand("resize", "give a running guest other processors, memory, disks, cards"),
     Subcommand("address", "give a running guest another IP address, on trial"),

@@ -113,6 +113,7 @@ class OpenWork(NamedTuple):
     operation: str
     subject: str
     remedy: str
+    lead: str = ""  # what is said before the remedy, if it only waits for a person
 
 
 class Overview(NamedTuple):

@@ -132,7 +132,8 @@ def warnings(overview: Overview) -> Iterator[Problem]:
 
 
 def _way_on(work: OpenWork) -> str:
-    return f"if the {work.operation} has stopped, run {work.remedy}"
+    lead = work.lead or f"if the {work.operation} has stopped"
+    return f"{lead}, run {work.remedy}"
 
 
 def _of_replicas(overview: Overview) -> Iterator[Problem]:

@@ -25,7 +25,7 @@ from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.vm import configuration, storage, tpm
+from vmha.agents.vm import configuration, storage, storage_move, tpm
 from vmha.agents.vm.migration import announcement, cold, route, streams
 from vmha.agents.vm.migration.attempts import Attempts
 from vmha.agents.vm.migration.convergence import Convergence, Step
@@ -77,6 +77,7 @@ def migrate_to(operation: Operation, observer: Observer, store: RecordStore) -> 
     for name in _WAY:
         operation.values.text(name)
     hold(operation, store, operation.instance, MOVES)
+    storage_move.require_no_switch(operation, store)
     storage.require_working_guest(operation, store.read(operation.instance))
     ours = claims.of(operation, store)
     known = ours.meant(operation.values, operation.deadline)
@@ -146,6 +147,7 @@ class _Migration:
             if self._has_arrived_before(seen):
                 return self._outcome(Verdict.ARRIVED)
             self._check_source(seen)
+            storage_move.end_block_jobs(self.operation, seen)
             verdict = self._attempt(seen)
             if verdict is not Verdict.STAYED:
                 return self._outcome(verdict)

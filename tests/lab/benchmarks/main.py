@@ -63,6 +63,9 @@ def _arguments() -> argparse.Namespace:
     )
     copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     _failover_arguments(which.add_parser("failover", help="a full node is lost"))
+    moves = which.add_parser("move", help="a live move of disks, and virsh blockcopy")
+    moves.add_argument("--mib", type=int, default=16384, help="the data on the disk")
+    moves.add_argument("--runs", type=int, default=3, help="so many runs of each")
     which.add_parser("recovery", help="a guest crashes, hangs or lacks its disk")
     which.add_parser("forecast", help="vmha plan on large clusters")
     scale = which.add_parser("scale", help="large clusters: commands and failover")
@@ -115,6 +118,12 @@ def _failover(options: argparse.Namespace) -> int:
     from lab.benchmarks.failover.shown import run
 
     return run(options.only or USUAL, options.rounds, options.guests, options.json)
+
+
+def _move(options: argparse.Namespace) -> int:
+    from lab.benchmarks import move
+
+    return move.run(options.mib, options.runs, options.json)
 
 
 def _recovery(options: argparse.Namespace) -> int:
@@ -344,6 +353,7 @@ COMMANDS = {
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
+    "move": _move,
     "recovery": _recovery,
     "scale": _scale,
     "speed": _speed,
