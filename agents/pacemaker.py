@@ -235,6 +235,11 @@ class Cluster:
         change = ["--delete"] if value is None else ["--update", value]
         self._run(["crm_attribute", *which, *change], deadline)
 
+    def raise_admin_epoch(self, deadline: Deadline) -> None:
+        """Let this CIB win against that of any node that joins later."""
+        raised = '<cib admin_epoch="admin_epoch++"/>'
+        self._run(["cibadmin", "--modify", "--xml-text", raised], deadline)
+
     def set_private_attribute(self, name: str, value: str, deadline: Deadline) -> None:
         """Set an attribute of this node that other nodes can read; not in the CIB."""
         words = ["attrd_updater", "--name", name, "--update", value, "--private"]

@@ -35,6 +35,8 @@ from vmha.agents.vm.presence.record import (
     STARTS,
     STILL,
     SUSPENDS,
+    SWITCHES,
+    SWITCHES_S,
     UNCHECKED,
     Record,
     RecordStore,
@@ -202,6 +204,8 @@ def _answer(
         _find_panic(operation, seen)
     if seen.state is State.PAUSED and _is_in_snapshot(operation, store):
         seen.sight.state = State.HELD
+    if _is_switching(operation, store, seen):
+        return _answer_switch(operation, store, guest)
     code = _code(operation, store, seen)
     cause = _CAUSES.get(seen.state, "")
     sentence = crashes.labelled(cause, f"{guest} on {host_name()}: {seen}")
@@ -238,6 +242,20 @@ def _is_in_snapshot(operation: Operation, store: RecordStore) -> bool:
     if store.is_held(instance, SUSPENDS):
         return True
     return store.is_marked_since(instance, STILL, operation.deadline.elapsed_s() + 1)
+
+
+def _is_switching(operation: Operation, store: RecordStore, seen: Observation) -> bool:
+    is_paused = seen.state in (State.PAUSED, State.HALTED)
+    return is_paused and store.is_marked(operation.instance, SWITCHES)
+
+
+def _answer_switch(
+    operation: Operation, store: RecordStore, guest: Identity
+) -> Outcome:
+    """No policy applies. After a failure Pacemaker restarts it on its current disks."""
+    if store.is_marked_since(operation.instance, SWITCHES, SWITCHES_S):
+        return Outcome(exitcodes.OK, f"vmha move is switching the disks of {guest}")
+    return Outcome(exitcodes.GENERIC, f"vmha move has left {guest} paused")
 
 
 def _find_panic(operation: Operation, seen: Observation) -> None:

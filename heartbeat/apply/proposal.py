@@ -244,6 +244,7 @@ def _unsafe(now: Forecast, then: Forecast, deadline: Deadline) -> list[Conflict]
         *lockstep.unstopped(now.cib, then.cib),
         *objections.replicated_twins(now.cib, then.cib, deadline),
         *objections.renamed_twins(now.cib, then.cib),
+        *objections.moved(now.cib, then.cib),
     ]
     return [
         *storages.conflicts(now.cib, then.cib),

@@ -82,6 +82,15 @@ def added(
     for rank, node in enumerate(reversed(guest.prefer), start=1):
         home = Location(f"{guest.name}-prefers-{node}", guest.name, node, PREFER * rank)
         _section(after, "constraints").append(writing.constraint_element(home))
+    bind_to_mounts(after, cib, guest)
+    ownership.enforce(after)
+    return after
+
+
+def bind_to_mounts(
+    after: etree._Element, cib: Configuration, guest: GuestEntry
+) -> None:
+    """Add the constraints and the guards for the file systems of a guest."""
     for mount in guest.after:
         order = Order(f"{guest.name}-after-{mount}", mount, guest.name)
         place = Colocation(f"{guest.name}-with-{mount}", guest.name, mount, INFINITY)
@@ -89,13 +98,11 @@ def added(
             [writing.constraint_element(order), writing.constraint_element(place)]
         )
     _guard(after, cib, guest)
-    ownership.enforce(after)
-    return after
 
 
 def _guard(after: etree._Element, cib: Configuration, guest: GuestEntry) -> None:
     """Add a StorageGuard for each shared file system of the guest that has none."""
-    clones = guards.needed(cib, [guest])
+    clones = guards.needed(cib, [guest], completes=True)
     watched = {os.path.normpath(place) for place in health.guarded(cib)}
     constraints = _section(after, "constraints")
     for marked in health.storage_guards(clones.keys() - watched):

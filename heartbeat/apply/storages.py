@@ -19,7 +19,7 @@ def conflicts(live: Configuration, then: Configuration) -> Iterator[Conflict]:
     """Yield the storages and guests that must stay as they are."""
     before = storages.holdings(live)
     after = storages.holdings(then)
-    for storage in _changed(live, then):
+    for storage in changed(live, then):
         # Also a guest that goes with it: Pacemaker would stop both in any order.
         if users := [g for g, own in before.items() if own.storage == storage.name]:
             yield Conflict(f"storage {storage.name}", _in_use(storage, users))
@@ -42,7 +42,7 @@ def conflicts(live: Configuration, then: Configuration) -> Iterator[Conflict]:
 def objections(live: Configuration, then: Configuration) -> Iterator[str]:
     """Yield the folders in use that lose their name; their guests would run on."""
     named = {storage.place for storage in storages.configured(then).values()}
-    for storage in _changed(live, then):
+    for storage in changed(live, then):
         if storage.kind != FOLDER or storage.place in named:
             continue
         users = [
@@ -55,7 +55,8 @@ def objections(live: Configuration, then: Configuration) -> Iterator[str]:
             yield _in_use(storage, users)
 
 
-def _changed(live: Configuration, then: Configuration) -> Iterator[NamedStorage]:
+def changed(live: Configuration, then: Configuration) -> Iterator[NamedStorage]:
+    """Yield the storages that are removed, or lead to other data."""
     later = storages.configured(then)
     for name, storage in storages.configured(live).items():
         if name not in later or _access(later[name]) != _access(storage):

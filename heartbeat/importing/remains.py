@@ -11,6 +11,7 @@ from collections import defaultdict
 from lxml import etree
 
 from vmha.agents.cib import Configuration, guest_clusters
+from vmha.agents.cib.storage_moves import FORMER_PATHS, STORAGE_MOVE
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.importing.cluster import hosts
@@ -43,6 +44,7 @@ CARRIED = frozenset(
         *guest_nodes.ATTRIBUTES,
         *replica.ATTRIBUTES,
         *(recovery.POLICY, recovery.ANSWERS, marks.TAGS, marks.FORMER_NAMES),
+        *(STORAGE_MOVE, FORMER_PATHS),
         *(guest_clusters.NAME, guest_clusters.KEYS),
     )
 )
