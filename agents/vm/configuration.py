@@ -15,6 +15,7 @@ import os
 from vmha.agents.hypervisor import definitions
 from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
+from vmha.agents.vm.presence.record import SWITCHES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -82,6 +83,8 @@ def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
 
     if seen.connection is None or not seen.state.is_active:
         raise Unreachable(f"libvirt does not show it running: {seen}")
+    if store.is_marked(operation.instance, SWITCHES):
+        raise Refused("vmha move may have given it disks that are not current")
     begun = store.noted_definition(operation.instance)
     if not begun:
         raise Refused("its definition at the start is unknown")

@@ -28,7 +28,7 @@ from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
-from vmha.heartbeat.records import event
+from vmha.heartbeat.records import event, storage_moves
 from vmha.heartbeat.render.marks import (
     BEFORE,
     EXCHANGE,
@@ -97,6 +97,8 @@ class Downtime:
         ownership.require_own_disks(cib, self._guest)
         if subcommand != "backup" and (why := why_restoring(cib.meta(self._guest))):
             raise Refused(f"{self._guest}: {why}")
+        if why := storage_moves.why_copying(cib.meta(self._guest)):
+            raise Refused(why)
         ban = self.ban()
         if ban and (ban.split()[0] != subcommand or ban.startswith(RELEASE)):
             self._require_no_rename()

@@ -90,6 +90,8 @@ class Job:
         self.running = document.parse(backups.running_definition(), guest)
         if overlay.served(self.running):
             raise Refused(f"guest {guest} cannot be copied: {RESTORING}")
+        if self.running.parts("devices/disk/mirror"):
+            raise GaveWay(f"the disks of {guest} are being moved: try again after that")
         self.socket = str(access.own_folder(self.running.child("name")) / SOCKET)
         chosen, self.left_out = disks.chosen(resolved(self.running, backups.uri))
         if stored is not None:

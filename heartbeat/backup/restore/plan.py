@@ -108,6 +108,12 @@ class Planner:
         uri = parameters.get("hypervisor") or SYSTEM
         then = resolved(document.parse(text, str(self._place / DEFINITION)), uri)
         lost = self._lost_definition(then, uri)
+        copied = {disk.source for disk in self._copy.disks}
+        if lost and copied.intersection(self._store.former_paths):
+            raise Refused(
+                f"the guest's definition is lost, and that of {self._copy.name} names "
+                f"the storage that it has left: take a later backup, or {BESIDE}"
+            )
         now = then if lost else definition_of(self._store.guest, parameters)
         if self._copy.is_container:
             sources = self._folders(now, other_disks())
@@ -227,6 +233,8 @@ class Planner:
 
     def _has_moved(self, was: tuple[str, str], disk: SourceDisk) -> bool:
         if own_volume(self._volumes, disk.source):  # new ones may have other paths
+            return False
+        if was[0] in self._store.former_paths:  # by vmha move, so it is the same disk
             return False
         return was != (disk.source, disk.kind) and os.path.exists(disk.source)
 
