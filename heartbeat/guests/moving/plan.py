@@ -237,6 +237,10 @@ class Planner:
                     "cannot copy it as it is: add a new disk with vmha resize, and "
                     "copy the data inside the guest"
                 )
+            cache = self._target.form.driver["cache"]
+            if self._is_live and disk.driver("cache") != cache:
+                why = f"it becomes {cache} at the next start"
+                self._kept[f"the cache mode of {disk.target}"] = why
             kind = formats[disk.target]
             parts.append(self._part(Role.DISK, disk.target, disk.location, kind))
         return parts

@@ -9,10 +9,12 @@ import pytest
 from lab.hosts import guests
 from lab.hosts.backups import STORE, back_up, write
 from lab.hosts.moving import VMHA, MovableGuest
+from lab.operations.create import drive
 from lab.storage import Storage
 from lab.waiting import until
 from lxml import etree
 
+from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.interface import DiskForm
 
 NEW = ["mover-disk0.qcow2", "mover-disk1.qcow2", "mover-seed.iso", "mover.xml"]
@@ -59,6 +61,7 @@ def test_it_writes_on_and_starts_on_its_new_disks(mover):
     mover.require_whole()
     assert len(mover.boots()) == 1
     assert files(mover.new) == NEW
+    assert "vmha move mover --confirm" in mover.vmha("status").stdout
     assert "mover-vda.qcow2" in files(mover.old)
     assert (mover.new / NEW[0]).stat().st_size < 8 << 20
     assert (mover.new / NEW[2]).read_bytes() == (mover.old / "seed.iso").read_bytes()
@@ -202,6 +205,8 @@ def test_a_backing_file_and_a_device_are_copied_and_never_deleted(stopped, tmp_p
         definition = etree.parse(config)
         disk = definition.findall(".//disk")[1]
         DiskForm("block", "dev", {"type": "raw"}).point(disk, device)
+        images.create(blank := f"{stopped.old}/blank.qcow2", 1 << 30)
+        disk.addnext(etree.fromstring(drive(blank, "qcow2", "<target dev='vdc'/>")))
         definition.write(config)
         stopped.start()
         assert device in stopped.move("--storage", stopped.new)["keeps"]
@@ -215,11 +220,13 @@ def test_a_backing_file_and_a_device_are_copied_and_never_deleted(stopped, tmp_p
 @pytest.mark.long
 @pytest.mark.parametrize("is_live", [True, False])
 def test_to_ceph_and_back(mover, ceph, is_live):
+    mover.host.run("mkdir", STORE)
+    back_up(mover.host, mover.guest)  # a raw image cannot take its bitmaps
     cib = mover.cib
     pool = {"id": "c", "name": "vmha-storage-ceph", "value": "rbd:guests,user:libvirt"}
     etree.SubElement(cib.find(".//cluster_property_set"), "nvpair", pool)
     mover.cib = cib
-    for storage, images in (("ceph", 2), (mover.new, 0)):
+    for storage, count in (("ceph", 2), (mover.new, 0)):
         if not is_live:
             mover.stop()
         mover.move("--storage", storage)
@@ -228,5 +235,5 @@ def test_to_ceph_and_back(mover, ceph, is_live):
             mover.require_whole()
             mover.stop()
         mover.start()
-        assert ceph.shell("rbd ls guests").count("mover") == images
+        assert ceph.shell("rbd ls guests").count("mover") == count
     assert (files(mover.old), files(mover.new)) == ([], NEW)
