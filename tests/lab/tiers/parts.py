@@ -73,7 +73,7 @@ MINUTES = {
     "cluster/setup/setup": 45,
     "cluster/sites": 40,
     "cluster/soak": 50,
-    "cluster/storage": 15,
+    "cluster/storage": 45,
     "cluster/upgrade/mixed_releases": 5,
     "cluster/upgrade/mixed_versions": 10,
     "cluster/upgrade/offered": 10,
