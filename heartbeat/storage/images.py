@@ -109,25 +109,28 @@ def share(source: str, target: str, watch: Watch) -> bool:
     return True
 
 
-def fill(source: str, device: str, watch: Watch, is_zeroed: bool = False) -> None:
+def fill(
+    source: str, device: str, watch: Watch, is_zeroed: bool = False, kind: str = COPIED
+) -> None:
     """Write a copy's whole content to a volume; raises Refused or OSError.
 
-    The rest of a larger device stays as it is.
+    The rest of a larger device stays as it is. ``kind`` is the source's format.
     """
     if is_zeroed and (image := rbd.at(device)):
-        words = ["measure", "--output=json", "-f", COPIED, "-O", COPIED, source]
+        words = ["measure", "--output=json", "-f", kind, "-O", COPIED, source]
         Pool.of(image).require_room(json.loads(_ask(words, 10 * ANSWERS_S))["required"])
 
     def task(work: Work) -> None:
         work.begin("copying", files=2)
         with overwritten(work, device) as cache:
-            words = [*CONVERT, "-n", "-t", cache, "-f", COPIED, "-O", "raw"]
+            words = [*CONVERT, "-n", "-t", cache, "-f", kind, "-O", "raw"]
             if is_zeroed:
                 words.append("--target-is-zero")
             work.run([*words, source, device])
-        part = {"size": size_bytes(source), "file": protocol(device)}
+        size = size_bytes(source) if kind == COPIED else virtual_bytes(source, kind)
+        part = {"size": size, "file": protocol(device)}
         with comparing(work, device, files=2):
-            work.run([*COMPARE, "-f", COPIED, "-F", "raw", source, named(part)])
+            work.run([*COMPARE, "-f", kind, "-F", "raw", source, named(part)])
 
     Work(task).wait(watch)
 

@@ -60,6 +60,7 @@ from vmha.heartbeat.guests.resize.journal import CLUSTER_S, NODE_S, Change, Resi
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.render import guest_nodes
 from vmha.heartbeat.render.marks import why_restoring
 from vmha.heartbeat.storage.images import is_on_network
@@ -128,6 +129,8 @@ def place(guest: str, view: ClusterView, may_be_stopped: bool = False) -> Place:
     known.require(Feature.RESIZE)
     if why := why_restoring(view.cib.meta(guest)):
         raise Refused(f"{guest}: {why}")
+    if why := storage_moves.why_copying(view.cib.meta(guest)):
+        raise Refused(why)
     is_stopped = guest in view.guests and view.state.where(guest) is None
     node = "" if is_stopped and may_be_stopped else view.node_of(guest)
     if is_stopped and (why := why_held(view.cib, guest)):

@@ -19,6 +19,7 @@ from vmha.agents.domainxml.document import parse
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.records import revisions
 from vmha.heartbeat.storage.interface import RBD
 
 pytestmark = pytest.mark.long
@@ -95,7 +96,7 @@ def node(alpha, beta, agent, ceph, tmp_path):
         for guest in ("web", "twin", "shop"):
             host.virsh("destroy", guest, check=False)
             host.path(f"/run/vmha/guests/{guest}.guest").unlink(missing_ok=True)
-        host.run("rm", "-rf", FOLDER, STORE)
+        host.run("rm", "-rf", FOLDER, STORE, revisions.FOLDER)
         host.run("sh", "-euc", ceph.client_script())
     ceph.empty()
 
@@ -168,6 +169,9 @@ def test_it_is_cloned_renamed_removed_and_added_again(node):
     assert node.marks("twin") == [1, 2, 0, 0]
     node.do("remove", "twin")
     assert "earlier twin" in node.refusal("clone", "web", "twin", "--force")
+    file = node.folder / "vmha.yaml"
+    node.vmha("import", "--capacity", "8,8G", "--output", file)
+    node.do("apply", file, "--adopt", "--force")
     node.do("add", f"{FOLDER}/twin.xml", "--force")
     assert 'value="fast/twin"' in node.host.path(lone_node.CIB).read_text()
     node.do("stop", "web")
