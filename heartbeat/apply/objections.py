@@ -131,15 +131,8 @@ def moved(live: Configuration, then: Configuration) -> Iterator[tuple[str, str]]
             )
         elif move := storage_moves.read(meta):
             named = {*move.old.volumes.values(), *move.new.volumes.values()}
-<<<<<<< Updated upstream
             changed = {storage.name for storage in storages.changed(live, then)}
             is_needed = any(name.partition("/")[0] in changed for name in named)
-=======
-            dropped = (
-                storages.configured(live).keys() - storages.configured(then).keys()
-            )
-            is_needed = any(name.partition("/")[0] in dropped for name in named)
->>>>>>> Stashed changes
             if configs or is_needed or storage_moves.read(then.meta(guest)) != move:
                 yield guest, storage_moves.why_open(meta)
 
