@@ -34,6 +34,7 @@ from vmha.heartbeat.operation.claim import Claimed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
+from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.render import guest_nodes, marks
 from vmha.heartbeat.snapshot import (
     barrier,
@@ -182,6 +183,8 @@ class _SnapshotOperation(DiskOperation[Result]):
         name = self._request.name
         named_guests(cib, [guest])
         ownership.require_own_disks(cib, guest)
+        if why := storage_moves.why_copying(cib.meta(guest)):
+            raise CannotDo(why)
         known = Guest.of(cib, guest)
         known.require(Feature.SNAPSHOT)
         if why := marks.why_restoring(cib.meta(guest)):
