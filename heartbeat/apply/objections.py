@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from vmha.agents.cib import GUEST_AGENTS, storages
+from vmha.agents.cib import GUEST_AGENTS
 from vmha.agents.cib.stopped import forgotten_hosts
 from vmha.agents.cib.storages import WITH_VOLUMES
 from vmha.agents.protocol.errors import AgentError
