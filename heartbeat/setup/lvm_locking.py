@@ -92,7 +92,9 @@ set -eu
 setting() { lvmconfig --typeconfig full "devices/$1" | cut -d = -f 2 | tr -d '"'; }
 [ "$(setting use_devicesfile)" = 1 ] || exit 0
 [ -f "/etc/lvm/devices/$(setting devicesfile)" ] || exit 0
-for device; do lvmdevices --config global/use_lvmlockd=0 --yes --adddev "$device"; done
+for device; do
+    lvm lvmdevices --config global/use_lvmlockd=0 --yes --adddev "$device"
+done
 """
 
 

@@ -253,7 +253,8 @@ class SetUp(ServerOperation[Built]):
         built = self._complete(context, self._checklist)
         if built.unproven and self._last_steps:
             context.notice("The volume group is made when all fencing is proven.")
-        else:
+        elif self._last_steps:  # they apply the cluster's file, which may be behind
+            private_copy.hand_over(context, self.options.path, self.names)
             self._take_lvm(context, self._last_steps)
         return built
 

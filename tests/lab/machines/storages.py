@@ -39,7 +39,7 @@ EXPORT = r"""
     mkdir -p /guests /backup /etc/nfs.conf.d
     printf '%s 192.0.2.0/24(rw,no_root_squash,no_subtree_check)\n' /guests /backup \
         >/etc/exports
-    printf '[nfsd]\nlease-time=30\ngrace-time=30\n' >/etc/nfs.conf.d/vmha.conf
+    printf '[nfsd]\nvers3=n\nlease-time=30\ngrace-time=30\n' >/etc/nfs.conf.d/lab.conf
     systemctl start nfs-server"""
 # Timers, sessions and restarts of libvirtd would take most of these machines' time.
 PREPARE = rf"""

@@ -82,6 +82,7 @@ def test_setup_makes_the_storage_also_with_a_devices_file(pair):
     pair.set_up()
     on_each(pair.nodes, await_group)
     assert pair.at_desk(f"{SETUP} {LVM} --dry-run").ok
+    assert "tie_break_s" in pair.nodes[0].run("vmha edit --print")
 
 
 def test_setup_refuses_two_disks_with_the_same_path(pair):
