@@ -70,8 +70,9 @@ class VerifiedFile:
         data = os.pread(self._image, BLOCK_BYTES, at)
         digest = os.pread(self._digests, DIGEST_BYTES, number * DIGEST_BYTES)
         if hashlib.sha256(data).digest()[:DIGEST_BYTES] != digest:
-            for descriptor in (self._image, self._digests):  # a retry asks the storage
-                os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+            # So a retry asks the storage.
+            os.posix_fadvise(self._image, at, BLOCK_BYTES, os.POSIX_FADV_DONTNEED)
+            os.posix_fadvise(self._digests, 0, 0, os.POSIX_FADV_DONTNEED)
             raise Mismatch(f"the block at byte {at} of {self._layer.file} has changed")
         return data
 
@@ -80,11 +81,11 @@ class VerifiedFile:
         self._files.close()
 
 
-def check_start(layer: Layer) -> None:
-    """Read the block with an image's header; raises Mismatch or OSError."""
+def check_block(layer: Layer, number: int) -> None:
+    """Read one block; raises Mismatch or OSError."""
     file = VerifiedFile(layer)
     try:
-        file.block(0)
+        file.block(number)
     finally:
         file.close()
 

@@ -40,13 +40,15 @@ def main() -> None:
     server = Server(image, needs, partial(clients.is_allowed, domain=domain))
     stream = Stream(image, resource)
     threading.Thread(target=server.run).start()
-    threading.Thread(target=_drive, args=(stream,)).start()
+    threading.Thread(target=_drive, args=(server, stream)).start()
     _report(server, stream, log)
     os._exit(0)  # a thread may hang in a storage
 
 
-def _drive(stream: Stream) -> None:
+def _drive(server: Server, stream: Stream) -> None:
     while True:
+        if server.finds_repair():
+            stream.hurry()
         stream.advance()
         Deadline(LOOKS_S).sleep(LOOKS_S)
 
@@ -73,6 +75,6 @@ def _report(server: Server, stream: Stream, log: Log) -> None:
 
 def _present(server: Server, stream: Stream) -> Report:
     if damage := server.damage.copy():
-        (file, _), text = min(damage.items())
-        return stream.report._replace(problem=text, damaged=os.path.dirname(file))
+        (layer, _), text = min(damage.items())
+        return stream.report._replace(problem=text, damaged=os.path.dirname(layer.file))
     return stream.report._replace(problem=server.unreadable() or stream.report.problem)

@@ -60,7 +60,7 @@ def require_readable(needs: Needs) -> None:
     """Raise Refused unless QEMU could open the backup; it would wait for ever."""
     try:
         for layer in needs.layers:
-            blocks.check_start(layer)
+            blocks.check_block(layer, 0)
     except (blocks.Mismatch, OSError) as error:
         raise Refused(f"its live restore needs the backup: {reason(error)}") from error
 

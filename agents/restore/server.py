@@ -20,8 +20,8 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from vmha.agents.restore import overlay
-from vmha.agents.restore.blocks import BLOCK_BYTES, Mismatch, VerifiedFile
-from vmha.agents.restore.overlay import Needs, Overlay
+from vmha.agents.restore.blocks import BLOCK_BYTES, Mismatch, VerifiedFile, check_block
+from vmha.agents.restore.overlay import Layer, Needs, Overlay
 
 RETRY_S = 1.0
 SILENT_S = 30.0
@@ -43,14 +43,14 @@ _READ = 0
 
 
 class Server:
-    """Listens at once, or raises OSError. ``damage`` is by file and block."""
+    """Listens at once, or raises OSError. ``damage`` is by layer and block."""
 
     def __init__(
         self, image: Overlay, needs: Needs, admits: Callable[[socket.socket], bool]
     ) -> None:
         self.image = image
         self.layers = needs.layers
-        self.damage: dict[tuple[str, int], str] = {}
+        self.damage: dict[tuple[Layer, int], str] = {}
         self.sessions: set[_Session] = set()
         self._admits = admits
         self._listener = socket.create_server((image.address, overlay.PORT))
@@ -69,6 +69,17 @@ class Server:
         """Return why a request waits for the storage, "" if none does."""
         reasons = (session.unreadable() for session in self.sessions.copy())
         return min(filter(None, reasons), default="")
+
+    def finds_repair(self) -> bool:
+        """Read damaged blocks again; return whether the last one is sound now."""
+        damaged = list(self.damage)
+        for layer, number in damaged:
+            try:
+                check_block(layer, number)
+            except (Mismatch, OSError):
+                return False
+            self.damage.pop((layer, number), None)
+        return bool(damaged)
 
     def _serve(self, connection: socket.socket) -> None:
         with connection, suppress(OSError, EOFError):
@@ -166,7 +177,7 @@ class _Session:
         return self._cache[number]
 
     def _verified(self, number: int) -> bytes:
-        key = (self._layer.file, number)
+        key = (self._layer, number)
         self._since_s = time.monotonic()
         try:
             data = self._awaited(number)

@@ -70,7 +70,7 @@ def hand_over(
     from vmha.agents.hypervisor.blockjobs import BlockJobs
 
     if not is_rehearsal:
-        jobs = BlockJobs(seen.connection, seen.sight.domain)
+        jobs = BlockJobs(seen.connection, seen.sight.domain, operation.deadline)
         jobs.end_all(operation.deadline.part(JOB_ENDS_S))
         served = overlay.served(jobs.definition())  # one may have completed
     for path in served.values():

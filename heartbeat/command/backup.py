@@ -141,7 +141,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 def _add_live(parser: argparse.ArgumentParser) -> None:
     live = "start the guest from the backup at once, and copy the data while it runs"
     parser.add_argument("--live", action="store_true", help=live)
-    limit = "with --live: copy at most so much of each disk per second, such as 100M"
+    limit = "with --live: copy at most so much per second, such as 100M"
     parser.add_argument("--bandwidth", metavar="SIZE", type=amounts.mib, help=limit)
 
 

@@ -168,7 +168,7 @@ def _layer(work: Work, image: Overlay, link: _Link) -> Layer:
         if checksums.name not in copy.checksums:
             checksums = _make_checksums(work, Path(image.folder), link)
         layer = Layer(str(file), str(checksums), file.stat().st_size, disk.sha256)
-        blocks.check_start(layer)
+        blocks.check_block(layer, 0)
     except blocks.Mismatch as error:
         raise verification.damaged(file.parents[1], copy, str(error)) from error
     return layer

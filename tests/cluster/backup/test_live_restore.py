@@ -74,9 +74,9 @@ class Scene:
         return any(p["code"].startswith("live-restore") for p in status["problems"])
 
     def limit(self, bytes_per_s):
-        """Change the limit of running jobs; return whether vda has one."""
+        """Change the limit of the running job; return whether there is one."""
         job = f"virsh blockjob {GUEST} $disk --bytes --bandwidth {bytes_per_s}"
-        script = f"for disk in vdb vda; do {job}; done"
+        script = f"for disk in vdb vda; do {job} && exit; done"
         return not self.home().run(["sh", "-c", script], check=False).returncode
 
     def await_copy(self):
@@ -117,7 +117,7 @@ def test_a_live_restore_ends_with_exact_images(scene):
 
 @pytest.mark.timeout(3600)
 def test_a_migration_and_ten_deaths_of_its_node_lose_no_write(lab, scene, seed):
-    scene.protect(384)
+    scene.protect(256)
     script = f"echo $$ >/run/restore.pid; exec vmha {' '.join(LIVE)} --bandwidth 1M"
     node = scene.home()
     with subprocess.Popen(node.command(["sh", "-c", script])):
@@ -153,6 +153,9 @@ def test_a_migration_and_ten_deaths_of_its_node_lose_no_write(lab, scene, seed):
         scene.mount(node)
 
     with lab.recovery_timer():
-        scene.limit(0)
-        until(STEP_S, lambda: not scene.is_dependent(), "the restore does not end")
+        until(
+            STEP_S,
+            lambda: not (scene.limit(0) or scene.is_dependent()),
+            "the restore does not end",
+        )
     scene.confirm_and_check()

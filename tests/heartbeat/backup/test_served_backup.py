@@ -85,4 +85,5 @@ def test_an_image_lacks_data_until_its_last_cluster_is_copied(image):
     assert stream.lacks_data(image)
     image.attach(Deadline(60))
     run("qemu-io", "-C", "-c", f"read {len(DATA) - 1} 1", image.path)
+    run("qemu-img", "rebase", "-u", "-b", "", image.path)
     assert not stream.lacks_data(image)

@@ -13,8 +13,10 @@ from lab.hosts import guests, restores
 from lab.hosts.backups import DEVICE, STORE, back_up, configure
 from lab.hosts.command import CIB, vmha
 from lab.images import numbered, restored
-from lab.images.restored import DATA_AT, MIB
+from lab.images.restored import DATA_AT
 from lab.waiting import until
+
+from vmha.agents.restore.blocks import BLOCK_BYTES
 
 LIMIT_S = 240
 SLOW = ("--bandwidth", "1M")
@@ -80,9 +82,8 @@ class Machine:
         guests.await_tick(self.host, self.guest)
 
     def has_job(self):
-        return "Pull" in self.host.virsh(
-            "blockjob", self.name, "vda", "--raw", check=False
-        )
+        asked = (f"blockjob {self.name} {disk} --raw" for disk in numbered.TARGETS)
+        return self.host.virsh(";".join(asked), check=False).count("Pull")
 
     def kill_keepers(self):
         for pid in restores.keepers(self.host, self.name):
@@ -95,7 +96,7 @@ class Machine:
     def records(self):
         return [*self.images[0].parent.glob("*.vmha-live")]
 
-    def finish(self):
+    def finish(self, is_paused=False):
         """Nobody helps but by lifting the limit."""
 
         def is_complete():
@@ -106,7 +107,8 @@ class Machine:
             return not self.records()
 
         until(LIMIT_S, is_complete, "the copy does not end")
-        guests.await_tick(self.host, self.guest)
+        if not is_paused:
+            guests.await_tick(self.host, self.guest)
         guests.crash(self.host, self.guest)
         restored.check(self.images, self.data, self.confirmed())
 
@@ -143,6 +145,14 @@ def test_the_guest_runs_from_its_backup_and_gets_exact_images(machine, compressi
         back_up(machine.host, machine.guest)
     until(LIMIT_S, lambda: not restores.keepers(machine.host, machine.name), "it stays")
     machine.finish()
+
+
+@pytest.mark.long
+def test_the_image_of_a_guest_that_never_flushes_becomes_complete(machine):
+    machine.protect(32)
+    machine.restore_and_kill_the_command()
+    machine.host.virsh("suspend", machine.name)
+    machine.finish(is_paused=True)
 
 
 @pytest.mark.long
@@ -190,6 +200,7 @@ def test_the_copy_goes_on_after_a_refused_and_after_a_real_migration(
     machine.protect(64)
     guests.put_config(beta, machine.guest, machine.xml)
     machine.restore_and_kill_the_command()
+    assert machine.has_job() == 1, "two jobs that end together crash QEMU"
     boot = guests.ticks(alpha, machine.guest)[-1].boot
     assert (
         "live restore"
@@ -215,7 +226,10 @@ def test_a_damaged_block_is_reported_and_the_copy_goes_on_after_a_repair(machine
     machine.protect(4)
     file = machine.full / "vda.qcow2"
     sound = file.read_bytes()
-    file.write_bytes(sound.replace(machine.data[2 * MIB :][:16], bytes(16)))
+    starts = range(0, len(sound), BLOCK_BYTES)
+    # The guest switches itself off if the block also has one of its own clusters.
+    at = next(at for at in starts if sound[at : at + BLOCK_BYTES] in machine.data)
+    file.write_bytes(sound[:at] + bytes(16) + sound[at + 16 :])
     answer = machine.run(1, "restore", "--live")
     assert answer["live_restore"]["damaged"].endswith(machine.full.name)
     assert json.loads((machine.full / "record.json").read_text())["damage"]
