@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 from cluster.counting import COUNT, DISK, GUEST, counting, home
+from cluster.doctor.test_doctor import connect
+from lab.storage import Storage
 from lab.waiting import until
 
 if TYPE_CHECKING:
@@ -16,6 +18,7 @@ if TYPE_CHECKING:
     from lab.embedded.watch import Watch
 
 __all__ = ["counting"]
+STORE = "/srv/backup"
 WORKS_S = 180.0
 BEFORE = re.compile(r"before-revert-\w+")
 
@@ -73,6 +76,7 @@ def test_a_revert_resumes_on_another_node_and_a_crash_after_it_boots(
     counting: Lab, watch: Watch
 ) -> None:
     lab = counting
+    connect(lab)
     boot = boot_now(watch)
     first = home(lab)
     other = next(node for node in lab.nodes if node.name != first.name)
@@ -94,7 +98,23 @@ def test_a_revert_resumes_on_another_node_and_a_crash_after_it_boots(
     snapshot(lab, "delete", GUEST, "running")
 
 
+@pytest.fixture
+def copies(lab, tmp_path):
+    """A folder for backups that all nodes share."""
+    connect(lab)
+    (tmp_path / "backing").mkdir()
+    storages = [Storage(tmp_path / node.name) for node in lab.nodes]
+    for node, storage in zip(lab.nodes, storages):
+        node.run(["mkdir", "-p", STORE])
+        storage.serve(tmp_path / "backing", STORE, node.init().pid)
+    yield
+    for node, storage in zip(lab.nodes, storages):
+        storage.end()
+        node.run(["umount", STORE])
+
+
 @pytest.mark.long
+@pytest.mark.usefixtures("copies")
 def test_a_raw_disk_is_reverted_to_its_copy_and_back(
     counting: Lab, watch: Watch
 ) -> None:
@@ -104,7 +124,7 @@ def test_a_raw_disk_is_reverted_to_its_copy_and_back(
     node.run(["qemu-img", "create", "-q", "-f", "raw", DISK, "64M"])
     for file in (each.path(lab.guest_file(GUEST)) for each in lab.nodes):
         file.write_text(file.read_text().replace("type='qcow2'", "type='raw'"))
-    lab.cluster.pcs("resource", "meta", GUEST, "vmha-backup-folder=/shared")
+    lab.cluster.pcs("resource", "meta", GUEST, f"vmha-backup-folder={STORE}")
     node.run(["vmha", "start", GUEST, "--yes"], WORKS_S)
     boot_now(watch)
     assert "copy" in snapshot(lab, "create", GUEST, "update")
@@ -116,4 +136,3 @@ def test_a_raw_disk_is_reverted_to_its_copy_and_back(
     reverted = found_at_boot(lab)
     snapshot(lab, "revert", GUEST, before, "--yes")
     until(WORKS_S, lambda: found_at_boot(lab) > reverted, "the newer disk is lost")
-    node.run(["rm", "-rf", "/shared/.vmha-snapshots"])

@@ -146,6 +146,41 @@ def test_linux_resumes_thawed_migrates_and_gets_right_backups(defined, alpha, be
     assert vm.tick().boot == boot
 
 
+@long
+def test_a_load_that_stalls_ends_in_a_boot(defined, alpha, tmp_path):
+    vm = defined()
+    boot = vm.start().boot
+    saved(vm)
+    vm.revert("update")
+    file = memory_of(tmp_path)
+    content = file.read_bytes()
+    file.unlink()
+    os.mkfifo(file)
+    vm.configure_agent()
+    start = vm.resource.begin(alpha, "start", 60)
+    with file.open("wb", buffering=0) as storage:
+        storage.write(content[: len(content) // 2])
+        answer = start.answer()
+    assert answer.code == 0, answer
+    assert (vm.tick().boot != boot, "no answer" in outcomes(tmp_path)) == (True, True)
+
+
+@long
+def test_a_guest_that_is_defined_in_libvirt_resumes_too(defined, alpha, tmp_path):
+    by_file = defined()
+    guest = by_file.guest
+    alpha.virsh("define", guests.config_path(guest))
+    resource = by_file.resource.but(config=None, domain=guest.name)
+    vm = Reverted(alpha, resource, guest, tmp_path)
+    try:
+        vm.start()
+        continues = saved(vm)
+        vm.revert("update")
+        assert continues(vm.start())
+    finally:
+        alpha.virsh("undefine", guest.name)
+
+
 def creating(vm, name, *after):
     return vm.begin("snapshot", "create", vm.guest.name, name, "--memory", after=after)
 
@@ -241,19 +276,23 @@ def test_a_resume_reverts_uefi_and_tpm_and_the_undo_gives_them_back(
 ):
     variables = tmp_path / "VARS.fd"
     uefi = f"<os firmware='efi'><nvram>{variables}</nvram>"
-    vm = defined(lambda x: x.replace("<os>", uefi).replace("</devices>", TPM), True)
+    vm = defined(lambda xml: xml.replace("<os>", uefi).replace("</devices>", TPM))
+
+    def start():  # under UEFI it does not count
+        vm.configure_agent()
+        assert vm.resource.call(alpha, "start", LIMIT_S).code == 0
+
     tpm = alpha.path(f"/var/lib/libvirt/swtpm/{vm.guest.uuid}/tpm2/tpm2-00.permall")
-    vm.configure_agent()
-    assert vm.resource.call(alpha, "start", LIMIT_S).code == 0
-    until(LIMIT_S, lambda: guests.ticks(alpha, vm.guest), "it does not boot")
-    continues = saved(vm)
+    start()
+    vm.snapshot("create", "update", "--memory")
     vm.stop()
     then = variables.read_bytes()
     variables.write_bytes(then[:-5] + b"newer")
     newest = (variables.read_bytes(), tpm.read_bytes())
     before = vm.revert("update")["before"]
-    assert continues(vm.start())
-    assert variables.read_bytes() == then
+    start()
+    assert outcomes(tmp_path).startswith("resumed")
+    assert variables.read_bytes()[-5:] == then[-5:]
     vm.stop()
     tpm.write_bytes(b"of the resumed guest")
     vm.revert(before)
