@@ -47,7 +47,9 @@ class Following:
         needs = {}
         for path in sorted({*paths, *(before.images if before else ())}):
             with suppress(OSError):  # a revert may have brought a damaged one back
-                needs.update(filter(None, [overlay.unfinished(path)]))
+                if unfinished := overlay.unfinished(path):
+                    image, needed = unfinished
+                    needs[image] = needed
         after = None
         if needs:
             place = max(needed.place for needed in needs.values())

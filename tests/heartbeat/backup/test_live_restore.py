@@ -41,6 +41,13 @@ def test_the_guest_starts_on_an_empty_image_and_a_revert_leaves_nothing(site):
     assert MARK not in site.state()["meta"]
 
 
+def test_status_names_the_backup_that_a_guest_depends_on(site):
+    site.set_meta(MARK, json.dumps({"place": "/srv/backup/db1/A", "images": []}))
+    problems = json.loads(site.vmha("status", "--json").out)["problems"]
+    (text,) = (one["text"] for one in problems if one["code"] == "live-restore")
+    assert "/srv/backup/db1/A" in text
+
+
 def test_only_a_copy_that_waits_is_an_alert_and_damage_is_a_new_one(site):
     def alerts(**state):
         mark = json.dumps({"place": "/srv/backup/db1/A", "images": [], **state})
@@ -61,6 +68,21 @@ def test_what_cannot_work_is_refused_before_the_guest_is_touched(site, monkeypat
     site.edit("<backingStore/>", "")
     monkeypatch.setattr(request, "PROGRAM", ["python3", "-c", "import vmha_lacks_it"])
     assert "too old" in refused(site, *LIVE)
+
+
+@pytest.mark.long
+def test_an_incomplete_image_does_not_hide_what_its_guest_uses(site):
+    """Its backup is served on one node at most."""
+    then_and_now(site)
+    done(site, *LIVE)
+    other = site.config.with_name("db2.img")
+    other.write_bytes(site.images["vda"].read_bytes())
+    done(site, *REVERT)
+    disk = "<disk><driver type='qcow2'/><source file='/srv/guests/db2.img'/></disk>"
+    xml = f"<domain><name>db2</name><devices>{disk}</devices></domain>"
+    other.with_suffix(".xml").write_text(xml)
+    site.change(others=["db2"])
+    done(site, *LIVE)
 
 
 @pytest.mark.long
