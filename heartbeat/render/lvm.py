@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from vmha.agents.cib import Configuration
+from vmha.agents.cib.constraints import last_result
 from vmha.agents.lvm import main as agent
 from vmha.heartbeat.render import health
 from vmha.heartbeat.render.configuration import (
@@ -61,6 +63,17 @@ def locking_constraints() -> Iterator[Constraint]:
     """Yield the constraints of these two."""
     yield _members_only(DLM)
     yield from _stacked(LVMLOCKD, DLM)
+
+
+def is_locking(cib: Configuration) -> bool:
+    """Return whether dlm may run. It must not be deleted then.
+
+    Pacemaker stops deleted resources in any order. dlm does not stop before lvmlockd,
+    and so all members would be fenced.
+    """
+    stopped = (None, ("stop", "0"), ("monitor", "7"), ("monitor", "5"))
+    results = (last_result(cib, DLM, node) for node in cib.members)
+    return DLM in cib.primitives and any(result not in stopped for result in results)
 
 
 def resources(own: Sequence[NamedStorage]) -> Iterator[Primitive]:

@@ -3,15 +3,18 @@
 from types import SimpleNamespace
 
 import pytest
+from lab.clusters.commanded import Vmha
 from lab.clusters.context import FakeContext, Killed
 from lab.clusters.examples import deadline
 from lab.clusters.shared_group import EXTENT, SharedGroup
 from lxml import etree
 
+from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
 from vmha.agents.lvm import activation
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.apply.storages import conflicts
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.forecast import changes, state
 from vmha.heartbeat.forecast.scheduler import decide
@@ -99,6 +102,21 @@ def test_a_remote_host_gets_neither_the_guest_nor_a_probe_of_dlm(tmp_path):
     assert there
     assert there.isdisjoint(STACK)
     assert "db migrate_from on n2" in steps
+
+
+def test_dlm_is_deleted_only_after_it_has_stopped(tmp_path):
+    without = FILE.partition("storages:")[0]
+    cib = running(FILE.partition("guests:")[0])
+    (conflict,) = conflicts(Configuration(cib), Configuration(running(without)))
+    assert conflict.subject == "resource vmha-dlm"
+    vmha = Vmha(tmp_path)
+    vmha.file.write_text(without)
+    for left in (STACK[1:], ()):
+        vmha.cib.write_bytes(etree.tostring(cib))
+        assert vmha.on_file("apply", "--yes") == 0, vmha.said
+        cib = vmha.configured()
+        assert {*STACK} & Configuration(cib).primitives.keys() == {*left}
+        etree.strip_elements(cib, "lrm_resource")
 
 
 @pytest.fixture(scope="module")
