@@ -126,6 +126,7 @@ def _delete(path: str) -> None:
 
 
 def _own(part: Part) -> Part:
-    if part.kind is Kind.DEVICE:
+    """An image's snapshots can be listed also while it is HELD, as after a kill."""
+    if part.kind is not Kind.IMAGE:
         return part
-    return part._replace(new=part.new + OWN, former=part.former + OWN)
+    return part._replace(new=part.new + OWN, former=part.path + snapshot.HELD)

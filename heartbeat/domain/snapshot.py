@@ -33,6 +33,8 @@ BEFORE_REVERT = "before-revert"
 KEPT_S = 7 * 86400.0  # of that snapshot
 RESUME = "vmha-resume"
 """The meta attribute with the ticket by which one start resumes a saved memory."""
+HELD = ".vmha-reverting"
+"""What the name of an image ends with while it is changed, so that no guest starts."""
 SHELVES = ".vmha-snapshots"
 """The folder with the copies and the saved memory, beside images or backups."""
 GIB = 1024**3

@@ -53,6 +53,14 @@ def test_a_killed_revert_is_finished_by_another_node_and_can_be_undone(site):
     assert site.leftovers() == []
 
 
+@pytest.mark.long
+def test_a_revert_is_finished_while_an_image_has_lost_its_name(site):
+    interrupt(site, at("os.rename", "vda.img.vmha-new"), *REVERT)
+    assert not site.images["vda"].exists()
+    done(site, *REVERT)
+    assert (site.starts(), site.leftovers()) == ([site.then], [])
+
+
 def test_it_outlasts_the_retention_of_backups_until_it_expires(site):
     for kind, count in (("last", "1"), ("daily", "0"), ("weekly", "0")):
         site.set_meta(f"vmha-backup-keep-{kind}", count)

@@ -22,7 +22,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.files import write_atomically
 from vmha.agents.vm import resume
 
-STEP = 1
+STEP = 3  # the seed chooses which points
 
 
 @pytest.fixture
