@@ -83,7 +83,7 @@ def test_a_lost_state_keeps_it_down_until_a_restore(pair, storage):
     home.run("vmha backup create win")
     after = counts(home).confirmed
     home.run(f"kill -9 {SAVER}")
-    assert "its TPM is off" in home.call("vmha check").stdout
+    home.until("crm_mon -1 | grep 'its TPM is off'")
     home.run(f"dd if=/dev/zero of=$({VOLUME}) bs=1M count=1 oflag=direct,dsync")
     home.run("vmha stop win --yes")
     assert "no intact TPM state" in str(home.call("vmha start win"))
