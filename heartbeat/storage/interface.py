@@ -87,7 +87,6 @@ class Storage(ABC):
 
     noun: ClassVar[str]  # for sentences: "db1 is on a NOUN"
     form: ClassVar[DiskForm]  # of the disks that vmha makes
-    has_snapshots: ClassVar[bool]  # those of libvirt, inside the images
     has_shared_files: ClassVar[bool]  # otherwise each host has its own ``folder``
     folder: str
 

@@ -286,7 +286,8 @@ def test_a_named_pool_needs_only_its_entry_and_the_keyring(served):
 
     follow(lab, set_up)
     shell(server, "until ceph df | grep -q guests; do sleep 1; done")
-    first.path("/tmp/vmha.yaml").write_text(shell(first, "vmha import") + entry)
+    imported = shell(first, "vmha import --capacity 4,4G")
+    first.path("/tmp/vmha.yaml").write_text(imported + entry)
     shell(first, "vmha apply vmha.yaml --adopt --yes --force")
     disk = numbered.program(disks=1).ljust(numbered.USED_MIB << 20, b"\0")
     first.path("/tmp/disk").write_bytes(disk)

@@ -2,7 +2,7 @@
 
 Pacemaker's tools work on the file CIB. After each of them that has changed it, the real
 scheduler decides, and the real agent starts and stops the guests. So whole commands run
-with libvirt and their storage. There are no monitors, failures or other nodes.
+with libvirt and their storage. There are no monitors, restarts or other nodes.
 """
 
 from __future__ import annotations
@@ -45,13 +45,20 @@ def main(agent: str) -> int:
 
     real = process.run
 
-    def transition() -> None:
-        before = Configuration(live.parsed(Path(CIB).read_text()))
+    def transition(before: str) -> None:
+        guests = {}  # a removed one is stopped with its former parameters
+        for text in (before, Path(CIB).read_text()):
+            known = Configuration(live.parsed(text))
+            for guest in known.guests("vmha", "VirtualMachine"):
+                guests[guest] = known.parameters(guest)
         simulate = ["crm_simulate", "--simulate", "-x", CIB, "-O", f"{CIB}.next"]
-        for guest, action in ACTION.findall(real(simulate, Deadline(STEP_S)).stdout):
-            if guest not in before.guests("vmha", "VirtualMachine"):
+        actions = ACTION.findall(real(simulate, Deadline(STEP_S)).stdout)
+        for guest, action in actions:
+            # A simulated start has no digest of the parameters, so they look changed.
+            is_restart = {(guest, "stop"), (guest, "start")} <= {*actions}
+            if is_restart or guest not in guests:
                 continue
-            given = {**before.parameters(guest), "force_stop": "true"}
+            given = {**guests[guest], "force_stop": "true"}
             given["CRM_meta_timeout"] = f"{STEP_S}000"
             environ = {f"OCF_RESKEY_{name}": value for name, value in given.items()}
             environ.update(OCF_RESOURCE_INSTANCE=guest, CIB_file=CIB)
@@ -65,10 +72,10 @@ def main(agent: str) -> int:
             return real(argv, deadline, environ, stdin, hear)
         if tool == "attrd_updater":
             argv = [str(Path(__file__).with_name(tool)), *argv[1:]]
-        before = Path(CIB).read_bytes()
+        before = Path(CIB).read_text()
         result = real(argv, deadline, {"CIB_file": CIB, **(environ or {})}, stdin)
-        if Path(CIB).read_bytes() != before:
-            transition()
+        if Path(CIB).read_text() != before:
+            transition(before)
         return result
 
     process.run = run

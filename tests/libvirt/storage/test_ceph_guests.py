@@ -145,7 +145,9 @@ def test_it_is_reverted_to_a_snapshot_in_ceph(node):
 
 def test_disks_grow_come_and_go(node):
     node.create()
+    emulator = node.host.virsh("domid", "web")
     node.do("resize", "web", "--disk", "vda=24M", "--new-disk", "8M")
+    assert node.host.virsh("domid", "web") == emulator
     node.write(7, 23)
     assert node.content(path())[-1] == 7
     assert str(8 * MIB) in node.host.virsh("domblkinfo", "web", "vdb")
@@ -169,17 +171,17 @@ def test_it_is_cloned_renamed_removed_and_added_again(node):
     assert node.marks("twin") == [1, 2, 0, 0]
     node.do("remove", "twin")
     assert "earlier twin" in node.refusal("clone", "web", "twin", "--force")
-    file = node.folder / "vmha.yaml"
-    node.vmha("import", "--capacity", "8,8G", "--output", file)
-    node.do("apply", file, "--adopt", "--force")
-    node.do("add", f"{FOLDER}/twin.xml", "--force")
-    assert 'value="fast/twin"' in node.host.path(lone_node.CIB).read_text()
     node.do("stop", "web")
     node.do("rename", "web", "shop")
     node.vmha("start", "shop")
     node.do("remove", "shop", "--delete-disks")
     assert node.images() == ["vmha-twin-disk0"]
-    node.do("remove", "twin")
+    file = node.folder / "vmha.yaml"
+    node.vmha("import", "--capacity", "8,8G", "--output", file)
+    node.do("apply", file, "--adopt", "--force")
+    node.do("add", f"{FOLDER}/twin.xml", "--force")
+    assert 'value="fast/twin"' in node.host.path(lone_node.CIB).read_text()
+    node.do("remove", "twin", "--force")  # the file has no fence device
     node.do("remove", "twin", "--delete-disks")
     assert node.images() == []
     assert "vmha" not in node.ceph.shell("rados --pool guests ls")
