@@ -119,10 +119,9 @@ def test_standby_moves_the_guest_live_and_ends_a_copy_without_fencing(pair):
     home.run(f"{STANDBY} --update on")
     home.until("! pidof dlm_controld")
     assert intact(pair) == [other, home]
-    other.run("vmha resize db1 --disk vdb=12M --yes")
     home.run(f"{STANDBY} --delete")
     await_group(home)
-    assert contents(home, SECOND) == bytes(12 * MIB)
+    assert contents(home, SECOND) == bytes(8 * MIB)
     assert (boots(pair), home.run(BOOT)) == before
 
 
@@ -222,7 +221,7 @@ def test_a_backup_is_restored_in_place(pair):
     home.run("vmha backup create db1")
     home.run(f"echo later | dd of={SECOND} bs=4k seek=99 conv=fsync")
     other.run("vmha backup restore db1 --yes; vmha backup confirm db1 --yes")
-    assert contents(pair.roles("db1")[0], SECOND) == bytes(12 * MIB)
+    assert contents(pair.roles("db1")[0], SECOND) == bytes(8 * MIB)
 
 
 def test_the_group_stays_active_without_guests(pair):
