@@ -45,7 +45,6 @@ class MirrorStorage(VolumeStorage):
     noun = "mirror"
     # No discard: afterwards the two disks of a mirror need not read the same.
     form = DiskForm("block", "dev", {"type": "raw", "cache": resource.CACHE})
-    has_snapshots = False
     has_shared_files = False
     parameter = rules.PARAMETER
     is_exclusive = True

@@ -46,7 +46,6 @@ class Capacity(NamedTuple):
 class SharedStorage(VolumeStorage):
     """``name`` is STORAGE/OWNER, and ``parameter`` the kind in the cluster file."""
 
-    has_snapshots = False
     has_shared_files = False
     helpers: ClassVar[Mapping[str, str]] = {}
 
