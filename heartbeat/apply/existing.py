@@ -14,7 +14,15 @@ from vmha.agents.cib.storages import configured, holdings
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import health, mirror, rendering, scores, storages, timeouts
+from vmha.heartbeat.render import (
+    health,
+    lvm,
+    mirror,
+    rendering,
+    scores,
+    storages,
+    timeouts,
+)
 from vmha.heartbeat.render.configuration import Configuration, Healthy, Order, Primitive
 from vmha.heartbeat.render.marks import is_marked, is_own
 
@@ -44,6 +52,7 @@ def fitted(
     wanted = _with_freeze(Cib(live), replace(wanted, resources=tuple(timed)))
     wanted = _with_other_mirrors(live, present, wanted)
     wanted = _with_other_holders(Cib(live), wanted)
+    wanted = _with_locking(Cib(live), wanted)
     own = {n: text for n, text in Cib(live).options.items() if n in wanted.defaults}
     wanted = replace(wanted, properties={**wanted.properties, **own})
     if not any(one.agent == health.AGENT for one in wanted.resources):
@@ -91,6 +100,17 @@ def _with_other_holders(cib: Cib, wanted: Configuration) -> Configuration:
         if is_other and holding.storage in known:
             constraints += storages.of_guest(guest, known[holding.storage])
     return replace(wanted, constraints=tuple(constraints))
+
+
+def _with_locking(cib: Cib, wanted: Configuration) -> Configuration:
+    """Keep dlm and lvmlockd while they run, also without a storage that needs them."""
+    if not lvm.is_locking(cib) or any(r.id == lvm.DLM for r in wanted.resources):
+        return wanted
+    return replace(
+        wanted,
+        resources=(*wanted.resources, *lvm.locking()),
+        constraints=(*wanted.constraints, *lvm.locking_constraints()),
+    )
 
 
 def _with_freeze(cib: Cib, wanted: Configuration) -> Configuration:

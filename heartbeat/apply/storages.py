@@ -13,6 +13,7 @@ from vmha.heartbeat.apply.target import Conflict
 from vmha.heartbeat.cluster.local_files import is_below
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.clusterfile.storages import OF_RBD
+from vmha.heartbeat.render import lvm
 
 
 def conflicts(live: Configuration, then: Configuration) -> Iterator[Conflict]:
@@ -23,6 +24,12 @@ def conflicts(live: Configuration, then: Configuration) -> Iterator[Conflict]:
         # Also a guest that goes with it: Pacemaker would stop both in any order.
         if users := [g for g, own in before.items() if own.storage == storage.name]:
             yield Conflict(f"storage {storage.name}", _in_use(storage, users))
+    if lvm.is_locking(live) and lvm.DLM not in then.primitives:
+        text = (
+            "dlm would be deleted while it runs, which fences the nodes: remove the "
+            "storage with vmha edit instead"
+        )
+        yield Conflict(f"resource {lvm.DLM}", text)
     known = {(s.kind, s.name) for s in storages.configured(then).values()}
     for guest in sorted({*before, *after} & then.primitives.keys()):
         old = before.get(guest)
