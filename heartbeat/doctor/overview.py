@@ -218,7 +218,14 @@ class Overview(NamedTuple):
         pairs = [pair.as_json() for pair in self.lockstep]
         served = [{"guest": one.guest, **one.as_json()} for one in self.services]
         inside = [node._asdict() for node in self.guest_nodes]
-        unfinished = [work._asdict() for work in self.unfinished]
+        unfinished = [
+            {
+                "operation": work.operation,
+                "subject": work.subject,
+                "remedy": work.remedy,
+            }
+            for work in self.unfinished
+        ]
         return {
             "well": self.is_well,
             "cluster": self.cluster,
