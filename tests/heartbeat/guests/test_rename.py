@@ -154,18 +154,21 @@ def test_a_file_that_has_come_since_a_kill_is_not_replaced(site):
     assert (site.storage / "crm.raw").read_text() == "other"
 
 
-def test_each_node_keeps_the_variables_that_libvirt_finds_by_name(site, monkeypatch):
+@pytest.mark.parametrize("suffix", ["fd", "raw"])
+def test_each_node_keeps_the_variables_that_libvirt_finds_by_name(
+    site, monkeypatch, suffix
+):
     folders = [site.folder / node / "nvram" for node in ("n1", "n2")]
     monkeypatch.setattr(firmware, "NVRAM_FOLDER", str(folders[0]))
     site.seen_as["n2"][str(folders[0])] = str(folders[1])
     for folder in folders:
         folder.mkdir()
-        (folder / "app_VARS.fd").write_text(str(folder))
+        (folder / f"app_VARS.{suffix}").write_text(str(folder))
     site.define("<devices>", "<os firmware='efi'/><devices>")
     done(site, *WORDS)
     for folder in folders:
         files = {file.name: file.read_text() for file in folder.iterdir()}
-        assert files == {"crm_VARS.fd": str(folder)}
+        assert files == {f"crm_VARS.{suffix}": str(folder)}
 
 
 def test_a_disk_that_another_guest_needs_keeps_its_name(site):
