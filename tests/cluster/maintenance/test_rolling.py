@@ -134,7 +134,9 @@ def test_twenty_guests_run_on_while_four_nodes_reboot_in_turn(
         copies = {guest: watch.most_copies(guest) for guest in GUESTS}
         pauses = sorted(watch.blackout_s(guest, began_s) for guest in GUESTS)
     assert {guest: found for guest, found in broken.items() if found} == {}
-    assert set(copies.values()) == {1}
+    assert set(copies.values()) == {1}, [
+        watch.evidence(guest) for guest in GUESTS if copies[guest] != 1
+    ]
     lost = {guest: lost_s((tmp_path / guest).read_text()) for guest in GUESTS}
     figures.append(
         f"{NODES} nodes with {len(GUESTS)} guests in {time.monotonic() - began_s:.0f} "

@@ -310,12 +310,9 @@ class Watch:
             before, seen.looked_s = seen.looked_s, now
             if spent is None and identity(str(pid))[1] != started:
                 seen.copy.ended_s = now
-            if spent is None or spent < BIRTH_NS or spent - seen.last_ns < GROWN_NS:
-                continue
-            seen.last_ns = spent
-            with self._lock:
-                seen.copy.worked_s.append(now)
-                seen.copy.proven_s = max(before, seen.copy.began_s)
+            if spent is not None:
+                with self._lock:
+                    seen.count(spent, before, now)
 
     def _listen(self) -> None:
         for node, directory in self._consoles.items():
@@ -354,7 +351,23 @@ class _Seen:
         self.copy = copy
         self.last_ns = 0
         self.looked_s = 0.0
+        self._looked_ns = 0
         self._threads: list[str] = []
+
+    def count(self, spent_ns: int, before_s: float, now_s: float) -> None:
+        """Note work, once the threads have used enough time since the last one.
+
+        A sum of several looks proves work only since the first of them. A paused
+        thread uses up to 0.2 ms when its QEMU ends, which can complete such a sum.
+        """
+        in_this_look_ns, self._looked_ns = spent_ns - self._looked_ns, spent_ns
+        if spent_ns < BIRTH_NS or spent_ns - self.last_ns < GROWN_NS:
+            return
+        if self.copy.worked_s and in_this_look_ns < GROWN_NS:
+            before_s = self.copy.last_s
+        self.last_ns = spent_ns
+        self.copy.worked_s.append(now_s)
+        self.copy.proven_s = max(before_s, self.copy.began_s)
 
     def spent_ns(self) -> int | None:
         """The processor time of the virtual CPUs.

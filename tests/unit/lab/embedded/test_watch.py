@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 import subprocess
 
+import pytest
 from lab.embedded.sightings import Sighting, breaks, by_counter, together
-from lab.embedded.watch import is_exiting
+from lab.embedded.watch import Copy, _Seen, is_exiting
 from lab.images.guest import Tick
 
 
@@ -90,3 +91,18 @@ def test_a_thread_that_has_been_killed_is_told_from_one_that_lives() -> None:
     os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)  # dead, and not reaped
     assert is_exiting(thread)
     child.wait()
+
+
+@pytest.mark.parametrize(
+    ("spent_us", "proven_s"),
+    [
+        ([9000, 11000, 11150, 11150, 11150, 11250], 1),  # paused, then woken to end
+        ([9000, 11000, 11150, 11150, 11150, 11350], 4),  # it executes again
+        ([9000, 9100, 9200, 9300, 9400, 9500, 9600], 4),  # it executes very little
+    ],
+)
+def test_work_before_a_pause_is_not_dated_after_it(spent_us, proven_s):
+    seen = _Seen(Copy("db", "node1", 1))
+    for now_s, spent in enumerate(spent_us):
+        seen.count(spent * 1000, now_s - 1, now_s)
+    assert seen.copy.proven_s == proven_s
