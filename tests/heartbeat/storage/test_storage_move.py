@@ -111,7 +111,7 @@ def test_pacemaker_reloads_a_guest_that_it_would_restart(tmp_path, was_probed):
         start.addnext(second := copy.copy(start))
         second.set("id", "web1_last_failure_0")
         del second.attrib["op-restart-digest"]
-    cib.find(".//*[@id='web1']//*[@name='config']").set("value", "/san/web1.xml")
+    cib.find(".//*[@id='web1']//*[@name='config']").set("value", "/srv/san/web1.xml")
     assert "stop" in actions(cib)
     node = start.get("on_node")
     new = digests.for_restart(cib, "web1", node, Deadline(60))

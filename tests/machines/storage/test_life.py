@@ -33,8 +33,8 @@ def name_storages(pair, ceph):
     first = pair.nodes[0]
     file = yaml.safe_load(first.run("vmha edit --print"))
     file["storages"].update(files={"folder": FOLDER}, ceph=small_ceph.ENTRY)
-    first.write("/root/vmha.yaml", yaml.safe_dump(file, sort_keys=False))
-    first.run("vmha apply /root/vmha.yaml --yes")
+    first.write("vmha.yaml", yaml.safe_dump(file, sort_keys=False))
+    first.run("vmha apply vmha.yaml --yes")
 
 
 @pytest.fixture(scope="module")
