@@ -119,8 +119,8 @@ def require_tpm(hosts: Hosts, needs_folder: bool) -> None:
         if needs_folder and host.tpm_mount in _OWN_DISK:
             raise Refused(
                 f"a failover would empty the guest's TPM, because {TPM_FOLDER} on "
-                f"{node} is not shared: mount it as docs/firmware.md shows, or put the "
-                "guest on a mirror or on LVM"
+                f"{node} is not shared: mount it as docs/firmware.md shows, or choose "
+                "a storage with block devices"
             )
 
 

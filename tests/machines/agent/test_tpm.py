@@ -24,7 +24,7 @@ XML = f"""<domain type='qemu'>
   </devices>
 </domain>"""
 AGENT = (
-    "OCF_ROOT=/usr/lib/ocf OCF_RESOURCE_INSTANCE=win OCF_RESKEY_config=/root/win.xml "
+    "OCF_ROOT=/usr/lib/ocf OCF_RESOURCE_INSTANCE=win OCF_RESKEY_config=/srv/win.xml "
     "OCF_RESKEY_CRM_meta_timeout=600000 /usr/lib/ocf/resource.d/vmha/VirtualMachine"
 )
 
@@ -38,7 +38,7 @@ def test_a_confined_swtpm_waits_for_its_saver_and_ends_with_it(room, tmp_path):
     node.wait_booted()
     node.write("volume", file.read_bytes())
     node.write(DISK, tpm_counter.image())
-    node.write("win.xml", XML)
+    node.write("/srv/win.xml", XML)
 
     def counts():
         question = shlex.join(["virsh", *tpm_counter.question("win")])
