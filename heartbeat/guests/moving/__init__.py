@@ -9,5 +9,6 @@ write to the old copy and before the first to the new one.
 - ``copies``    makes the new copy, and deletes either one
 - ``resource``  the configuration and the cluster's file after the switch
 - ``running``   the block jobs and the pause of a running guest
-- ``stopped``   the same for a stopped guest, with QEMU's tools
+- ``apparmor``  the rules that libvirt drops in that pause
+- ``stopped``   the copy for a stopped guest, with QEMU's tools
 """

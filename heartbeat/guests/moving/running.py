@@ -9,7 +9,7 @@ Methods raise AgentError.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 
 from lxml import etree
@@ -32,6 +32,7 @@ from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.domain.lookup import resolved
+from vmha.heartbeat.guests.moving.apparmor import Profile
 from vmha.heartbeat.guests.moving.plan import MovePlan, Part
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.storage.progress import STALLS_S, Watch
@@ -176,8 +177,24 @@ class RunningGuest:
             self._pivot_one(part.name)
             if part.name not in self.pivoted(plan.move.disks):
                 raise _failed(part)
+        self._keep_access(plan.move.disks)
+
+    def _keep_access(self, names: Collection[str]) -> None:
+        """A failure is only a warning: QEMU has the images open, which may do."""
+        profile = Profile(self._domain.UUIDString())
+        if not (names and profile.exists()):
+            return
+        try:
+            self._jobs.progress(min(names))  # waits while libvirt concludes a pivot
+            profile.allow(self._jobs.definition(), names, self._context.deadline())
+        except (AgentError, OSError) as error:
+            self._context.notice(
+                f"warning: AppArmor may deny {self._name} a new disk until it "
+                f"restarts: {error}"
+            )
 
     def _pivot_one(self, disk: str) -> None:
+        self._keep_access([disk])
         self._jobs.pivot(disk)
         self._await_end(disk)
 
@@ -198,6 +215,7 @@ class RunningGuest:
             for disk in old:
                 if copies.get(disk) == READY:
                     self._pivot_one(disk)
+            self._keep_access(old)
         self.end_jobs(old)
 
     def _is_copied(self, plan: MovePlan) -> bool:
