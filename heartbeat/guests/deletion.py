@@ -113,10 +113,11 @@ def remaining(
         per_node=frozenset(journal.per_node),
         is_repeat=True,
     )
-    if journal.volumes == guest:
-        plan = plan._replace(volumes=kinds.owned_by(context, cib, guest))
+    storage, _, owner = journal.volumes.rpartition("/")
+    if owner == guest and storage in ("", *kinds.names(cib)):
+        plan = plan._replace(volumes=kinds.left_as(context, cib, journal.volumes))
     elif journal.volumes:
-        how = f"if it is left, run vmha remove {journal.volumes} --delete-disks"
+        how = f"if it is left, run vmha remove {owner} --delete-disks"
         plan = plan._replace(kept={f"the storage {journal.volumes}": how})
     plan = plan._replace(with_volumes=_with_volumes(cib, known, plan))
     plan = _sifted(context, cib, known, plan)

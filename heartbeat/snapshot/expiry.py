@@ -64,7 +64,7 @@ def _expired(catalog: Catalog, own: GuestCatalog) -> Iterator[str]:
             own.on_volumes.delete(ended)
             yield ended.name
     for kept in own.shelves:
-        for path, name, ends_s, entry, problem in own.places(kept):
+        for path, name, ends_s, entry, problem in _places(catalog, own, kept):
             if problem:
                 reasons.append(problem)
             elif entry is None:
@@ -78,6 +78,20 @@ def _expired(catalog: Catalog, own: GuestCatalog) -> Iterator[str]:
                     yield name
     if any(reasons):
         raise Refused("; ".join(filter(None, reasons)))
+
+
+def _places(
+    catalog: Catalog, own: GuestCatalog, kept: shelf.Shelf
+) -> list[shelf.Place]:
+    """A guest in qcow2 files does not need its backups' folder for snapshots."""
+    try:
+        return own.places(kept)
+    except AgentError as error:
+        if own.why_copied or kept == own.memory_shelf:
+            raise
+        text = f"warning: any copies of {own.guest.name} expire later: {error}"
+        catalog.context.notice(text)
+        return []
 
 
 def _delete_unclaimed(catalog: Catalog, folder: str) -> None:

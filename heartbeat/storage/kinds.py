@@ -179,6 +179,15 @@ def owned_by(context: Context, cib: Configuration, guest: str) -> VolumeStorage 
     return None
 
 
+def left_as(context: Context, cib: Configuration, name: str) -> VolumeStorage | None:
+    """Return a removed guest's volumes by their name, and none on another storage."""
+    storage, _, owner = name.rpartition("/")
+    if storage:
+        return named(context, cib, storage, owner).volumes
+    volumes = owned_by(context, cib, owner)
+    return volumes if volumes and volumes.name == name else None
+
+
 def volume_of(key: str) -> Volume:
     """Return the volume with a key."""
     return _of_key(key)[2]

@@ -18,6 +18,9 @@ from lab.backups.snapshots import (
     without_libvirt,
 )
 
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.records import protection
+
 SECOND_DISK = ("os.rename", "vdb.img.vmha-new")
 LATER_S = 8 * 86400
 
@@ -147,3 +150,15 @@ def test_a_mirror_gets_all_volumes_back_also_after_a_kill(tmp_path, monkeypatch)
         site.fill(None)
         undo(site, answer)
         assert (site.volumes(), site.state()["primary"]) == (now, False)
+
+
+def test_the_timer_needs_the_backups_only_for_disks_that_get_copies(site, monkeypatch):
+    def require_mounted(folder):
+        if "backup" in folder:
+            raise Refused(f"{folder} is not mounted")
+
+    monkeypatch.setattr(protection, "check_declared_mounts", require_mounted)
+    assert site.vmha(*EXPIRE).code == 1
+    site.edit("raw", "qcow2")
+    answer = site.vmha(*EXPIRE)
+    assert (answer.code, "not mounted" in answer.said) == (0, True), answer.said

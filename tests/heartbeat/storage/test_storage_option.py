@@ -2,9 +2,11 @@
 
 import json
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from lab.backups.site import blocks
+from lab.clusters.context import Killed
 from lab.clusters.examples import deadline
 from lab.operations.backup import NOW, THEN, Protected
 from lab.operations.create import DISK, Site
@@ -19,6 +21,7 @@ from vmha.heartbeat.doctor import concerns
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.node import outlook
 from vmha.heartbeat.domain.container import trees
+from vmha.heartbeat.guests import deletion_journal
 from vmha.heartbeat.records.outlook import STORAGE, Outlook
 from vmha.heartbeat.render.cib import option_element
 
@@ -156,3 +159,27 @@ def test_a_copy_in_a_named_folder_has_none_of_the_originals_volumes(
     assert Path(parameters["config"]).parent == tmp_path / "nas"
     assert blocks(tmp_path / "nas/new-vda.qcow2", "qcow2") == (THEN,)
     assert protected.added.xpath("//rsc_order[@then='new']/@first") == ["nas-clone"]
+
+
+DELETE = ("remove", "db", "--delete-disks", "--yes")
+
+
+def test_a_killed_deletion_of_volumes_is_finished(site, monkeypatch):
+    assert create(site, "--storage", "pool")[0] == 0
+    with monkeypatch.context() as patch:
+        patch.setattr(FileVolumes, "delete", Mock(side_effect=Killed))
+        with pytest.raises(Killed):
+            site.context.vmha(*DELETE)
+    code, out, err = site.context.vmha(*DELETE)
+    assert (code, [*(site.folder / "pool").iterdir()]) == (0, []), out + err
+    assert copied.revisions(Configuration(site.cib)) == {}
+
+
+@pytest.mark.parametrize("planned", ["db", "gone/db", "pool/former"])
+def test_a_repeated_deletion_spares_an_earlier_guest_of_that_name(site, planned):
+    (earlier := site.folder / "pool/db.0.volume").write_bytes(DISK)
+    journal = deletion_journal.DeletionJournal((), (), (), planned, is_stopped=True)
+    deletion_journal.write(site.context, ["n1", "n2"], "db", journal)
+    code, out, err = site.context.vmha(*DELETE)
+    assert (code, earlier.exists()) == (0, True), out + err
+    assert ("vmha remove former " in out + err) == (planned == "pool/former")
