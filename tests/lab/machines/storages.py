@@ -29,7 +29,7 @@ SETUP = "vmha setup node1 node2 --controllers controllers"
 LVM = f"--lvm san={Array.device}"
 MIRROR = "--mirror /dev/ubdb"
 FOLDER, BACKUPS = "/srv/guests", "/srv/backup"
-IMAGE = "/root/guest.raw"
+IMAGE = "/srv/guest.raw"
 """On each node: a guest that writes numbered blocks, and reports them."""
 SMALL = "--cpu 1 --memory 128 --network none --yes --timeout 600"
 LUN_MIB = 1024
