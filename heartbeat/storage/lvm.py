@@ -174,9 +174,11 @@ class LvmStorage(SharedStorage):
         return self.volume(numbers[path]) if path in numbers else None
 
     def find_lost(self, path: str) -> Volume | None:
-        """Return one that has its owner in its name, and that the group lacks."""
+        """Return one with its owner in its name that is missing or unfinished."""
         named = volumes.at(path)
-        if named is None or self.volume(named.number).path != path or self.find(path):
+        if named is None or self.volume(named.number).path != path:
+            return None
+        if any(disk.path == path and not disk.is_unfinished for disk in self._disks()):
             return None
         return self.volume(named.number)
 

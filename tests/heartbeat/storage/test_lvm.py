@@ -256,3 +256,12 @@ def test_a_definition_names_only_finished_volumes(context, storage):
         kinds.of_definition(context, definition)
     storage.keep_volumes()
     assert kinds.of_definition(context, definition).parameters == {"lvm": "san/db"}
+
+
+def test_a_lost_disk_stays_lost_until_a_restore_has_made_it(context, group, storage):
+    _, disk = finished(storage, MIB, MIB)
+    storage.prune(disk)
+    killed(context, 2, lambda: storage.add(disk, MIB))
+    assert storage.find_lost(disk.path) == disk
+    storage.add(disk, MIB)
+    assert (storage.find_lost(disk.path), sizes(group)) == (None, [MIB, MIB])
