@@ -78,6 +78,7 @@ done
 """
 _ACTIVITY = """\
 ! has_job "$uuid" || echo job=
+case $($virsh dumpxml "$uuid") in *"<mirror "*) echo job= ;; esac
 if $virsh domdirtyrate-calc "$uuid" --seconds 1 >/dev/null 2>&1; then
     sleep 2
     $virsh domstats --dirtyrate "$uuid" |

@@ -19,6 +19,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.errors import GaveWay
@@ -36,6 +37,8 @@ def against(definition: Document, disk: disks.SourceDisk) -> str:
     defined = Definition.of(definition).disk(disk.target)
     if not disk.source:
         return f"disk {disk.target} has no path on this node"
+    if _is_incomplete(disk):
+        return f"the live restore of disk {disk.target} has not ended"
     if defined is None:
         return ""
     if defined.is_encrypted:
@@ -46,6 +49,16 @@ def against(definition: Document, disk: disks.SourceDisk) -> str:
     if links and not _follows_headers(disk, links):
         return f"the definition gives disk {disk.target} a backing chain of its own"
     return ""
+
+
+def _is_incomplete(disk: disks.SourceDisk) -> bool:
+    """Its header may name no backing file, and what it lacks then reads as zeros."""
+    if disk.kind != images.COPIED or not os.path.isfile(disk.source):
+        return False
+    try:
+        return overlay.unfinished(disk.source) is not None
+    except OSError as error:
+        raise Refused(f"{error.filename or disk.source}: {error.strerror}") from error
 
 
 def _follows_headers(disk: disks.SourceDisk, links: list[etree._Element]) -> bool:

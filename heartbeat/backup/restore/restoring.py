@@ -71,8 +71,8 @@ _MIXED = "the guest stays stopped, because its disks are partly exchanged"
 class Restoring:
     """The restores of one guest; the three actions return notes, and raise Refused.
 
-    ``on_exchange`` gets the paths of the images before the guest can start on them.
-    With ``live`` a new restore is a live one.
+    ``on_exchange`` gets the paths of the images before the guest can start on them,
+    and at their confirmation. With ``live`` a new restore is a live one.
     """
 
     def __init__(
@@ -200,6 +200,8 @@ class Restoring:
                 )
             losses.require_unused(self._store, restore.parts, self._other_disks())
             gone = [one.former for one in restore.parts if _has_lost_former(one)]
+            # Nobody else ends the mark of a live restore while the guest is stopped.
+            self._on_exchange(_images(restore))
             self._write(phase=Phase.CLEANING)
             self._clean()
             return tuple(f"this node did not find {path}" for path in gone)

@@ -19,6 +19,7 @@ from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.domain.definition import Definition
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.guests import node_files, usage
 from vmha.heartbeat.guests.create.staging import require_shared
 from vmha.heartbeat.guests.moving import journal
@@ -133,6 +134,22 @@ def old_paths(context: Context, move: StorageMove) -> list[str]:
     """Return what ``delete_old`` deletes, but for the old definition."""
     volumes = kinds.of_parameters(context, move.old.volumes).volumes
     return [*(volumes.paths() if volumes else ()), *move.old.files]
+
+
+def require_new_volumes(context: Context, move: StorageMove) -> None:
+    """Refuse if one is lost. A lost image file is found by ``require_unused``."""
+    volumes = kinds.of_parameters(context, move.new.volumes).volumes
+    if volumes is None:
+        return
+    if not volumes.is_lost():
+        parameters = journal.configuration(context).parameters(move.guest) or {}
+        disks = Definition.of(definition_of(move.guest, parameters)).disks
+        if not any(volumes.find_lost(disk.location) for disk in disks):
+            return
+    raise Refused(
+        f"{volumes} has lost disks of {move.guest}, so the old ones may be the last "
+        "copy of its data"
+    )
 
 
 def require_unused(context: Context, move: StorageMove) -> None:

@@ -270,6 +270,7 @@ def _retire(context: Context, move: StorageMove) -> StorageMove:
 def confirm(context: Context, move: StorageMove, is_forced: bool) -> None:
     """Delete the old copy and the journal; only while ``alone``."""
     with _excused(context, is_forced):
+        copies.require_new_volumes(context, move)
         copies.require_unused(context, move)
         copies.retire(context, move)
         copies.delete_old(context, move)

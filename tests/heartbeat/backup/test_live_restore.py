@@ -146,6 +146,8 @@ def test_qemu_img_alone_can_finish_an_image(site):
     whole.rename(image)
     done(site, *CONFIRM)
     assert blocks(image, "qcow2") == (*then[0][:3], 9)
+    done(site, *RESTORE)  # with a mark that was left, it would only show a progress
+    assert site.content() == then
 
 
 @pytest.mark.long

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import subprocess
 from hashlib import sha256
 from types import SimpleNamespace
 
@@ -12,7 +13,9 @@ from lxml import etree
 
 from vmha.agents import copied
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.cluster.ownership import Holding
 from vmha.heartbeat.records.replicas import Image
 from vmha.heartbeat.site import arrival, assignment, departure, store, survey
@@ -277,3 +280,22 @@ def test_a_host_that_misses_a_failback_does_not_keep_the_former_disks(
     assert (code, read(north), str(image(north))) == (0, "newest", new.path), out
     current = copied.revisions(Configuration(north.cib))[str(config)]
     assert of_absent_host != current == copied.received(str(config))
+
+
+def test_a_failover_during_a_live_restore_leaves_a_way_home(sites):
+    north, config = sites.north, sites.folder / "db1.xml"
+    home = image(north)
+    definition = etree.parse(config)
+    etree.strip_elements(definition, "driver")
+    etree.SubElement(definition.find(".//disk"), "driver", type="qcow2")
+    definition.write(config)
+    subprocess.run(["qemu-img", "create", "-qfqcow2", home, "1M"], check=True)
+    begun = overlay.mark(str(home))
+    begun.attach(Deadline(60))
+    begun.record(overlay.Needs(f"{sites.folder}/A", (overlay.Layer("", "", 0, ""),)))
+    before = home.read_bytes()
+    fail_over(sites.south)
+    come_back(sites)
+    assert departure.turn_round(north.context, north.paired, "db1")
+    assert departure.stored(north.paired)[0]["db1"].images == ()
+    assert home.read_bytes() == before

@@ -14,6 +14,8 @@ from lab.storage import Storage
 from lab.waiting import until
 from lxml import etree
 
+from vmha.agents.hypervisor import virsh
+from vmha.heartbeat.nodes.balance import fitness
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.interface import DiskForm
 
@@ -140,6 +142,19 @@ def test_it_gives_way_to_a_migration_and_keeps_backups_out(mover, beta):
     assert "stopped or moved" in json.loads(command.communicate()[0])["problem"]
     guests.await_tick(beta, mover.guest)
     assert (mover.phase, files(mover.new)) == (None, [])
+
+
+@pytest.mark.long
+def test_balance_leaves_it_alone(mover):
+    def objection():
+        return fitness.read(mover.host.output("sh", "-c", virsh.activity("mover")))
+
+    assert not objection()
+    command = slowly(mover)
+    meanwhile = objection()
+    mover.stop()
+    command.communicate()
+    assert meanwhile == fitness.JOB
 
 
 @pytest.mark.long
