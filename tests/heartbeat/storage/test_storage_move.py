@@ -21,7 +21,7 @@ from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.guests.moving import journal, resource
 from vmha.heartbeat.records.revisions import Revisions, named
 from vmha.heartbeat.records.storage_moves import Side, StorageMove
-from vmha.heartbeat.storage import images, local_mirror, staging
+from vmha.heartbeat.storage import images, kinds, local_mirror, staging
 from vmha.heartbeat.storage.pair import Pair
 
 RECORDED = Path(__file__).parents[2] / "data/doctor/cib.xml"
@@ -212,6 +212,16 @@ def test_to_a_mirror_and_back_with_its_firmware(site, halves, monkeypatch):
     assert site.disk().startswith(str(site.target))
     assert (site.target / "app_VARS.fd").read_bytes() == variables
     assert state.read_bytes() == b"keys"
+
+
+@pytest.mark.long
+def test_the_old_disks_stay_if_the_new_volumes_are_lost(site, halves):
+    done(site, "move", "app", "--storage=mirror", "--yes")
+    config = Path(local_mirror.files("app")[0])
+    definition = config.read_text()
+    kinds.of_parameters(site.context, {"mirror": "app"}).volumes.delete()
+    config.write_text(definition)
+    assert "may be the last" in refusal(site, *CONFIRM)
 
 
 @pytest.mark.long
