@@ -4,6 +4,8 @@ NFS, DRBD, lvmlockd over iSCSI and Ceph are real. The guest writes each count in
 block of its own, and says on its console when that is confirmed.
 """
 
+import re
+
 import pytest
 import yaml
 from lab.images import bootsector
@@ -113,7 +115,8 @@ class Life:
         self.return_to(
             "vmha snapshot create {} update", "vmha snapshot revert {} update --yes"
         )
-        for name in ("update", "before-revert"):
+        former = re.search(r"before-revert\S*", self.type("vmha snapshot list {}"))
+        for name in ("update", former[0]):
             self.type(f"vmha snapshot delete {{}} {name}")
 
     def restore(self):
