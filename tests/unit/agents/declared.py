@@ -12,6 +12,8 @@ ROWS: dict[str, tuple[str | None, bool, list[str], list[str]]] = {
         ["qemu", "ftp://x/", "/run/libvirt", "qemu+tcpp:///system"],
     ),
     "mirror": (None, False, ["db1", "web_2.a-b"], ["../db1", "a b", "a:b"]),
+    "lvm": (None, True, ["san/db1"], ["db1", "san/", "san/a b"]),
+    "rbd": (None, True, ["ceph/db1"], ["db1", "/db1", "ceph/a:b"]),
     "force_stop": ("false", True, ["1", "no", "TRUE", "off"], ["2", "perhaps"]),
     "shutdown_mode": (
         None,
