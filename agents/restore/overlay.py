@@ -164,6 +164,11 @@ def at(path: str) -> Overlay | None:
     return None
 
 
+def is_qcow2(path: str) -> bool:
+    """Return whether a file begins as qcow2 does, of any version."""
+    return _header(path).startswith(_VERSION_3[:4])
+
+
 def unfinished(path: str) -> tuple[Overlay, Needs] | None:
     """Return the overlay at a path with its record, if it still needs a backup."""
     # With root_squash only QEMU reads an image, and no restore has made it.

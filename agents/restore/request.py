@@ -91,6 +91,8 @@ def _report(resource: str, path: str) -> Report:
     if record is None:  # it has just left
         return Report()
     try:
+        if not overlay.is_qcow2(path):
+            raise Refused(f"the header of {path} is damaged")
         image = overlay.at(path)
         if image is None:  # an administrator has replaced it
             return Report(is_complete=True)

@@ -97,9 +97,12 @@ class Rollback:
         return before
 
     def _change(self, wanted: Snapshot, before: Snapshot) -> None:
+        was_mixed = self._is_mixed
         try:
             self._put(wanted)
         except (OSError, AgentError) as reason:
+            if was_mixed:  # ``before`` may have been made of the mixed disks
+                raise Refused(MIXED.format(reason)) from reason
             try:
                 self._put(before)
             except (OSError, AgentError) as error:

@@ -162,3 +162,13 @@ def test_the_timer_needs_the_backups_only_for_disks_that_get_copies(site, monkey
     site.edit("raw", "qcow2")
     answer = site.vmha(*EXPIRE)
     assert (answer.code, "not mounted" in answer.said) == (0, True), answer.said
+
+
+@pytest.mark.long
+def test_a_repeat_that_fails_too_keeps_the_guest_stopped(site):
+    interrupt(site, at(*SECOND_DISK), *REVERT)
+    failing = at(*SECOND_DISK, OSError(errno.EIO, "Input/output error"))
+    assert "stays stopped" in site.vmha(*REVERT, prepare=failing).said
+    assert site.starts() == []
+    done(site, *REVERT)
+    assert site.starts() == [site.then]
