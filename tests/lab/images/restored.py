@@ -18,7 +18,8 @@ HOLE_BYTES = 4 * MIB
 
 def make(images: list[Path], data_mib: int, seed: int) -> bytes:
     """Write vda and vdb; return what both have behind the guest's own blocks."""
-    data = random.Random(seed).randbytes(data_mib * MIB) + bytes(HOLE_BYTES)
+    dice = random.Random(seed)
+    data = b"".join(dice.randbytes(MIB) for _ in range(data_mib)) + bytes(HOLE_BYTES)
     with tempfile.NamedTemporaryFile() as raw:
         raw.write(numbered.program())
         raw.seek(DATA_AT)
