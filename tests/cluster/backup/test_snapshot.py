@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING
 import pytest
 from cluster.counting import COUNT, DISK, GUEST, counting, home
 from cluster.doctor.test_doctor import connect
+from lab.embedded.sightings import by_counter
+from lab.embedded.watch import overlap_s
 from lab.storage import Storage
 from lab.waiting import until
 
@@ -71,11 +73,17 @@ def boot_now(watch: Watch) -> str:
     return watch.sightings(GUEST, since_s)[-1].tick.boot
 
 
+@pytest.fixture
+def own_watch(counting):
+    with counting.watch() as watch:
+        yield watch
+
+
 @pytest.mark.long
 def test_a_revert_resumes_on_another_node_and_a_crash_after_it_boots(
-    counting: Lab, watch: Watch
+    counting: Lab, own_watch: Watch
 ) -> None:
-    lab = counting
+    lab, watch = counting, own_watch
     connect(lab)
     boot = boot_now(watch)
     first = home(lab)
@@ -96,6 +104,14 @@ def test_a_revert_resumes_on_another_node_and_a_crash_after_it_boots(
     home(lab).run(["sh", "-c", f"kill -KILL $(cat /run/libvirt/qemu/{GUEST}.pid)"])
     assert boot_now(watch) != boot
     snapshot(lab, "delete", GUEST, "running")
+
+    # A resumed guest repeats its numbers, but only once its former run has ended.
+    _, former, _, _ = runs = watch.copies(GUEST)
+    assert overlap_s(runs) == 0, watch.evidence(GUEST)
+    before = [s for s in watch.sightings(GUEST) if s.after_s < former.ended_s]
+    after = [s for s in watch.sightings(GUEST) if s.after_s >= former.ended_s]
+    assert (by_counter(before), by_counter(after)) == (1, 1)
+    assert {watch.most_copies(g) for g in watch.guests() if g != GUEST} == {1}
 
 
 @pytest.fixture
