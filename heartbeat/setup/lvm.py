@@ -29,7 +29,14 @@ from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.render import lvm as rules
 from vmha.heartbeat.render.cib import constraint_element, resource_element
-from vmha.heartbeat.setup import accounts, empty_disk, fencing, luns, lvm_locking
+from vmha.heartbeat.setup import (
+    accounts,
+    empty_disk,
+    fencing,
+    luns,
+    lvm_locking,
+    tiebreak,
+)
 from vmha.heartbeat.setup.luns import Member
 from vmha.heartbeat.setup.plan import Site, Step
 from vmha.heartbeat.setup.steps import PCS_S, Steps
@@ -273,10 +280,10 @@ class SharedLvm:
     def _enter(self, storage: NamedStorage) -> None:
         """Add it to the cluster's file, then to the administrator's copy."""
         text = self._run([self._first], "vmha edit --print")[self._first]
+        cib = self._steps.look().configuration
         try:
-            if storage.name not in storages.configured(
-                self._steps.look().configuration
-            ):
+            if storage.name not in storages.configured(cib):
+                text = tiebreak.kept(text, cib)
                 self._run([self._first], fencing.APPLY, with_storage(text, storage))
             if os.path.exists(self._path):
                 text = reading.read_text(self._path)

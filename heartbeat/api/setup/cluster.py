@@ -253,8 +253,7 @@ class SetUp(ServerOperation[Built]):
         built = self._complete(context, self._checklist)
         if built.unproven and self._last_steps:
             context.notice("The volume group is made when all fencing is proven.")
-        elif self._last_steps:  # they apply the cluster's file, which may be behind
-            private_copy.hand_over(context, self.options.path, self.names)
+        else:
             self._take_lvm(context, self._last_steps)
         return built
 

@@ -57,17 +57,10 @@ def run_with(
 def handed_over(
     context: Context, path: str, outcome: Outcome[Checklist, Result]
 ) -> Outcome[Checklist, Result]:
-    """Do ``hand_over`` after a run that was executed."""
-    if outcome.state == EXECUTED:
-        hand_over(context, path, outcome.plan.details.site.names)
-    return outcome
-
-
-def hand_over(context: Context, path: str, names: Sequence[str]) -> None:
     """Give the cluster what setup has written after its last apply."""
-    if not os.path.exists(path):
-        return
-    node, printed = _printed(context, names)
+    if outcome.state != EXECUTED or not os.path.exists(path):
+        return outcome
+    node, printed = _printed(context, outcome.plan.details.site.names)
     text = reading.read_text(path)
     nodes = Shells(own_name(), context.environ)
     if node and printed.text != comments.without_secrets(text)[0]:
@@ -76,6 +69,7 @@ def hand_over(context: Context, path: str, names: Sequence[str]) -> None:
                 nodes.run(node, fencing.APPLY, context.deadline(fencing.APPLY_S), text)
         except AgentError as error:
             context.notice(f"warning: {NAME} is not updated from {path}: {error}")
+    return outcome
 
 
 def _newer(context: Context, path: str) -> str:
