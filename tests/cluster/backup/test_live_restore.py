@@ -77,7 +77,7 @@ class Scene:
         """Change the limit of the running job; return whether there is one."""
         job = f"virsh blockjob {GUEST} $disk --bytes --bandwidth {bytes_per_s}"
         script = f"for disk in vdb vda; do {job} && exit; done"
-        return not self.home().run(["sh", "-c", script], check=False).returncode
+        return self.home().run(["sh", "-c", script], check=False).ok
 
     def await_copy(self):
         """The copy is then slowed down, so that it lasts for the whole scenario."""
