@@ -49,5 +49,6 @@ def test_a_node_that_was_away_starts_the_guest_from_its_current_definition(lab):
 
     lab.cluster.pcs("constraint", "location", NAME, "prefers", away.name)
     lab.cluster.pcs("resource", "enable", NAME)
+    lab.wait_idle()
     assert lab.cluster.wait_running(NAME) == away.name
     assert away.run(["virsh", "desc", "--title", NAME]).stdout.strip() == "current"
