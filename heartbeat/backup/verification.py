@@ -14,7 +14,6 @@ from pathlib import Path
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.restore.blocks import SUFFIX
 from vmha.heartbeat.domain import renamed
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, Copy, at, noted
 from vmha.heartbeat.storage import images
@@ -23,7 +22,7 @@ from vmha.heartbeat.storage.work import Failed, Work
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Iterator
 
 NEVER_COMPARED = "its backup ended before it was verified"
 
@@ -55,15 +54,13 @@ def verified(copy: Copy, folder: Path, say: Say = _quiet) -> Copy:
 
 
 @contextmanager
-def checked(
-    folder: Path, name: str, say: Say, later: Collection[str] = ()
-) -> Iterator[Say]:
+def checked(folder: Path, name: str, say: Say) -> Iterator[Say]:
     """Verify a copy and those that it needs while the body reads them.
 
     Raises Refused if one is damaged: before the body if a file is missing, else after
     it. So nothing that the body has made may be used inside it. The body shows its
     progress through what is yielded, which raises as soon as damage is found: a damaged
-    image may claim any size. The images in ``later`` are left to a live restore.
+    image may claim any size.
     """
     chain = _chain(folder, name)
     for copy in reversed(chain):
@@ -74,7 +71,7 @@ def checked(
     def task(work: Work) -> None:
         work.begin("verifying", sum(copy.size_bytes for copy in chain))
         for copy in reversed(chain):
-            _refuse(folder, copy, _changed(work, copy, folder / copy.name, later))
+            _refuse(folder, copy, _changed(work, copy, folder / copy.name))
 
     def shown(sentence: str) -> None:
         work.check()
@@ -117,16 +114,6 @@ def definition(copy: Copy, place: Path) -> str:
     return text
 
 
-def damaged(folder: Path, copy: Copy, damage: str) -> Refused:
-    """Record damage, and return the error for it."""
-    with suppress(Refused):  # the folder may be read-only
-        noted(folder / copy.name, damage=damage)
-    return Refused(
-        f"the backup {copy.name} is damaged: {damage}; choose another one: "
-        f"vmha backup list {copy.guest}"
-    )
-
-
 def _chain(folder: Path, name: str) -> list[Copy]:
     chain: dict[str, Copy] = {}
     while name:
@@ -140,7 +127,12 @@ def _chain(folder: Path, name: str) -> list[Copy]:
 def _refuse(folder: Path, copy: Copy, damage: str) -> None:
     """Record damage, if there is any, and raise Refused."""
     if damage:
-        raise damaged(folder, copy, damage)
+        with suppress(Refused):  # the folder may be read-only
+            noted(folder / copy.name, damage=damage)
+        raise Refused(
+            f"the backup {copy.name} is damaged: {damage}; choose another one: "
+            f"vmha backup list {copy.guest}"
+        )
 
 
 def _has_checksums(copy: Copy) -> bool:
@@ -174,12 +166,10 @@ def _missing(copy: Copy, place: Path) -> str:
     return ""
 
 
-def _changed(work: Work, copy: Copy, place: Path, later: Collection[str] = ()) -> str:
+def _changed(work: Work, copy: Copy, place: Path) -> str:
     """Return the first file that has another checksum, as damage."""
     disks = {disk.file: disk.sha256 for disk in copy.disks if disk.sha256}
     for file, checksum in {**copy.checksums, **disks}.items():
-        if file.removesuffix(SUFFIX) in later:
-            continue
         try:
             if work.sha256(place / file) != checksum:
                 return f"{file} has changed since it was written"

@@ -63,9 +63,9 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def add_common(parser: argparse._ActionsContainer, forces: str = "") -> None:
     """Declare what a restore beside the original has as well."""
-    folder = "a storage's name, or a folder for its disks (default: as the original)"
+    folder = "where its disks go (default: next to those of the original)"
     parser.add_argument(
-        "--disks", "--storage", metavar="STORAGE", default="", help=folder
+        "--disks", "--storage", metavar="FOLDER", default="", help=folder
     )
     connected = (
         "plug its network cards in; only if DHCP or cloud-init gives it new addresses"

@@ -9,7 +9,6 @@ from vmha.heartbeat.doctor.check import Check
 from vmha.heartbeat.doctor.checks import (
     alerts,
     backups,
-    ceph,
     cluster,
     cluster_file,
     corosync,
@@ -53,7 +52,6 @@ _TOPICS = {
         operations,
         locks,
         hosts,
-        ceph,
         guest_nodes,
         mirrors,
         guest_clusters,

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.images import COMPARE, COPIED, QEMU_IMG, QEMU_IO, named
-from vmha.heartbeat.storage.work import Reader, Work
+from vmha.heartbeat.storage.work import Work
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -71,11 +71,7 @@ class Changes(NamedTuple):
 
 
 def copy(
-    export: Export,
-    target: str,
-    watch: Watch,
-    compression: str = "",
-    also: Reader | None = None,
+    export: Export, target: str, watch: Watch, compression: str = ""
 ) -> tuple[int, str]:
     """Copy a disk or its changes; return the disk's size and the file's checksum.
 
@@ -83,31 +79,20 @@ def copy(
     """
     if export.previous:
         how = partial(
-            _copy_changes,
-            export=export,
-            target=target,
-            compression=compression,
-            also=also,
+            _copy_changes, export=export, target=target, compression=compression
         )
         return _checked(how, target, watch)
     return copy_image(
-        named({"file": export.options}), "raw", target, watch, compression, also
+        named({"file": export.options}), "raw", target, watch, compression
     )
 
 
 def copy_image(
-    source: str,
-    kind: str,
-    target: str,
-    watch: Watch,
-    compression: str = "",
-    also: Reader | None = None,
+    source: str, kind: str, target: str, watch: Watch, compression: str = ""
 ) -> tuple[int, str]:
     """Do the same for all of an image in the format ``kind``."""
     return _checked(
-        lambda work: _copy_all(work, source, kind, target, compression, also),
-        target,
-        watch,
+        lambda work: _copy_all(work, source, kind, target, compression), target, watch
     )
 
 
@@ -125,14 +110,7 @@ def _checked(
     return made[0]
 
 
-def _copy_all(
-    work: Work,
-    source: str,
-    kind: str,
-    target: str,
-    compression: str,
-    also: Reader | None,
-) -> str:
+def _copy_all(work: Work, source: str, kind: str, target: str, compression: str) -> str:
     packed = ["-c", "-o", f"compression_type={compression}"] if compression else []
     work.begin("copying")
     with images.written(target) as cache:
@@ -141,12 +119,10 @@ def _copy_all(
         images.pad(target)
     with images.comparing(work, target):
         words = [*COMPARE, "-f", kind, "-F", COPIED, source, target]
-        return work.run_and_hash(words, target, also)
+        return work.run_and_hash(words, target)
 
 
-def _copy_changes(
-    work: Work, export: Export, target: str, compression: str, also: Reader | None
-) -> str:
+def _copy_changes(work: Work, export: Export, target: str, compression: str) -> str:
     """The new file first stands on the export, and then on the previous copy.
 
     Reading a part copies it into the file (copy-on-read).
@@ -182,7 +158,7 @@ def _copy_changes(
         over["l2-cache-entry-size"] = "4096"
         both = [named({**over, "backing": one}) for one in (source, image)]
         with images.comparing(work, target):
-            return work.run_and_hash([*COMPARE, *both], target, also)
+            return work.run_and_hash([*COMPARE, *both], target)
 
 
 def changes(work: Work, export: Export) -> Changes:

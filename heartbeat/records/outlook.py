@@ -23,8 +23,7 @@ class Space(NamedTuple):
     """A file system by its mount point, or a part of a thin pool by GROUP/POOL.
 
     ``guests`` have disks on it. ``doctor.filling`` sets ``stage``, and ``full_in_s``
-    if there is a trend. ``storages`` are its names in the cluster file; with the kind
-    lvm or rbd, that is also its ``name``.
+    if there is a trend.
     """
 
     kind: str
@@ -35,7 +34,6 @@ class Space(NamedTuple):
     guests: tuple[str, ...] = ()
     full_in_s: float | None = None
     stage: str = ""
-    storages: tuple[str, ...] = ()
 
     @property
     def key(self) -> str:

@@ -31,7 +31,6 @@ from vmha.heartbeat.render import (
     replica,
     scores,
     start_order,
-    storages,
     throttle,
     timeouts,
 )
@@ -104,9 +103,7 @@ def configuration(file: ClusterFile) -> Configuration:
         marked.append(listener.resource())
     mirrors = {guest.name: guest.mirror for guest in file.guests if guest.mirror}
     marked += [mirror.resource()] if mirrors else []
-    marked += storages.resources(file.storages)
     constraints: list[Constraint] = [
-        *storages.constraints(file),
         *mirror.constraints(mirrors),
         *placed.locations,
         *_host_groups(file),
@@ -181,7 +178,6 @@ def _properties(file: ClusterFile) -> dict[str, str]:
         "transition-delay": TRANSITION_DELAY,
         **connections.properties(file),
         **replica.properties(file.sites),
-        **storages.properties(file),
         **throttle.DEFAULTS,
         **throttle.given(file.policy),
     }
@@ -239,12 +235,8 @@ def unmarked(
 
 
 def _options(guest: GuestEntry) -> dict[str, str]:
-    options = dict(guest.options)
-    if guest.mirror:
-        options[mirror.PARAMETER] = guest.mirror
-    if guest.holding:
-        options[guest.holding.kind] = guest.holding.value
-    return options
+    mirrored = {mirror.PARAMETER: guest.mirror} if guest.mirror else {}
+    return {**guest.options, **mirrored}
 
 
 def _interval_s(guest: GuestEntry) -> int:

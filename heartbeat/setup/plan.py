@@ -12,7 +12,6 @@ from vmha.agents import cib as cibs
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.render import lvm
 from vmha.heartbeat.setup import hosts
 from vmha.heartbeat.setup.machine import (
     PACKAGES,
@@ -254,13 +253,12 @@ def foreign(machine: Machine, partners: str = "") -> str:
 
 
 def workload(machine: Machine) -> Iterator[str]:
-    """Yield all but the fence devices, and the agents that only serve guests."""
+    """Yield all but the fence devices, and the agents that only watch a node."""
     if machine.cib:
         cib = cibs.parse(machine.cib)
         for name in cib.primitives:
             standard, _, agent = cib.agent(name)
-            is_lvm = name in lvm.LOCKING or agent == lvm.TYPE
-            if standard != "stonith" and agent not in WATCHERS and not is_lvm:
+            if standard != "stonith" and agent not in WATCHERS:
                 yield name
 
 

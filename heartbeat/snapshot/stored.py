@@ -23,9 +23,10 @@ if TYPE_CHECKING:
     from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.domain.snapshot import Snapshot
 
-HELD = snapshot.HELD
+HELD = ".vmha-reverting"
+"""What the name of an image ends with while it is changed, so that no guest starts."""
 ASIDE = ".vmha-snapshotting"
-"""Like HELD, while an image gets or loses a snapshot; its data stay as they are."""
+"""The same while it gets or loses a snapshot; its data stay as they are."""
 ANSWERS_S = 10.0
 LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it is slow
 
@@ -70,7 +71,7 @@ def tags(path: str) -> dict[str, int]:
 
 def place(path: str) -> str:
     """Return where an image is now: a command that changes it has renamed it."""
-    names = (path, path + HELD, path + ASIDE, os.path.realpath(path) + HELD)
+    names = (path, path + HELD, path + ASIDE)
     return next(filter(os.path.exists, names), path)
 
 

@@ -22,7 +22,6 @@ NAMES = (
     "GuestWatch",
     "StorageGuard",
     "Mirror",
-    "VolumeGroup",
     "LockstepMachine",
 )
 AGENTS = {name: f"{FOLDER}/{name}" for name in NAMES}

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Callable, NamedTuple
 
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.restore.blocks import SUFFIX, BlockChecksums
 from vmha.heartbeat.backup import hold
 from vmha.heartbeat.backup.create import chain
 from vmha.heartbeat.cluster.checkpoints import PREFIX, keep_only
@@ -79,7 +78,6 @@ class Copier:
         self._guard = guard
         self._say = say
         self._origins: dict[str, Origin] = {}
-        self._blocks: dict[str, bytes] = {}
 
     def copy(
         self, stored: Document | None, copies: Sequence[Copy], wants_full: str = ""
@@ -147,7 +145,7 @@ class Copier:
         finally:
             if job.end():
                 self._guard.done()  # else the guard goes on
-        files = {DEFINITION: job.definition.encode(), **checkpoint, **self._blocks}
+        files = {DEFINITION: job.definition.encode(), **checkpoint}
         return self._record(place, at_s, copied, files | self._state.contents, base)
 
     def _copy_disk(self, disk: SourceDisk, place: Path, parent: str) -> CopiedDisk:
@@ -159,11 +157,7 @@ class Copier:
         watch = CheckedWatch(
             what, self._say, self._site.scratch.check_room, self._site.guarded_folder
         )
-        blocks = BlockChecksums()
-        made = export.copy(
-            shown, str(place / file), watch, self._site.compression, blocks.update
-        )
-        self._blocks[file + SUFFIX] = blocks.content(made[1])
+        made = export.copy(shown, str(place / file), watch, self._site.compression)
         return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
 
     def _checkpoint(self, name: str) -> dict[str, bytes]:

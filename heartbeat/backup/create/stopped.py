@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.restore.blocks import SUFFIX, BlockChecksums
 from vmha.agents.vm import firmware
 from vmha.heartbeat.backup import hold
 from vmha.heartbeat.backup.create import container
@@ -32,12 +31,10 @@ from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
 
 
-def copy(
-    context: Context, guest: str, site: Site, known: Sequence[Copy], own_mark: str = ""
-) -> Copy:
+def copy(context: Context, guest: str, site: Site, known: Sequence[Copy]) -> Copy:
     """Return the new copy, verified; after AgentError or OSError nothing is left."""
     say = context.progress
-    proof = StopProof(context, guest, own_mark)
+    proof = StopProof(context, guest)
     if is_container(proof.definition):
         taken = disks_of_others(configuration(context), guest)
         return container.copy(
@@ -50,9 +47,8 @@ def copy(
             with proof.reading_images(chosen):
                 origins = origins_of(guest, chosen, say)
                 files = _firmware(context, proof)
-                copied = dict(_copy_disk(proof, d, place, site, say) for d in chosen)
+                copied = [_copy_disk(proof, disk, place, site, say) for disk in chosen]
         contents = {DEFINITION: proof.text.encode(), **files.contents}
-        contents |= {disk.file + SUFFIX: blocks for disk, blocks in copied.items()}
         checksums = state.keep(place, contents)
         made = Copy(
             guest,
@@ -81,7 +77,7 @@ def _volumes_opened(context: Context, proof: StopProof) -> Iterator[None]:
         yield
         return
     storage.require_current("wait until it is")
-    paths = [disk.location for disk in Definition.of(proof.definition).disks]
+    paths = [disk.path for disk in Definition.of(proof.definition).disks]
     for path in (*paths, nvram_device(proof.definition)):
         if storage.is_volume(path) and storage.find(path) is None:
             raise Refused(f"{path} is no volume of {storage}: correct the definition")
@@ -91,8 +87,7 @@ def _volumes_opened(context: Context, proof: StopProof) -> Iterator[None]:
 
 def _copy_disk(
     proof: StopProof, disk: SourceDisk, place: Path, site: Site, say: Say
-) -> tuple[CopiedDisk, bytes]:
-    """Return the disk in the copy, and the checksums of its blocks."""
+) -> CopiedDisk:
     source = direct.unlocked(disk.source)
     if Path(disk.source).is_block_device():
         # It has no times. Past the cache, the comparison shows a write of another host.
@@ -101,12 +96,10 @@ def _copy_disk(
     what = f"{proof.guest.name}: {disk.target}"
     watch = CheckedWatch(what, say, proof.check, site.guarded_folder)
     file = file_of(disk)
-    blocks = BlockChecksums()
     made = export.copy_image(
-        source, disk.kind, str(place / file), watch, site.compression, blocks.update
+        source, disk.kind, str(place / file), watch, site.compression
     )
-    copied = CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
-    return copied, blocks.content(copied.sha256)
+    return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
 
 
 def _firmware(context: Context, proof: StopProof) -> state.State:

@@ -90,8 +90,7 @@ def of_restore(nodes: Nodes, node: str, store: Store, copy: Copy) -> Losses:
         for target in differences.removed(copy, now):
             del paths[target]
         unrestored = list(differences.notes(store.guest, copy, now))
-        tpm = firmware.tpm_volume(now) or firmware.tpm_path(now)
-        states = {NVRAM: firmware.nvram_path(now), TPM: tpm}
+        states = {NVRAM: firmware.nvram_path(now), TPM: firmware.tpm_path(now)}
         shared = [path for name, path in states.items() if (place / name).exists()]
     replaced = [path for path in paths.values() if path]
     files = [AffectedFile(str(place), node, READ)]

@@ -22,11 +22,8 @@ def prepare(plan: RestorePlan, folder: Path, name: str, say: Say) -> None:
 
     Raises OSError or AgentError.
     """
-    live = [source.file.name for source in plan.sources if source.is_live]
-    with verification.checked(folder, name, say, live) as shown:
-        for part, file, image_format, options, is_live in plan.sources:
-            if is_live:
-                continue
+    with verification.checked(folder, name, say) as shown:
+        for part, file, image_format, options in plan.sources:
             if part.kind is Kind.DEVICE:
                 continue  # it can only be written while the guest is stopped
             watch = Watch(part.path, shown, os.path.dirname(part.path))

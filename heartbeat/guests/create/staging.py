@@ -29,8 +29,7 @@ def earlier(files: Files) -> list[Staging]:
 
 def room(files: Files, needed_bytes: int) -> int:
     """Return the free bytes without earlier attempts; raises Refused for too few."""
-    folder = Path(files.folder)  # that of a named storage comes with its first guest
-    free = shutil.disk_usage(next(filter(Path.exists, (folder, *folder.parents)))).free
+    free = shutil.disk_usage(files.folder).free
     free += sum(attempt.used_bytes() for attempt in earlier(files))
     if free < needed_bytes + SPARE_BYTES:
         raise Refused(

@@ -48,10 +48,7 @@ class Edit(NamedTuple):
 
 
 class Drive(NamedTuple):
-    """A disk or CD drive; ``path`` is "" unless it holds a file.
-
-    ``block_device`` is the path of any volume, also of one on the network.
-    """
+    """A disk or CD drive; ``path`` is "" unless it holds a file."""
 
     device: str
     path: str
