@@ -8,6 +8,7 @@ volume is ``LVM-``, then that of its group and its own, of 32 characters each.
 from __future__ import annotations
 
 import os
+import stat
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,6 +48,27 @@ def physical_volumes(name: str, sysfs: str = SYSFS) -> tuple[str, dict[str, bool
             device = os.path.basename(physical).replace("!", "/")
             found[device] = _read(f"{physical}/ro") == "1"
     return uuid, found
+
+
+def logical_volumes(group: str, sysfs: str = SYSFS) -> dict[str, tuple[str, int]]:
+    """Return a group's active volumes by name, each with MAJOR:MINOR and its bytes."""
+    active = {}
+    for block in sorted(os.listdir(f"{sysfs}/block")):
+        folder = f"{sysfs}/block/{block}"
+        mapping = _read(f"{folder}/dm/name")
+        if _group(_uuid(folder)) and _group_name(mapping) == group:
+            name = mapping.replace("--", "-")[len(group) + 1 :]
+            sectors = int(_read(f"{folder}/size") or 0)
+            active[name] = (_read(f"{folder}/dev"), 512 * sectors)
+    return active
+
+
+def number_of(path: str) -> str:
+    """Return MAJOR:MINOR of a block device, "" for another file; raises OSError."""
+    status = os.stat(path)
+    if not stat.S_ISBLK(status.st_mode):
+        return ""
+    return f"{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}"
 
 
 def _has_paths(folder: str) -> bool:

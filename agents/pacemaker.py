@@ -8,6 +8,7 @@ a time limit, after which the tool is killed.
 from __future__ import annotations
 
 import os
+import time
 
 from vmha.agents import pending
 from vmha.agents.protocol import process
@@ -165,6 +166,14 @@ class Cluster:
 
         return cib.parse(self._run(["cibadmin", "--query", "--local"], deadline))
 
+    def read_options(self, deadline: Deadline) -> Configuration:
+        """Return the cluster's options alone."""
+        from vmha.agents import cib
+
+        words = ["cibadmin", "--query", "--local", "--scope", "crm_config"]
+        section = self._run(words, deadline)
+        return cib.parse(f"<cib><configuration>{section}</configuration></cib>")
+
     def read_about(
         self, guest: str, definition: str, deadline: Deadline
     ) -> Configuration:
@@ -226,6 +235,17 @@ class Cluster:
         which = ["--node", node, "--name", name, "--lifetime", "forever"]
         change = ["--delete"] if value is None else ["--update", value]
         self._run(["crm_attribute", *which, *change], deadline)
+
+    def raise_admin_epoch(self, deadline: Deadline) -> None:
+        """Let this CIB win against that of any node that joins later.
+
+        Pacemaker writes it to disk only after a change inside <configuration>
+        (patchset.c, is_config_change). It sets this property for such a change itself.
+        """
+        raised = '<cib admin_epoch="admin_epoch++"/>'
+        self._run(["cibadmin", "--modify", "--xml-text", raised], deadline)
+        change = ["--name", "last-lrm-refresh", "--update", str(time.time())]
+        self._run(["crm_attribute", "--type", "crm_config", *change], deadline)
 
     def set_private_attribute(self, name: str, value: str, deadline: Deadline) -> None:
         """Set an attribute of this node that other nodes can read; not in the CIB."""

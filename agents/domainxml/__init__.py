@@ -5,6 +5,7 @@ Called by the agents and by the doctor. It never contacts libvirt.
 - ``document``    text → a parsed definition; broken XML is refused
 - ``identity``    name, UUID and hypervisor type
 - ``devices``     networks, storage pools and disks
+- ``rbd``         an image in Ceph, as a path and as a disk's source
 - ``needs``       everything that a node must have for the guest
 - ``allocation``  the number of processors and the amount of memory
 - ``features``    processor and memory, for a migration

@@ -77,11 +77,12 @@ class Disk:
 
     ``kind`` is libvirt's type (file, block, network, volume …). ``path`` is the path of
     a file or block device, else "". ``target`` is the name in the guest, such as vda.
+    ``location`` is what qemu-img opens: the ``path``, or that of an image of ``rbd``.
     ``is_written`` is False for a read-only or shareable disk, which is never copied.
     ``is_optional``: the guest can start without it (startupPolicy).
     """
 
-    __slots__ = ("is_optional", "is_written", "kind", "path", "target")
+    __slots__ = ("is_optional", "is_written", "kind", "location", "path", "target")
 
     def __init__(self, element: Document) -> None:
         self.kind = element.attribute("type") or "file"  # libvirt's default
@@ -89,6 +90,7 @@ class Disk:
         names = ("dev", "file") if self.kind == "block" else ("file", "dev")
         paths = [path for name in names for path in element.attributes("source", name)]
         self.path = paths[0] if paths and self.kind in ("file", "block") else ""
+        self.location = _image(element) if self.kind == "network" else self.path
         targets = element.attributes("target", "dev")
         self.target = targets[0] if targets else ""
         medium = element.attribute("device") in ("cdrom", "floppy")
@@ -96,6 +98,13 @@ class Disk:
         self.is_written = not (kept or medium)
         policies = element.attributes("source", "startupPolicy")
         self.is_optional = policies in (["optional"], ["requisite"])
+
+
+def _image(element: Document) -> str:
+    from vmha.agents.domainxml import rbd  # few guests need what it loads
+
+    image = rbd.of(element)
+    return image.path if image else ""
 
 
 def written_volumes(document: Document) -> list[tuple[str, str]]:

@@ -2,10 +2,13 @@
 
 Source of the format: libvirt's domain XML, ``os/loader``, ``os/nvram``, ``os
 firmware='efi'`` and ``devices/tpm/backend type='emulator'``; the default folders are
-those of libvirt's QEMU driver for qemu:///system.
+those of libvirt's QEMU driver for qemu:///system. A TPM whose state is on a volume
+has a note of ours in ``metadata`` (docs/firmware.md).
 """
 
 from __future__ import annotations
+
+from lxml import etree
 
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import canonical_uuid
@@ -14,6 +17,12 @@ NVRAM_FOLDER = "/var/lib/libvirt/qemu/nvram"
 TPM_FOLDER = "/var/lib/libvirt/swtpm"
 _EMULATOR = "devices/tpm/backend[@type='emulator']"
 _YES = "yes"
+TPM_NAMESPACE = "urn:vmha:tpm"
+TPM_NOTE = f"{{{TPM_NAMESPACE}}}state"
+PLAIN_TPM = (
+    "a TPM on a volume needs version='2.0', no <source> or <encryption>, and a guest "
+    "with a <uuid>"
+)
 
 
 def nvram_path(document: Document) -> str:
@@ -48,9 +57,37 @@ def tpm_source(document: Document) -> str:
     return next(iter(document.attributes(f"{_EMULATOR}/source", "path")), "")
 
 
+def tpm_volume(document: Document) -> str:
+    """Return the block device that has the emulated TPM's state, "" for none."""
+    devices = document.attributes(f"metadata/{TPM_NOTE}/source", "dev")
+    return devices[0] if devices and has_emulated_tpm(document) else ""
+
+
+def set_tpm_volume(root: etree._Element, device: str) -> None:
+    """Name the volume of the TPM in a definition; with "" it has libvirt's folder."""
+    for old in root.findall(f"metadata[{TPM_NOTE}]"):
+        etree.strip_elements(old, TPM_NOTE)
+        if not len(old):
+            root.remove(old)
+    if not device:
+        return
+    metadata = root.find("metadata")
+    if metadata is None:
+        metadata = etree.SubElement(root, "metadata")
+    note = etree.SubElement(metadata, TPM_NOTE, nsmap={"tpm": TPM_NAMESPACE})
+    etree.SubElement(note, "source", dev=device)
+
+
+def has_plain_tpm(document: Document) -> bool:
+    """Return whether it has a TPM whose state can be on a volume: see PLAIN_TPM."""
+    is_special = tpm_source(document) or document.has(f"{_EMULATOR}/encryption")
+    is_current = document.attributes(_EMULATOR, "version") == ["2.0"]
+    return is_current and bool(_uuid(document)) and not is_special
+
+
 def tpm_path(document: Document) -> str:
-    """Return the file or folder of the emulated TPM's state, "" if there is none."""
-    if not has_emulated_tpm(document):
+    """Return the file or folder of the emulated TPM's state; a volume is neither."""
+    if not has_emulated_tpm(document) or tpm_volume(document):
         return ""
     return tpm_source(document) or f"{TPM_FOLDER}/{_uuid(document)}"
 

@@ -7,7 +7,7 @@ Source of the format: libvirt's domain XML (``disk``, ``filesystem``, ``os``,
 
 from __future__ import annotations
 
-from vmha.agents.domainxml import devices
+from vmha.agents.domainxml import devices, rbd
 from vmha.agents.domainxml.document import Document
 
 _PATH_ATTRIBUTES = {"file": "file", "block": "dev", "dir": "dir"}  # by a disk's type
@@ -78,6 +78,7 @@ def _paths(document: Document) -> list[str]:
     found += document.attributes("devices/filesystem[@type='block']/source", "dev")
     found += [document.text_at(f"os/{tag}") for tag in ("loader", "kernel", "initrd")]
     found += [document.text_at("devices/emulator")]
+    found += [image.login.conf for image in rbd.images(document)]
     for kind, attribute in (("bridge", "bridge"), ("direct", "dev")):
         path = f"devices/interface[@type='{kind}']/source"
         found += [INTERFACES + name for name in document.attributes(path, attribute)]
@@ -87,7 +88,10 @@ def _paths(document: Document) -> list[str]:
 
 
 def _secrets(document: Document) -> list[tuple[str, str]]:
-    """Return the secrets for logins to storage, and for encrypted disks and TPMs."""
+    """Return the secrets for logins to storage, and for encrypted disks and TPMs.
+
+    Without those that are made on demand: see ``agents.ceph``.
+    """
     found = [
         ("uuid", secret.attribute("uuid"))
         if secret.attribute("uuid")
@@ -95,6 +99,8 @@ def _secrets(document: Document) -> list[tuple[str, str]]:
         for holder in ("auth", "encryption")
         for secret in document.parts(f"devices//{holder}/secret")
     ]
+    on_demand = {("ceph", image.login.usage) for image in rbd.images(document)}
+    found = [secret for secret in found if secret not in on_demand]
     tpms = document.attributes("devices/tpm/backend/encryption", "secret")
     return list(dict.fromkeys([*found, *(("uuid", uuid) for uuid in tpms)]))
 

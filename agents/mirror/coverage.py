@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 
 from vmha.agents.cib import Configuration
-from vmha.agents.domainxml import document
+from vmha.agents.domainxml import document, firmware
 from vmha.agents.domainxml.devices import disks
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import canonical_uuid
@@ -38,12 +38,18 @@ def configured(cib: Configuration) -> dict[str, str]:
 
 
 def written(definition: Document) -> list[str]:
-    """Return the written disks that are not on the network, if possible by path."""
-    return [
+    """Return the written disks that are not on the network, if possible by path.
+
+    The volume of a TPM counts as one.
+    """
+    paths = [
         disk.path or f"the {disk.kind} disk {disk.target}"
         for disk in disks(definition)
         if disk.is_written and disk.kind != "network"
     ]
+    if tpm := firmware.tpm_volume(definition):
+        paths.append(tpm)
+    return paths
 
 
 def outside(
@@ -57,6 +63,8 @@ def gap(definition: Document, name: str, deadline: Deadline) -> str:
     """Say which disks the mirror ``name`` lacks, "" for none; raises AgentError."""
     mirrored = [volume.device for volume in resource.read(name).volumes]
     others = outside(written(definition), mirrored, ())
+    if tpm := firmware.tpm_path(definition):
+        others.append(tpm)
     from vmha.agents.vm.firmware import store_of  # only vmha-agents has it
 
     stores = {d: store_of(d, deadline) for d in others if d.startswith("/")}

@@ -19,6 +19,7 @@ What they stand on:
 - ``configuration``  the definition, written back to its file
 - ``leftovers``      what libvirt keeps of a guest: definition, autostart, memory image
 - ``firmware``       UEFI variables and TPM state that do not move with the guest
+- ``tpm``            TPM state on a volume
 - ``frozen``         file systems that a backup may have left frozen
 - ``pause``          tells the cluster of a guest that does not execute
 - ``unchecked``      and of a start for which a node did not answer

@@ -164,7 +164,7 @@ class _Checkup:
         """Collect everything that indicates a hang, and the current job."""
         has_jobs = capabilities.supports(self.driver, "job")
         job = self._asked(witnesses.job) if has_jobs else ""
-        counters = self._asked(witnesses.counters)
+        counters = None if self._may_be_restoring() else self._asked(witnesses.counters)
         look = Look(self._epoch(), clock(), self._agent(), job=job)
         if counters:
             look.cpu_ns = counters.cpu_ns
@@ -177,6 +177,19 @@ class _Checkup:
             # Another client's request to the dead guest keeps our ping waiting.
             look.agent = Agent.SILENT
         return look
+
+    def _may_be_restoring(self) -> bool:
+        """Block statistics can crash QEMU 7.2 then (``restore.stream``).
+
+        Without them no guest counts as hung, and this one may wait for its backup.
+        """
+        if self.definition is None:
+            return True
+        if not self.definition.has("devices/disk/backingStore/source"):
+            return False
+        from vmha.agents.restore import overlay  # other monitors do not pay for it
+
+        return bool(overlay.served(self.definition))
 
     def _is_dumping(self) -> bool:
         since_s = self.operation.deadline.elapsed_s() + TOLD_S

@@ -15,6 +15,7 @@ import os
 from vmha.agents.hypervisor import definitions
 from vmha.agents.protocol import files, process
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
+from vmha.agents.vm.presence.record import SWITCHES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -78,9 +79,12 @@ def wanted(operation: Operation) -> bool:
 
 def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
     from vmha.agents.domainxml import comparison, document, identity, secrets
+    from vmha.agents.restore import overlay
 
     if seen.connection is None or not seen.state.is_active:
         raise Unreachable(f"libvirt does not show it running: {seen}")
+    if store.is_marked(operation.instance, SWITCHES):
+        raise Refused("vmha move may have given it disks that are not current")
     begun = store.noted_definition(operation.instance)
     if not begun:
         raise Refused("its definition at the start is unknown")
@@ -89,6 +93,8 @@ def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
     xml = definitions.persistent_xml(seen.connection, bound, seen.sight.domain)
     if comparison.same(xml, begun):
         return
+    if any(overlay.served(document.parse(text, path)) for text in (begun, xml)):
+        raise Refused("it has started during a live restore, with other backing files")
     old = files.read_text(path, _part(operation, WRITES_S))
     if comparison.same(xml, old):
         return

@@ -86,6 +86,8 @@ def losses(
             f"its UEFI variables ({found.variables.path}) are not on shared storage, "
             "so a failover resets them; copy the file there and name it in <nvram>"
         )
+    if firmware.tpm_volume(parsed) and not firmware.has_plain_tpm(parsed):
+        said.append(firmware.PLAIN_TPM)
     if found.tpm is None:
         return said
     if found.tpm.stays_behind(moving):

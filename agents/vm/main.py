@@ -54,6 +54,10 @@ def _stop(operation: Operation) -> Outcome:
     except OSError as error:
         operation.log.warning(f"GuestWatch cannot see this stop: {error}")
     outcome = stop(operation, Observer(table), store, table)
+    if outcome.exit_code == exitcodes.OK:
+        from vmha.agents.vm import tpm
+
+        tpm.release(operation)
     if operation.values.given("mirror") and outcome.exit_code == exitcodes.OK:
         from vmha.agents.vm import role
 
@@ -71,9 +75,11 @@ def _monitor(operation: Operation) -> Outcome:
     outcome = monitor(operation, observer, store)
     is_deep = operation.check_level >= ACCOUNTS_AT and not operation.is_probe
     if is_deep and outcome.exit_code == exitcodes.OK:
+        from vmha.agents.vm import tpm
         from vmha.agents.vm.utilization import account_if_changed
 
         account_if_changed(operation, observer, store)
+        return tpm.monitored(operation, outcome)
     return outcome
 
 

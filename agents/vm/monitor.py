@@ -7,7 +7,8 @@ guest reads the record, makes two libvirt calls and ends.
 
 Check levels: 0 is the guest's state, 10 also checks whether it is alive inside
 (``checkup``), 20 also runs the user's scripts. Without a level: state and scripts, as
-with VirtualDomain. A probe always checks the state only.
+with VirtualDomain. A probe always checks the state only. Before, it fetches a
+definition of which this host has missed a change (``copied``).
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from vmha.agents.hypervisor import uri as uris
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import crashes, exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
+from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import Newer
 from vmha.agents.vm import inside
 from vmha.agents.vm.policies import policies
@@ -31,6 +33,10 @@ from vmha.agents.vm.presence.record import (
     MOVES,
     PAUSED,
     STARTS,
+    STILL,
+    SUSPENDS,
+    SWITCHES,
+    SWITCHES_S,
     UNCHECKED,
     Record,
     RecordStore,
@@ -60,6 +66,8 @@ _WORKING = (State.RUNNING, State.POSTCOPY, State.SILENT)
 
 def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
     """Return 0, 190, 7 or 1 for the resource's guest on this node."""
+    if operation.is_probe:
+        _catch_up(operation)
     held = _is_held(operation, store)
     outcome = _monitor(operation, observer, store)
     # Check again, because a start may have begun meanwhile. Not covered: a start whose
@@ -93,6 +101,18 @@ def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Out
 
         return role.probed(operation, outcome)
     return outcome
+
+
+def _catch_up(operation: Operation) -> None:
+    """Fetch a missed definition: a probe precedes each migration to a new host."""
+    from vmha.agents import copied
+
+    limit = operation.deadline.part(operation.deadline.remaining_s() / 2)
+    source = identities.source_if_any(operation.values)
+    try:
+        copied.require_current(source, operation.environ, limit)
+    except Refused as error:
+        operation.log.warning(f"{error}; a start tries again")
 
 
 def _is_end_expected(operation: Operation, store: RecordStore) -> bool:
@@ -182,6 +202,10 @@ def _answer(
 ) -> Outcome:
     if seen.state is State.HALTED:
         _find_panic(operation, seen)
+    if seen.state is State.PAUSED and _is_in_snapshot(operation, store):
+        seen.sight.state = State.HELD
+    if _is_switching(operation, store, seen):
+        return _answer_switch(operation, store, guest)
     code = _code(operation, store, seen)
     cause = _CAUSES.get(seen.state, "")
     sentence = crashes.labelled(cause, f"{guest} on {host_name()}: {seen}")
@@ -210,6 +234,28 @@ def _answer(
     if operation.is_probe or seen.state not in _WORKING:
         return Outcome(code, sentence)
     return inside.check(operation, store, seen, sentence)
+
+
+def _is_in_snapshot(operation: Operation, store: RecordStore) -> bool:
+    """Return whether a snapshot pauses the guest, or did when this monitor began."""
+    instance = operation.instance
+    if store.is_held(instance, SUSPENDS):
+        return True
+    return store.is_marked_since(instance, STILL, operation.deadline.elapsed_s() + 1)
+
+
+def _is_switching(operation: Operation, store: RecordStore, seen: Observation) -> bool:
+    is_paused = seen.state in (State.PAUSED, State.HALTED)
+    return is_paused and store.is_marked(operation.instance, SWITCHES)
+
+
+def _answer_switch(
+    operation: Operation, store: RecordStore, guest: Identity
+) -> Outcome:
+    """No policy applies. After a failure Pacemaker restarts it on its current disks."""
+    if store.is_marked_since(operation.instance, SWITCHES, SWITCHES_S):
+        return Outcome(exitcodes.OK, f"vmha move is switching the disks of {guest}")
+    return Outcome(exitcodes.GENERIC, f"vmha move has left {guest} paused")
 
 
 def _find_panic(operation: Operation, seen: Observation) -> None:

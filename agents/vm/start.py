@@ -9,9 +9,11 @@ from __future__ import annotations
 import re
 import time
 
+from vmha.agents import copied
 from vmha.agents.cib import guest_clusters
 from vmha.agents.hypervisor import definitions, domains, journal, resources
 from vmha.agents.hypervisor.connection import Connection
+from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.errors import (
@@ -26,9 +28,12 @@ from vmha.agents.vm import (
     confirmation,
     forgotten,
     leftovers,
+    live_restore,
     ownership,
     scripts,
     storage,
+    storage_move,
+    tpm,
     validate,
 )
 from vmha.agents.vm.peers import Peers
@@ -65,6 +70,7 @@ LOCKED = (
 LOCKED_AGAIN_S = 2.0
 LAST_TRY_S = 10.0
 EXCHANGE = "vmha-exchange"  # Pacemaker does not pass meta attributes to an agent
+RESUME = "vmha-resume"
 
 
 def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
@@ -72,6 +78,8 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     store = ours.store
     validate.require_usable(operation)
     hold(operation, store, operation.instance, STARTS)
+    source = identities.source_of(operation.values)
+    copied.require_current(source, operation.environ, operation.deadline)
     guest = identities.from_parameters(operation.values, operation.deadline)
     # If two resources have the same guest, one starts it and the other one sees that.
     hold(operation, store, f"guest {guest.uuid or guest.name}", STARTS)
@@ -102,7 +110,7 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     # stop must know which guest to look for, and that it may still start.
     write_record(operation, store, seen, pending=True)
     _announce_boot(operation, ours)
-    while not _is_created(operation, seen):
+    while not _is_created(operation, ours, seen):
         operation.deadline.sleep(LOCKED_AGAIN_S)
         # The lock may be that of a copy that runs elsewhere by now.
         unknown = peers.refuse_second_copy(is_shared)
@@ -129,7 +137,7 @@ def _report_unchecked(operation: Operation, ours: Claims, nodes: str) -> None:
         unchecked.end(operation, ours.store)
 
 
-def _is_created(operation: Operation, seen: Observation) -> bool:
+def _is_created(operation: Operation, ours: Claims, seen: Observation) -> bool:
     """Create the guest; return False if its storage is locked and there is time.
 
     A storage server keeps the locks of a fenced node until it misses that node: NFS for
@@ -140,7 +148,7 @@ def _is_created(operation: Operation, seen: Observation) -> bool:
     begun_s = time.time()
     tpm_log = journal.TpmLog(guest.name)
     try:
-        _create(operation, seen)
+        _create(operation, ours, seen)
     except Refused as error:
         said = journal.last_lines(guest.driver, guest.name, since_s=begun_s)
         has_time = operation.deadline.remaining_s() > LAST_TRY_S
@@ -191,6 +199,7 @@ def _refuse_anothers(operation: Operation, ours: Claims, guest: Identity) -> boo
         return False
     ownership.require(ours.configuration(), ours.resource, guest.uuid)
     _refuse_exchange(ours, guest)
+    storage_move.before_start(operation, ours)
     if guest_clusters.hold(ours.configuration(), ours.resource):
         # Pacemaker has ordered this start before the fencing.
         raise Refused(f"{guest} is not started: its guest cluster has fenced it")
@@ -280,7 +289,7 @@ def resources_of(
     return devices.networks(parsed), devices.pools(parsed)
 
 
-def _create(operation: Operation, seen: Observation) -> None:
+def _create(operation: Operation, ours: Claims, seen: Observation) -> None:
     from vmha.agents.domainxml import document, firmware, panic
 
     guest = seen.identity
@@ -292,6 +301,9 @@ def _create(operation: Operation, seen: Observation) -> None:
         _require_storage(operation, parsed)
         _provide_vlans(operation, parsed)
         _warn_of_firmware(operation, guest, parsed)
+        tpm.provide(operation, parsed)
+        if _is_resumed(operation, ours, seen, xml):
+            return
         if _needs_panic_device(operation, guest, parsed):
             parsed = panic.with_device(parsed)
         domains.create_from_xml(connection, operation.deadline, parsed.text)
@@ -306,6 +318,9 @@ def _create(operation: Operation, seen: Observation) -> None:
     _require_storage(operation, parsed)
     _provide_vlans(operation, parsed)
     _warn_of_firmware(operation, guest, parsed)
+    tpm.provide(operation, parsed)
+    if _is_resumed(operation, ours, seen, xml):
+        return
     if _needs_panic_device(operation, guest, parsed):
         xml = panic.with_device(parsed).text
         domains.create_changed(connection, operation.deadline, seen.sight.domain, xml)
@@ -313,10 +328,28 @@ def _create(operation: Operation, seen: Observation) -> None:
     domains.create_defined(connection, operation.deadline, seen.sight.domain)
 
 
+def _is_resumed(
+    operation: Operation, ours: Claims, seen: Observation, xml: str
+) -> bool:
+    """Return whether the guest runs with the memory of a snapshot, after a revert."""
+    ticket = ours.has_read() and ours.configuration().meta(ours.resource).get(RESUME)
+    if not ticket:
+        return False
+    from vmha.agents.domainxml import document
+    from vmha.agents.vm import resume
+
+    connection = _connection_of(seen)
+    if resume.is_resumed(operation, connection, seen.identity, xml, ticket):
+        return True
+    # A TPM's saver serves one swtpm, and the failed attempt may have had it.
+    tpm.provide(operation, document.parse(xml, seen.identity.source))
+    return False
+
+
 def _needs_panic_device(
     operation: Operation, guest: Identity, parsed: Document
 ) -> bool:
-    """Return whether to add one. A start always boots, so no saved state lacks it."""
+    """Return whether to add one. A resumed guest keeps the devices that it had."""
     from vmha.agents.domainxml import panic
 
     if operation.values.text("panic_device") != "add" or panic.has_device(parsed):
@@ -348,8 +381,20 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         from vmha.agents.vm import role
 
         role.require_own(operation, parsed.attributes(".//source", "dev"))
+    if parsed.has(".//source[@protocol='rbd']"):
+        from vmha.agents import ceph
+        from vmha.agents.domainxml import rbd
+
+        uri = operation.values.text("hypervisor") or SYSTEM
+        patience = operation.deadline.part(operation.deadline.remaining_s() * 0.75)
+        ceph.provide(rbd.images(parsed), uri, patience)
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
     storage.require_working(operation, lambda: storage.of_paths(paths))
+    live_restore.provide(operation, parsed)
+    if operation.values.given("lvm"):
+        from vmha.agents.lvm import activation
+
+        activation.provide(paths, operation.deadline)
 
 
 def _provide_vlans(operation: Operation, parsed: Document) -> None:

@@ -27,6 +27,7 @@ from vmha.agents.protocol.agent import PREFIX
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.log import Log
+from vmha.agents.tpm import record as tpms
 from vmha.agents.vm.listener import may_skip_inside
 from vmha.agents.vm.parameters import PARAMETERS as GUEST_PARAMETERS
 from vmha.agents.vm.pause import Pause
@@ -319,6 +320,8 @@ class Listener:
                 return UNKNOWN  # the monitor reports the end of the pause
             if self._store.is_marked(resource, LOST):
                 return UNKNOWN  # the monitor asks about the storage
+            if tpms.read(guest.uuid) and not tpms.has_saver(guest.uuid):
+                return UNKNOWN  # the monitor reports the end of its TPM
             if may_skip_inside(environ) and self._checkups.may_skip(
                 resource, guest, environ
             ):

@@ -13,7 +13,7 @@ from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.apply import guest_entry, register
 from vmha.heartbeat.backup import selection
-from vmha.heartbeat.backup.clone import new_guest, newcomer, original
+from vmha.heartbeat.backup.clone import destination, new_guest, newcomer, original
 from vmha.heartbeat.backup.clone.new_guest import CloneOptions
 from vmha.heartbeat.backup.clone.newcomer import Newcomer
 from vmha.heartbeat.backup.clone.original import Original
@@ -22,7 +22,9 @@ from vmha.heartbeat.backup.hold import held
 from vmha.heartbeat.backup.selection import BackupChoice
 from vmha.heartbeat.backup.store import Store, stores
 from vmha.heartbeat.clusterfile import schema
+from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.guest import Guest, Kind
+from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
@@ -30,6 +32,8 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render import guest_nodes, recovery
+from vmha.heartbeat.storage.host_files import make_folder
+from vmha.heartbeat.storage.interface import Storage
 from vmha.heartbeat.storage.seed import DHCP, MAKES_ISO, Network
 
 __all__ = ["BackupChoice", "CloneOptions", "Network", "clone", "restore_as"]
@@ -119,6 +123,7 @@ class Clone(Operation[list[Newcomer], list[CloneResult]]):
         cib = selection.configuration(context)
         selection.named_guests(cib, [self.guest])
         self._require_unused_names(cib)
+        self._storage(context, cib)  # a wrong name must not cost a fresh backup
         with self._original(context, cib) as source:
             view = context.view()
             guests = self._planned(context, view.cib, source)
@@ -172,7 +177,9 @@ class Clone(Operation[list[Newcomer], list[CloneResult]]):
             copy = selection.named_backup(store, *self.wanted)
             return nullcontext(original.of_backup(store, copy))
         node = context.state(context.deadline()).where(guest)
-        is_shared = Guest.of(cib, guest).storage(context).has_shared_files
+        is_shared = self._storage(context, cib).has_shared_files or bool(
+            self._folder_of_original(context, cib)
+        )
         if node and (backups := stores(cib).get(guest)):
             is_dry_run = self.consent.is_dry_run
             newest = backups.up_to() if is_dry_run else _fresh_backup(context, backups)
@@ -184,6 +191,22 @@ class Clone(Operation[list[Newcomer], list[CloneResult]]):
                 f"run the command on {node}"
             )
         return original.outline(context, cib, guest, is_stopped=not node)
+
+    def _storage(self, context: Context, cib: Configuration) -> Storage:
+        guest = Guest.of(cib, self.guest)
+        wanted = self.options
+        return destination.chosen(
+            context, cib, guest, wanted.folder, wanted.name
+        ).storage
+
+    def _folder_of_original(self, context: Context, cib: Configuration) -> str:
+        """Return the shared folder of its first image, "" if it has none."""
+        guest = Guest.of(cib, self.guest)
+        if not guest.storage(context).has_shared_files:
+            return ""
+        chosen, _ = disks.chosen(definition_of(self.guest, guest.parameters))
+        files = (disk.source for disk in chosen if os.path.isfile(disk.source))
+        return os.path.dirname(next(files, ""))
 
     def _planned(
         self, context: Context, cib: Configuration, source: Original
@@ -203,11 +226,16 @@ class Clone(Operation[list[Newcomer], list[CloneResult]]):
     ) -> Iterator[list[Newcomer]]:
         """Hold the backup; or make the temporary copy, and plan again with it."""
         first = agreed[0]
+        if first.storage.volumes:
+            make_folder(Path(first.storage.folder))
         if first.copy.name:
             with held(first.guest.place.parent, first.copy.name):
                 yield agreed
             return
         folder = Path(first.storage.folder or os.path.dirname(first.guest.paths[0]))
+        if not first.storage.has_shared_files:  # the original's node writes the copy
+            cib = selection.configuration(context)
+            folder = Path(self._folder_of_original(context, cib) or folder)
         name = self.options.name
         with original.temporary(context, self.guest, folder.absolute(), name) as source:
             guests = self._planned(context, selection.configuration(context), source)

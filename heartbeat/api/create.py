@@ -59,6 +59,7 @@ class Design(NamedTuple):
     nodes: list[str]
     absent: list[str]
     group: list[str] | None = None  # those of the nodes that may run it
+    storage_name: str = ""
 
     @property
     def files(self) -> Files:
@@ -203,11 +204,17 @@ class Create(Operation[CreatePlan, Created]):
         view: ClusterView,
         known: Sequence[inventory.KnownDefinition],
     ) -> Place:
-        name, folder = self.options.name, self.options.storage
-        usual = None if folder else kinds.default(context, view.cib, name)
-        if usual:
+        name = self.options.name
+        if wanted := self.options.storage:
+            return Place(context, kinds.named(context, view.cib, wanted, name), name)
+        if usual := kinds.default(context, view.cib, name):
             return Place(context, usual, name)
-        folder = os.path.abspath(folder or choices.storage(view.cib, known))
+        if names := kinds.names(view.cib):
+            raise CannotDo(
+                f"no storage is the default: give --storage, one of {listed(names)}",
+                "--storage",
+            )
+        folder = os.path.abspath(choices.storage(view.cib, known))
         return Place(context, kinds.in_folder(folder), name)
 
     def _designed(
@@ -228,14 +235,16 @@ class Create(Operation[CreatePlan, Created]):
         owners.require_none(offer.unconfirmed, view.cib, known)
         place = place or self._place(context, view, known)
         group = host_groups.within(view.cib, self.options.host_group, nodes)
+        volumes = place.storage.volumes
+        with_files = set(nodes).intersection(volumes.hosts if volumes else ())
         asked = hosts.ask(
             context,
-            sorted({*group, context.nodes.own}),
+            sorted({*group, *with_files, context.nodes.own}),
             place.files.folder,
             machine.iso,
         )
         place.require(asked, machine)
-        asked = {node: asked[node] for node in group}  # this one only writes the files
+        asked = {node: asked[node] for node in group}  # the others only get the files
         networks = {node: host.networks for node, host in asked.items()}
         named = len(self.options.networks)
         cards = choices.connected(machine.cards, named, networks, known)
@@ -250,11 +259,12 @@ class Create(Operation[CreatePlan, Created]):
             nodes,
             [name for name in view.state.nodes if name not in nodes],
             group,
+            kinds.name_of(view.cib, place.storage.parameters, [place.files.folder]),
         )
 
     def _guest(self, view: ClusterView, machine: Machine, place: Place) -> GuestEntry:
         paths = [place.files.definition]
-        if machine.has_tpm:
+        if place.needs_tpm_folder(machine):
             paths.append(f"{TPM_FOLDER}/")
         guest = GuestEntry(
             machine.name,
@@ -326,6 +336,7 @@ def described(design: Design) -> dict[str, object]:
         ],
         "files": design.files.of(machine),
         "mirror": design.guest.mirror,
+        "storage": design.storage_name or None,
         "host_group": design.guest.host_group,
     }
 

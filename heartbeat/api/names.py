@@ -9,10 +9,14 @@ ANSWERS_S = 2.0
 
 
 def of_kind(context: Context, kind: str, guest: str) -> list[str]:
-    """Return each GUEST, NODE or FAULT, or each SNAPSHOT of a guest; AgentError."""
+    """Return each GUEST, NODE, STORAGE, FAULT, or a guest's SNAPSHOT; AgentError."""
     if kind in ("GUEST", "NODE"):
         cib = context.tools.read(context.deadline(ANSWERS_S))
         return cib.of_agents(GUEST_AGENTS) if kind == "GUEST" else [*cib.hosts]
+    if kind == "STORAGE":
+        from vmha.heartbeat.storage import kinds
+
+        return kinds.names(context.tools.read(context.deadline(ANSWERS_S)))
     if kind == "FAULT":
         from vmha.heartbeat.drill.fault import FAULTS
 
@@ -23,10 +27,10 @@ def of_kind(context: Context, kind: str, guest: str) -> list[str]:
 
 
 def _snapshots(context: Context, guest: str) -> list[str]:
-    from vmha.heartbeat.snapshot import listing
+    from vmha.heartbeat.snapshot.catalog import Catalog
 
     cib = Configuration(context.cluster.read(context.deadline()))
     if not context.is_root or guest not in cib.guests("vmha", "VirtualMachine"):
         return []
-    known = listing.of_guest(cib, guest)
+    known = Catalog(context, cib).of(guest).snapshots()
     return [snapshot.name for snapshot in known if not snapshot.problem]

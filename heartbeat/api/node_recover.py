@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import time
 
+from vmha.agents import copied
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.notes import Notes
 from vmha.heartbeat.cluster import failcounts, services
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.records import live_restores
 
 
 def node_recover(context: Context) -> list[str]:
@@ -17,7 +19,7 @@ def node_recover(context: Context) -> list[str]:
     if context.is_saved or not context.is_root:
         raise CannotDo("vmha node-recover needs root and a running cluster")
     cib = Configuration(context.cluster.read(context.deadline()))
-    problems = []
+    problems = _fetch_definitions(context, cib) if copied.revisions(cib) else []
     try:
         if failcounts.recorded(cib) and _is_dc(context, cib):
             from vmha.heartbeat.recovery import clearing
@@ -30,6 +32,35 @@ def node_recover(context: Context) -> list[str]:
             _watch_services(context)
     except (AgentError, OSError) as error:
         problems.append(f"the guests' services cannot be watched: {error}")
+    if _is_dc(context, cib):
+        for guest in live_restores.of(cib):
+            problems += _follow_restore(context, guest)
+    return problems
+
+
+def _follow_restore(context: Context, guest: str) -> list[str]:
+    from vmha.heartbeat.backup.restore.following import Following
+
+    try:
+        Following(context, guest).look(may_wait=False)
+    except AgentError as error:
+        return [f"the live restore of {guest} cannot be followed: {error}"]
+    return []
+
+
+def _fetch_definitions(context: Context, cib: Configuration) -> list[str]:
+    """Get what a probe could not; a retry spares the hosts that lack a definition."""
+    from vmha.heartbeat.storage import host_files
+
+    problems = []
+    patience = context.deadline(host_files.STEP_S)  # the next round does the rest
+    for config in host_files.outdated(cib):
+        try:
+            host_files.fetch(context, config)
+        except AgentError as error:
+            problems.append(str(error))
+        if patience.expired():
+            break
     return problems
 
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
+from vmha.agents.cib.storage_moves import STORAGE_MOVE
 from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import mirrors
 from vmha.heartbeat.cluster.sleepers import OFF_ON_PURPOSE
@@ -137,7 +138,7 @@ def overview_of(
         replicas=lags.of(cib.configuration, lags.read()) if is_live else (),
         outgrown=outgrown,
         deleted=deleted,
-        unfinished=(*_open_maintenance(view), *_open_resize(view)),
+        unfinished=(*_open_maintenance(view), *_open_resize(view), *_open_moves(view)),
         withheld=given_up.withheld(view.cib, state, context.deadline(RETRIES_S)),
         mirrors=mirrored,
         now_s=context.now_s(),
@@ -171,6 +172,19 @@ def _open_resize(view: ClusterView) -> Iterator[OpenWork]:
     with suppress(BadRecord):  # vmha resize names it
         if change := journal.kept(view.document):
             yield OpenWork("resize", change.guest, f"vmha resize {change.guest} --undo")
+
+
+def _open_moves(view: ClusterView) -> Iterator[OpenWork]:
+    if view.document.find(f"configuration//nvpair[@name='{STORAGE_MOVE}']") is None:
+        return
+    from vmha.heartbeat.records import storage_moves
+
+    for guest in view.guests:
+        with suppress(BadRecord):  # vmha move names it
+            if move := storage_moves.read(view.cib.meta(guest)):
+                done = f"it has moved to {move.storage}; to delete its old disks"
+                lead = done if move.has_switched else ""
+                yield OpenWork("move of its disks", guest, move.remedy, lead)
 
 
 def _has_node_attribute(view: ClusterView, name: str) -> bool:

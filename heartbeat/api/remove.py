@@ -36,8 +36,9 @@ from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records.restores import RestoreRecord
-from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED
+from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED, why_restoring
 from vmha.heartbeat.render.model import ClusterFile
+from vmha.heartbeat.snapshot.catalog import Catalog
 from vmha.heartbeat.storage import kinds
 
 STOPS_S = 1800.0
@@ -109,6 +110,8 @@ class Remove(Operation[Optional[Proposal], str]):
                 f"resource records that: to finish, run vmha {command}"
             )
             refusals.append(Refusal("unfinished", text, "--force"))
+        elif why := why_restoring(cib.meta(self._guest)):
+            refusals.append(Refusal("unfinished", f"{self._guest}: {why}", "--force"))
         return refusals
 
 
@@ -144,6 +147,7 @@ class Delete(Operation[DeletionPlan, str]):
             else:
                 files = deletion.planned(context, view.cib, self.guest)
             left = _left_by_restore(view.cib, self.guest)
+            left |= _left_by_snapshots(context, view.cib, self.guest)
             files = files._replace(kept={**files.kept, **left})
         change: ChangePlan = removal.plan(context) if removal else Plan(None, "", None)
         facts = {
@@ -238,6 +242,21 @@ def _left_by_restore(cib: Configuration, guest: str) -> dict[str, str]:
         f"{guest}"
     )
     return {part.former: why for part in restore.parts if part.has_former}
+
+
+def _left_by_snapshots(
+    context: Context, cib: Configuration, guest: str
+) -> dict[str, str]:
+    """Do the same for the copies and the saved memory of its snapshots."""
+    if guest not in cib.primitives:
+        return {}
+    try:
+        own = Catalog(context, cib).of(guest)
+        places = [place for shelf in own.shelves for place in own.places(shelf)]
+    except AgentError as error:
+        return {"any files of its snapshots": f"they cannot be listed ({error})"}
+    why = f"it is a snapshot's; to delete it, first run vmha snapshot delete {guest}"
+    return {str(place.path): f"{why} {place.name}" for place in places}
 
 
 def _await_probes(context: Context, limits: Limits, guest: str) -> None:

@@ -40,6 +40,7 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import renames
 from vmha.heartbeat.records.renames import JOURNAL, Renaming
 from vmha.heartbeat.render import marks
+from vmha.heartbeat.storage import guest_files
 
 LONGEST_S = 1800.0
 CHANGES_S = 180.0
@@ -113,6 +114,8 @@ class Rename(Operation[RenamePlan, None]):
                 _rename_files(context, cib, renaming)
                 _switch(context, renaming)
             files.delete_old_definition(context, renaming, connections.online(cib))
+            if renaming.definition.old != renaming.definition.new:
+                guest_files.forget(context, renaming.definition.old)
             _release(context, renaming)
         except (AgentError, CannotDo, OSError) as error:
             raise Refused(
@@ -217,8 +220,16 @@ def _rename_files(context: Context, cib: Configuration, renaming: Renaming) -> N
     store = stores(cib).get(renaming.old)
     if store:  # the plan may be another node's
         BackupMove(store, renaming).require_shared(context, online)
+    old, new, _ = renaming.definition
+    is_copied = guest_files.is_copied(cib, old)
+    if is_copied:
+        guest_files.catch_up(context, online, old)
+    if is_copied and new != old:
+        guest_files.forget(context, new)  # a deleted guest may have had that path
     files.move(context, renaming, online)
     files.define(context, renaming, online)
+    if is_copied:
+        guest_files.commit(context, new)
     if store:
         BackupMove(store, renaming).carry_out(context)
 

@@ -16,6 +16,7 @@ from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.render import recovery
 from vmha.heartbeat.render.backup import backed_up
 from vmha.heartbeat.render.model import Backup
+from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text.record import SAME_VERSION
 
 READ_S = 120.0
@@ -33,12 +34,13 @@ class GuestPolicy(NamedTuple):
 
 
 class GuestSettings(NamedTuple):
-    """Without ``hardware``, ``problem`` says why."""
+    """Without ``hardware``, ``problem`` says why. ``storage`` is a name, or empty."""
 
     hardware: Hardware | None
     problem: str
     policy: GuestPolicy
     backup: Backup | None
+    storage: str = ""
 
     def as_json(self) -> dict[str, object]:
         """Return the keys that ``show`` adds to those of ``list``."""
@@ -47,6 +49,7 @@ class GuestSettings(NamedTuple):
             "hardware_problem": self.problem,
             "policy": self.policy._asdict(),
             "backup_settings": self.backup and asdict(self.backup),
+            "storage": self.storage or None,
         }
 
 
@@ -57,7 +60,11 @@ def settings(context: Context, guest: str) -> GuestSettings:
         raise unknown("guest", guest, view.guests)
     hardware, problem = _hardware(context, view, guest)
     backup = backed_up(view.cib).get(guest)
-    return GuestSettings(hardware, problem, _policy(context, view, guest), backup)
+    disks = hardware.disks if hardware else ()
+    written = [disk.source for disk in disks if disk.source and not disk.is_read_only]
+    storage = kinds.name_of(view.cib, view.cib.parameters(guest) or {}, written)
+    policy = _policy(context, view, guest)
+    return GuestSettings(hardware, problem, policy, backup, storage)
 
 
 def _hardware(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from vmha.agents.cib.storages import NamedStorage, configured
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.cluster.ownership import is_away
 from vmha.heartbeat.cluster.sleepers import ASLEEP
@@ -21,6 +22,13 @@ class StorageView(NamedTuple):
     rows: list[SpaceRow]
     unknown: dict[str, tuple[str, ...]]
     missing: list[str]
+    named: tuple[NamedStorage, ...] = ()
+
+    @property
+    def unmeasured(self) -> list[str]:
+        """Return the named storages that no node has found."""
+        found = {name for row in self.rows for name in row.space.storages}
+        return [storage.name for storage in self.named if storage.name not in found]
 
 
 def storage(context: Context) -> StorageView:
@@ -46,7 +54,8 @@ def storage(context: Context) -> StorageView:
             unknown[name] = answer.unknown
     unseen = set(view.guests).difference(*(one.located for one in answers.values()))
     missing = sorted(guest for guest in unseen if not is_away(view.cib, guest))
-    return StorageView(spaces.merged(answers), unknown, missing)
+    named = tuple(configured(view.cib).values())
+    return StorageView(spaces.merged(answers), unknown, missing, named)
 
 
 def of_this_node(context: Context, request: str) -> object:

@@ -10,10 +10,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 from vmha.agents.cib import Configuration as Cib
+from vmha.agents.cib.storages import configured, holdings
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import health, mirror, rendering, scores, timeouts
+from vmha.heartbeat.render import (
+    health,
+    lvm,
+    mirror,
+    rendering,
+    scores,
+    storages,
+    timeouts,
+)
 from vmha.heartbeat.render.configuration import Configuration, Healthy, Order, Primitive
 from vmha.heartbeat.render.marks import is_marked, is_own
 
@@ -42,6 +51,8 @@ def fitted(
     timed = (_with_own_start(one, present.get(one.id)) for one in wanted.resources)
     wanted = _with_freeze(Cib(live), replace(wanted, resources=tuple(timed)))
     wanted = _with_other_mirrors(live, present, wanted)
+    wanted = _with_other_holders(Cib(live), wanted)
+    wanted = _with_locking(Cib(live), wanted)
     own = {n: text for n, text in Cib(live).options.items() if n in wanted.defaults}
     wanted = replace(wanted, properties={**wanted.properties, **own})
     if not any(one.agent == health.AGENT for one in wanted.resources):
@@ -77,6 +88,29 @@ def _with_other_mirrors(
     resources[mirror.ID] = mirror.resource()
     constraints = (*wanted.constraints, *mirror.constraints(others))
     return replace(wanted, resources=(*resources.values(),), constraints=constraints)
+
+
+def _with_other_holders(cib: Cib, wanted: Configuration) -> Configuration:
+    """Keep the rules for guests on named storages that the file does not own."""
+    of_file = {resource.id for resource in wanted.resources}
+    known = configured(cib)
+    constraints = list(wanted.constraints)
+    for guest, holding in holdings(cib).items():
+        is_other = guest not in of_file and not is_marked(cib.primitives[guest])
+        if is_other and holding.storage in known:
+            constraints += storages.of_guest(guest, known[holding.storage])
+    return replace(wanted, constraints=tuple(constraints))
+
+
+def _with_locking(cib: Cib, wanted: Configuration) -> Configuration:
+    """Keep dlm and lvmlockd while they run, also without a storage that needs them."""
+    if not lvm.is_locking(cib) or any(r.id == lvm.DLM for r in wanted.resources):
+        return wanted
+    return replace(
+        wanted,
+        resources=(*wanted.resources, *lvm.locking()),
+        constraints=(*wanted.constraints, *lvm.locking_constraints()),
+    )
 
 
 def _with_freeze(cib: Cib, wanted: Configuration) -> Configuration:

@@ -20,6 +20,7 @@ from vmha.heartbeat.apply import cluster_file, succession
 from vmha.heartbeat.apply.cluster_file import NAME, Draft
 from vmha.heartbeat.apply.difference import differing
 from vmha.heartbeat.apply.proposal import applied, proposed
+from vmha.heartbeat.cluster import local_files
 from vmha.heartbeat.clusterfile import editing, reading
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.forecast.guests import size
@@ -29,6 +30,7 @@ from vmha.heartbeat.records.revisions import Amendment, named, naming
 from vmha.heartbeat.render import backup, recovery
 from vmha.heartbeat.render.marks import PREFIX, is_own
 from vmha.heartbeat.render.model import GuestEntry
+from vmha.heartbeat.storage import kinds
 
 AMENDS_S = 120.0
 Edit = Callable[[str, Draft, GuestEntry, Configuration], tuple[str, Amendment]]
@@ -60,15 +62,18 @@ def copy(context: Context, original: str, *names: str) -> None:
         if memory_mib == draft.file.needed_mib(entry):
             memory_mib = entry.memory_mib
         guests = {guest.name for guest in draft.file.guests}
+        orders = cib.root.iterfind("configuration/constraints/rsc_order")
+        awaited = {order.get("first") for order in orders if order.get("then") == name}
+        mounts = local_files.mounters(cib)  # it may be on another storage
+        after = ({*entry.after} - guests - mounts) | (mounts & awaited)
         guest = replace(
-            entry,
+            kinds.entered(entry, parameters),
             name=name,
             cpu=cpu,
             memory_mib=memory_mib,
             config=parameters.get("config"),
             domain=parameters.get("domain"),
-            mirror=parameters.get("mirror"),
-            after=tuple(first for first in entry.after if first not in guests),
+            after=tuple(sorted(after)),
             guest_cluster=None,
             cluster_node=None,
             replica=None,

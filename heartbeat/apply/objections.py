@@ -11,12 +11,14 @@ from contextlib import suppress
 
 from vmha.agents.cib import GUEST_AGENTS
 from vmha.agents.cib.stopped import forgotten_hosts
+from vmha.agents.cib.storages import WITH_VOLUMES
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.apply import storages
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
-from vmha.heartbeat.records import renames
+from vmha.heartbeat.records import renames, storage_moves
 from vmha.heartbeat.render import mirror
-from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE
+from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE, why_restoring
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -106,7 +108,7 @@ def renamed_twins(
             is_replaced = name in added and guest not in then.primitives
             is_twin = name in then.primitives and any(
                 then.every_value(name, key) & live.every_value(guest, key)
-                for key in ("config", mirror.PARAMETER)
+                for key in ("config", mirror.PARAMETER, *WITH_VOLUMES)
             )
             if is_replaced or is_twin:
                 why = (
@@ -114,6 +116,25 @@ def renamed_twins(
                     f"name, or run vmha rename {guest} {name}"
                 )
                 yield name, why
+
+
+def moved(live: Configuration, then: Configuration) -> Iterator[tuple[str, str]]:
+    """Yield each resource that would go behind a move of disks, or forget one."""
+    for guest in live.of_agents(GUEST_AGENTS):
+        meta = live.meta(guest)
+        configs = then.every_value(guest, "config") - live.every_value(guest, "config")
+        if old := configs.intersection(storage_moves.former_paths(meta)):
+            present = _source(live, guest)
+            yield (
+                guest,
+                f"the disks of {guest} have moved: replace {min(old)} by {present}",
+            )
+        elif move := storage_moves.read(meta):
+            named = {*move.old.volumes.values(), *move.new.volumes.values()}
+            changed = {storage.name for storage in storages.changed(live, then)}
+            is_needed = any(name.partition("/")[0] in changed for name in named)
+            if configs or is_needed or storage_moves.read(then.meta(guest)) != move:
+                yield guest, storage_moves.why_open(meta)
 
 
 def _source(cib: Configuration, guest: str) -> str:
@@ -135,6 +156,8 @@ def abandoned(live: Configuration, then: Configuration) -> Iterator[str]:
                 f"{guest} would be removed while its disks are partly exchanged: to "
                 f"finish, run vmha {command}"
             )
+        elif why := why_restoring(live.meta(guest)):
+            yield f"{guest} would be removed, but {why}"
 
 
 def unmirrored(live: Configuration, then: Configuration) -> Iterator[str]:

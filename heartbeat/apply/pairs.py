@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from lxml import etree
 
+from vmha.agents.cib.storage_moves import FORMER_PATHS, STORAGE_MOVE
+from vmha.heartbeat.domain.snapshot import RESUME
 from vmha.heartbeat.render import marks
 from vmha.heartbeat.render.cib import container_id
 from vmha.heartbeat.render.marks import is_own
@@ -19,16 +21,22 @@ if TYPE_CHECKING:
 STATE = (
     *("target-role", "maintenance", "standby"),
     *(marks.BEFORE, marks.EXCHANGE, marks.MAINTENANCE, marks.POWER, marks.RESIZE),
-    *(marks.RENAME, marks.FORMER_NAMES),
+    *(marks.RENAME, marks.FORMER_NAMES, marks.LIVE_RESTORE),
+    *(STORAGE_MOVE, FORMER_PATHS),
     *marks.PROOFS,
+    RESUME,
 )
 """No cluster file has these. They stay whatever their id, or a held guest starts."""
 OF_COMMANDS = (
     "target-role",
+    RESUME,
     marks.BEFORE,
     marks.EXCHANGE,
     marks.RENAME,
     marks.FORMER_NAMES,
+    STORAGE_MOVE,
+    FORMER_PATHS,
+    marks.LIVE_RESTORE,
 )
 """vmha stop, rename and a restore write these, so they are not reported as others'."""
 

@@ -18,6 +18,7 @@ from vmha.heartbeat.apply import (
     host_groups,
     lockstep,
     objections,
+    storages,
 )
 from vmha.heartbeat.apply.difference import Change, changes
 from vmha.heartbeat.apply.target import Conflict, Target, target
@@ -211,6 +212,7 @@ def _objections(now: Forecast, then: Forecast) -> list[str]:
         *objections.stopped(now.cib, then),
         *objections.abandoned(now.cib, then.cib),
         *objections.unmirrored(now.cib, then.cib),
+        *storages.objections(now.cib, then.cib),
         *objections.unfenced(then.cib),
         *objections.overwriting(then.cib),
     ]
@@ -237,13 +239,15 @@ def proposed(
 
 
 def _unsafe(now: Forecast, then: Forecast, deadline: Deadline) -> list[Conflict]:
-    """Return the changes after which a guest could run twice."""
+    """Return the changes after which a guest could run twice, or lose its disks."""
     unsafe = [
         *lockstep.unstopped(now.cib, then.cib),
         *objections.replicated_twins(now.cib, then.cib, deadline),
         *objections.renamed_twins(now.cib, then.cib),
+        *objections.moved(now.cib, then.cib),
     ]
     return [
+        *storages.conflicts(now.cib, then.cib),
         *host_groups.conflicts(now, then.cib),
         *(Conflict(f"resource {name}", sentence) for name, sentence in unsafe),
     ]

@@ -19,7 +19,14 @@ from vmha.heartbeat.apply.existing import referrer
 from vmha.heartbeat.cluster import conventions, lockstep, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.render import cib as writing
-from vmha.heartbeat.render import guest_nodes, health, mirror, recovery, rendering
+from vmha.heartbeat.render import (
+    guest_nodes,
+    health,
+    mirror,
+    recovery,
+    rendering,
+    storages,
+)
 from vmha.heartbeat.render.configuration import (
     Colocation,
     HostsOnly,
@@ -67,12 +74,23 @@ def added(
         _section(after, "constraints").append(writing.constraint_element(ban))
     if guest.mirror:
         mirror.add(after, guest.name, guest.mirror)
+    if guest.holding:
+        storages.add(after, guest.name, guest.holding)
     if guest.host_group:
         rule = InGroup(f"{guest.name}-group", guest.name, guest.host_group)
         _section(after, "constraints").append(writing.constraint_element(rule))
     for rank, node in enumerate(reversed(guest.prefer), start=1):
         home = Location(f"{guest.name}-prefers-{node}", guest.name, node, PREFER * rank)
         _section(after, "constraints").append(writing.constraint_element(home))
+    bind_to_mounts(after, cib, guest)
+    ownership.enforce(after)
+    return after
+
+
+def bind_to_mounts(
+    after: etree._Element, cib: Configuration, guest: GuestEntry
+) -> None:
+    """Add the constraints and the guards for the file systems of a guest."""
     for mount in guest.after:
         order = Order(f"{guest.name}-after-{mount}", mount, guest.name)
         place = Colocation(f"{guest.name}-with-{mount}", guest.name, mount, INFINITY)
@@ -80,13 +98,11 @@ def added(
             [writing.constraint_element(order), writing.constraint_element(place)]
         )
     _guard(after, cib, guest)
-    ownership.enforce(after)
-    return after
 
 
 def _guard(after: etree._Element, cib: Configuration, guest: GuestEntry) -> None:
     """Add a StorageGuard for each shared file system of the guest that has none."""
-    clones = guards.needed(cib, [guest])
+    clones = guards.needed(cib, [guest], completes=True)
     watched = {os.path.normpath(place) for place in health.guarded(cib)}
     constraints = _section(after, "constraints")
     for marked in health.storage_guards(clones.keys() - watched):
@@ -111,8 +127,8 @@ def removed(live: etree._Element, name: str) -> etree._Element:
     resources = _section(after, "resources")
     constraints = _section(after, "constraints")
     for constraint in list(constraints):
-        is_of_mirror = constraint.get("id") in mirror.ids(name)
-        if is_of_mirror or name in (constraint.get("rsc"), constraint.get("then")):
+        is_of_storage = constraint.get("id") in (*mirror.ids(name), *storages.ids(name))
+        if is_of_storage or name in (constraint.get("rsc"), constraint.get("then")):
             constraints.remove(constraint)
     element = next((e for e in resources if e.get("id") == name), None)
     if element is None:

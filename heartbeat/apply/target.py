@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.cib import LOCKSTEP
+from vmha.agents.cib import LOCKSTEP, storages
 from vmha.agents.cib.guest_clusters import HOLD
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.apply import lockstep
@@ -102,11 +102,13 @@ class _Work:
             if not present:
                 own = _set(container, "cluster_property_set", writing.OPTIONS)
                 own.append(writing.option_element(name, value))
+            elif storages.is_property(name):  # in names and paths, the case counts
+                present[0].set("value", value)
             elif not _is_same(str(present[0].get("value")), value):
                 self._take(present[0], f"option {name}", value)
         known = {s for name in wanted.properties for s in spellings(name)}
         for name, pair in found.items():
-            if is_own(pair) and name not in known:
+            if (is_own(pair) or storages.is_property(name)) and name not in known:
                 _drop(pair)
 
     def _take(self, pair: etree._Element, subject: str, value: str) -> None:

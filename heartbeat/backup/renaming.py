@@ -22,7 +22,7 @@ from vmha.heartbeat.cluster.locks import lock_on_storage
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.domain.container.trees import mounts_in
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.records import copies, protection, restores, trials
+from vmha.heartbeat.records import copies, live_restores, protection, restores, trials
 from vmha.heartbeat.records.copies import DEFINITION, RECORD, Copy, Owner
 from vmha.heartbeat.records.renames import Renaming, followed
 
@@ -69,6 +69,8 @@ class BackupMove:
         self._require_no_restore()
         self._arrived()  # an unreadable record there would stop the move halfway
         own = [copy for copy in every if self._owner.owns(copy)]
+        if needed := live_restores.needed(store.folder, own):
+            raise Refused(f"a live restore reads {max(needed)}: wait for its end")
         if own:
             self._require_movable()
         for copy in own:

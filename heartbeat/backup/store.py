@@ -17,7 +17,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, read_text
 from vmha.agents.protocol.formats import Newer
-from vmha.heartbeat.records import copies, renames, trials
+from vmha.heartbeat.records import copies, renames, storage_moves, trials
 from vmha.heartbeat.records.copies import Copy, Owner
 from vmha.heartbeat.render.backup import backed_up, invalid
 
@@ -62,6 +62,11 @@ class Store:
     def former(self) -> renames.FormerNames:
         """What the guest was called before a rename; raises BadRecord."""
         return renames.former(self._meta)
+
+    @property
+    def former_paths(self) -> tuple[str, ...]:
+        """Where the guest had its disks before they moved; raises BadRecord."""
+        return storage_moves.former_paths(self._meta)
 
     @cached_property
     def owner(self) -> Owner:

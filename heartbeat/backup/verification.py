@@ -14,6 +14,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.restore.blocks import SUFFIX
 from vmha.heartbeat.domain import renamed
 from vmha.heartbeat.records.copies import DEFINITION, NVRAM, Copy, at, noted
 from vmha.heartbeat.storage import images
@@ -22,7 +23,7 @@ from vmha.heartbeat.storage.work import Failed, Work
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
 NEVER_COMPARED = "its backup ended before it was verified"
 
@@ -54,13 +55,15 @@ def verified(copy: Copy, folder: Path, say: Say = _quiet) -> Copy:
 
 
 @contextmanager
-def checked(folder: Path, name: str, say: Say) -> Iterator[Say]:
+def checked(
+    folder: Path, name: str, say: Say, later: Collection[str] = ()
+) -> Iterator[Say]:
     """Verify a copy and those that it needs while the body reads them.
 
     Raises Refused if one is damaged: before the body if a file is missing, else after
     it. So nothing that the body has made may be used inside it. The body shows its
     progress through what is yielded, which raises as soon as damage is found: a damaged
-    image may claim any size.
+    image may claim any size. The images in ``later`` are left to a live restore.
     """
     chain = _chain(folder, name)
     for copy in reversed(chain):
@@ -71,7 +74,7 @@ def checked(folder: Path, name: str, say: Say) -> Iterator[Say]:
     def task(work: Work) -> None:
         work.begin("verifying", sum(copy.size_bytes for copy in chain))
         for copy in reversed(chain):
-            _refuse(folder, copy, _changed(work, copy, folder / copy.name))
+            _refuse(folder, copy, _changed(work, copy, folder / copy.name, later))
 
     def shown(sentence: str) -> None:
         work.check()
@@ -114,6 +117,16 @@ def definition(copy: Copy, place: Path) -> str:
     return text
 
 
+def damaged(folder: Path, copy: Copy, damage: str) -> Refused:
+    """Record damage, and return the error for it."""
+    with suppress(Refused):  # the folder may be read-only
+        noted(folder / copy.name, damage=damage)
+    return Refused(
+        f"the backup {copy.name} is damaged: {damage}; choose another one: "
+        f"vmha backup list {copy.guest}"
+    )
+
+
 def _chain(folder: Path, name: str) -> list[Copy]:
     chain: dict[str, Copy] = {}
     while name:
@@ -127,12 +140,7 @@ def _chain(folder: Path, name: str) -> list[Copy]:
 def _refuse(folder: Path, copy: Copy, damage: str) -> None:
     """Record damage, if there is any, and raise Refused."""
     if damage:
-        with suppress(Refused):  # the folder may be read-only
-            noted(folder / copy.name, damage=damage)
-        raise Refused(
-            f"the backup {copy.name} is damaged: {damage}; choose another one: "
-            f"vmha backup list {copy.guest}"
-        )
+        raise damaged(folder, copy, damage)
 
 
 def _has_checksums(copy: Copy) -> bool:
@@ -166,10 +174,12 @@ def _missing(copy: Copy, place: Path) -> str:
     return ""
 
 
-def _changed(work: Work, copy: Copy, place: Path) -> str:
+def _changed(work: Work, copy: Copy, place: Path, later: Collection[str] = ()) -> str:
     """Return the first file that has another checksum, as damage."""
     disks = {disk.file: disk.sha256 for disk in copy.disks if disk.sha256}
     for file, checksum in {**copy.checksums, **disks}.items():
+        if file.removesuffix(SUFFIX) in later:
+            continue
         try:
             if work.sha256(place / file) != checksum:
                 return f"{file} has changed since it was written"

@@ -84,6 +84,14 @@ def mounts(cib: Configuration) -> set[str]:
     return {os.path.normpath(folder) for folder in folders}
 
 
+def mounters(cib: Configuration) -> set[str]:
+    """Return the resources that mount them, by the ids that constraints name."""
+    return {
+        str(outer[-1].get("id")) if (outer := cib.outer(name)) else name
+        for name in cib.of_agents(("Filesystem",))
+    }
+
+
 def is_below(path: str, folders: Iterable[str]) -> bool:
     """Return whether a path is one of these folders, or inside one."""
     return any(f"{os.path.normpath(path)}/".startswith(f"{top}/") for top in folders)

@@ -19,6 +19,7 @@ from vmha.heartbeat.cluster.locks import POLL_S, locked, try_lock
 
 FOLDER = "/run/vmha/jobs"
 ENDS_S = 45.0
+LOOKS_S = 2.0  # a cycle has the lock for a moment, in ``is_wanted``
 
 
 @contextmanager
@@ -31,6 +32,16 @@ def taken(name: str) -> Iterator[None]:
                 if not Deadline(ENDS_S).until(lambda: try_lock(job), POLL_S):
                     raise Refused(f"libvirt does not end the replica's job of {name}")
         yield
+
+
+@contextmanager
+def alone(name: str) -> Iterator[int]:
+    """Do the same, and let all other work wait too; yields the lock's descriptor."""
+    busy = f"{name} is being backed up or changed: try again when that has ended"
+    with locked(_path(name, "wanted"), busy, deadline=Deadline(LOOKS_S)) as lock:
+        with lent(name):
+            pass
+        yield lock
 
 
 def lent(name: str) -> AbstractContextManager[int]:

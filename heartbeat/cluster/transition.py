@@ -54,6 +54,7 @@ class Urgent(Enum):
     FAILOVER = "the guests of a lost site are down until they are registered here"
     GUEST_FENCING = "a guest cluster stands still until its member is held off"
     BATTERY = "the battery may be empty before the migration ends"
+    PAUSED = "a guest stands still until the cluster knows of its new disks"
 
 
 _urgent: ContextVar[Urgent | None] = ContextVar("urgent", default=None)

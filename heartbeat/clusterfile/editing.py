@@ -33,6 +33,7 @@ class _Span(NamedTuple):
     event: Any
     end: int
     children: list[_Span]
+    end_index: int
 
     def entry(self, name: str) -> tuple[_Span, _Span] | None:
         """Return a key of this mapping and its value."""
@@ -85,6 +86,27 @@ def with_value(text: str, guest: str, key: str, value: str) -> str:
     return f"{text[: first.index]}{key}: {value}{gap}{text[first.index :]}"
 
 
+def without_value(text: str, guest: str, key: str) -> str:
+    """Return the text without a key of a guest that has others too; raises Unfit."""
+    _, section = _section(text, SECTION)
+    entry = section[1].entry(guest) if section else None
+    if entry is None or entry[1].event.anchor:
+        raise Unfit(f"{SECTION}.{guest}")
+    fields = entry[1]
+    pair = fields.entry(key)
+    if pair is None:
+        return text
+    name, value = pair
+    if not fields.event.flow_style:
+        lines = text.splitlines(keepends=True)
+        del lines[name.event.start_mark.line : max(name.end, value.end)]
+        return "".join(lines)
+    before, rest = text[: name.event.start_mark.index], text[value.end_index :]
+    if rest.lstrip().startswith(","):
+        return before + rest.lstrip()[1:].lstrip(" ")
+    return before.rstrip(" ").removesuffix(",") + rest
+
+
 def without_guest(text: str, name: str) -> str:
     """Return the text without a guest's entry; raises Unfit."""
     return without_entry(text, name, SECTION)
@@ -128,4 +150,6 @@ def _span(first: Any, events: Iterator[Any]) -> _Span:
     mark = last.end_mark
     # The end of a block has no width, and lies behind blank lines and comments.
     end = mark.line + bool(mark.column) if mark.index > last.start_mark.index else 0
-    return _Span(first, max([end, *(child.end for child in children)]), children)
+    return _Span(
+        first, max([end, *(child.end for child in children)]), children, mark.index
+    )

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from vmha.heartbeat.clusterfile import guest_nodes, sites
+from vmha.heartbeat.clusterfile import guest_nodes, sites, storages
 from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.errors import Problem
 from vmha.heartbeat.clusterfile.exclusions import member_count, written_options
@@ -160,6 +160,7 @@ def _guest(
         domain=guest.get("domain"),
         hypervisor=guest.get("hypervisor"),
         mirror=guest.get("mirror"),
+        holding=storages.holding(guest),
         lockstep=guest.get("lockstep", False),
         cluster_node=guest_nodes.read(name, guest),
         guest_cluster=guest.get("guest_cluster"),

@@ -17,7 +17,7 @@ from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.clusterfile.secrets import FILE_SENTENCE, OWN_AGENTS
 from vmha.heartbeat.render.hostmap import PLUGS
 
-IDENTITY = ("config", "domain", "hypervisor", "mirror")
+IDENTITY = ("config", "domain", "hypervisor", "mirror", "lvm", "rbd")
 TAKEN = {
     "pcmk_host_list": "vmha sets it to the node that has this device",
     "pcmk_host_map": "vmha sets it: use the device's key plug",

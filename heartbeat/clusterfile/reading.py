@@ -36,6 +36,7 @@ from vmha.heartbeat.clusterfile import (
     schema,
     secrets,
     sites,
+    storages,
 )
 from vmha.heartbeat.clusterfile.document import Section, value_at
 from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
@@ -62,7 +63,8 @@ def parse(text: str, path: str) -> ClusterFile:
         root, problems = document.parse(text)
         if not root and problems:
             raise BadClusterFile(path, problems)
-        for key in (*MAY_BE_EMPTY, guest_clusters.SECTION, sites.SECTION):
+        sections = (guest_clusters.SECTION, sites.SECTION, storages.SECTION)
+        for key in (*MAY_BE_EMPTY, *sections):
             if key in root and root[key] is None:
                 del root[key]
         if excess := bounds.of_cluster(root, root.lines):
@@ -81,6 +83,7 @@ def _content(root: Section, path: str, problems: list[Problem]) -> ClusterFile:
     problems += secrets.problems(root)
     problems += references.problems(root, places, guesser)
     problems += exclusions.problems(root, guesser)
+    problems += storages.problems(root)
     problems += former.problems(root)
     problems += guest_clusters.problems(root, guesser)
     problems += rules.problems(placed, places)
@@ -117,6 +120,7 @@ def _file(
         watchdog_s=root.section("watchdog").get("timeout_s"),
         guest_clusters=guest_clusters.read(root),
         sites=sites.read(root),
+        storages=storages.read(root),
     )
     problems = limits.problems(root, file, placed)
     problems += host_groups.problems(root, file)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterable, Iterator, Mapping
 
-from vmha.heartbeat.clusterfile import flow, guest_nodes, rules, sites
+from vmha.heartbeat.clusterfile import flow, guest_nodes, rules, sites, storages
 from vmha.heartbeat.clusterfile.entries import DEVICE_KEYS
 from vmha.heartbeat.clusterfile.flow import Value
 from vmha.heartbeat.clusterfile.secrets import OWN_AGENTS
@@ -50,6 +50,8 @@ def _lines(file: ClusterFile) -> Iterator[str]:
         entry = list(_node(node))
         yield f"  {flow.scalar(node.name)}:{'' if entry else ' {}'}"
         yield from entry
+    named = {name: storages.written(one) for name, one in file.storages.items()}
+    yield from _section(storages.SECTION, named)
     yield from _section(
         "guests", {one.name: _guest(one, file.classes) for one in file.guests}
     )
@@ -198,6 +200,8 @@ def _guest(guest: GuestEntry, classes: Mapping[str, GuestClass]) -> Fields:
         cluster_node=guest_nodes.written(guest),
         guest_cluster=guest.guest_cluster,
     )
+    if guest.holding:
+        found[guest.holding.kind] = guest.holding.value
     if guest.guest_class is not None:
         found["class"] = guest.guest_class
     if guest.priority != known.priority:

@@ -15,7 +15,7 @@ from vmha.heartbeat.command import (
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.records.trials import FAILED
 from vmha.heartbeat.text.durations import DAY, HOUR, duration
-from vmha.heartbeat.text.sizes import size
+from vmha.heartbeat.text.sizes import MIB, size
 from vmha.heartbeat.text.times import moment
 
 TYPE_CHECKING = False
@@ -42,6 +42,7 @@ EXAMPLES = """\
   vmha backup list db1
   vmha backup verify
   vmha backup restore db1 --at '2026-12-16 20:00+01:00'
+  vmha backup restore db1 --live
   vmha backup restore db1 --as db1-check
   vmha backup files db1 /etc
   vmha backup extract db1 /etc/hosts --to /srv/rescued
@@ -79,6 +80,8 @@ RESULTS = {
     REVERT: "{0} has its disks from before the restore again",
 }
 ANEW = "{0} is restored from {1}.\nTo end the restore: vmha backup confirm {0}"
+STOPPED = "{0} is stopped. It gets the data of {1} while it runs: vmha start {0}"
+MOST_MIB_PER_S = 1024**2
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -115,6 +118,7 @@ def add(parser: argparse.ArgumentParser) -> None:
             at = f"the newest backup up to {clone.AT}"
             action.add_argument("--at", metavar="TIME", help=at, default="")
         if name == RESTORE:
+            _add_live(action)
             new = "leave the guest alone, and make a new guest with this name"
             action.add_argument("--as", dest="new", metavar="NAME", help=new)
             forces = (
@@ -132,6 +136,13 @@ def add(parser: argparse.ArgumentParser) -> None:
             action.add_argument("--owner", default="", help=owner)
         if name == DRILL:
             _add_drill(action)
+
+
+def _add_live(parser: argparse.ArgumentParser) -> None:
+    live = "start the guest from the backup at once, and copy the data while it runs"
+    parser.add_argument("--live", action="store_true", help=live)
+    limit = "with --live: copy at most so much per second, such as 100M"
+    parser.add_argument("--bandwidth", metavar="SIZE", type=amounts.mib, help=limit)
 
 
 def _add_drill(parser: argparse.ArgumentParser) -> None:
@@ -239,7 +250,13 @@ def _drill(context: Context, arguments: argparse.Namespace, streams: Streams) ->
 
 
 def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:
-    from vmha.heartbeat.api.backup.restore import confirm, restore, revert
+    from vmha.heartbeat.api.backup.restore import (
+        Live,
+        RestoreResult,
+        confirm,
+        restore,
+        revert,
+    )
     from vmha.heartbeat.backup.selection import BackupChoice
 
     (guest,) = arguments.guests
@@ -247,6 +264,15 @@ def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) 
     if arguments.action != RESTORE:
         end = confirm if arguments.action == CONFIRM else revert
         outcome = end(context, guest, allowed, arguments.json)
+    elif arguments.bandwidth is not None and not arguments.live:
+        raise BadUsage("--bandwidth is for a live restore: add --live", "--bandwidth")
+    elif (arguments.bandwidth or 0) > MOST_MIB_PER_S:
+        raise BadUsage("--bandwidth is too large: leave it out", "--bandwidth")
+    elif arguments.new is not None and arguments.live:
+        raise BadUsage(
+            "--live restores the guest itself: leave out one of --live and --as",
+            "--live",
+        )
     elif arguments.new is not None:
         return clone.restore_as(arguments, streams)
     elif arguments.disks or arguments.connected:
@@ -254,18 +280,38 @@ def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) 
         raise BadUsage(text, "--as")
     else:
         wanted = BackupChoice(arguments.at, arguments.foreign)
-        outcome = restore(context, guest, wanted, allowed, arguments.json)
-    return disks.ended(outcome, _restored, arguments, streams)
+        live = Live((arguments.bandwidth or 0) * MIB) if arguments.live else None
+        outcome = restore(context, guest, wanted, allowed, arguments.json, live)
+    exit_code = disks.ended(outcome, _restored, arguments, streams)
+    result = outcome.result
+    if isinstance(result, RestoreResult) and result.unfinished:
+        return int(bool(result.unfinished.problem))
+    return exit_code
 
 
 def _restored(
     result: RestoreResult, arguments: argparse.Namespace, streams: Streams
 ) -> None:
-    guest, copy, notes, took_s, is_anew = result
+    guest, copy, notes, took_s, is_anew, unfinished = result
     if arguments.json:
-        streams.json({"guest": guest, "copy": copy, "notes": notes, "took_s": took_s})
+        answer: dict[str, object] = {
+            "guest": guest,
+            "copy": copy,
+            "notes": notes,
+            "took_s": took_s,
+        }
+        if unfinished:
+            answer["live_restore"] = unfinished.as_json(guest)
+        streams.json(answer)
         return
-    streams.line((ANEW if is_anew else RESULTS[arguments.action]).format(guest, copy))
+    if unfinished and unfinished.problem:
+        streams.line(unfinished.text(guest))
+    elif unfinished:
+        streams.line(STOPPED.format(guest, copy))
+    else:
+        streams.line(
+            (ANEW if is_anew else RESULTS[arguments.action]).format(guest, copy)
+        )
     for note in notes:
         streams.say(f"warning: {note}")
 

@@ -63,9 +63,9 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def add_common(parser: argparse._ActionsContainer, forces: str = "") -> None:
     """Declare what a restore beside the original has as well."""
-    folder = "where its disks go (default: next to those of the original)"
+    folder = "a storage's name, or a folder for its disks (default: as the original)"
     parser.add_argument(
-        "--disks", "--storage", metavar="FOLDER", default="", help=folder
+        "--disks", "--storage", metavar="STORAGE", default="", help=folder
     )
     connected = (
         "plug its network cards in; only if DHCP or cloud-init gives it new addresses"

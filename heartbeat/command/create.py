@@ -25,7 +25,8 @@ chooses hardware that all nodes can run, shows the plan, and asks for confirmati
 image is copied; an ISO must be on storage that all nodes have. Windows gets UEFI with
 Secure Boot and a TPM.
 
-After vmha setup --mirror, its disks are mirrored instead, unless you give --storage.
+Without --storage it goes to the cluster file's default storage, or else the mirror of
+vmha setup --mirror, the file's only storage, or the folder of the other guests.
 
 If it fails, it deletes what it has made. If it was killed, run it again on any node.
 
@@ -90,8 +91,8 @@ def _add_hardware(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--disk", type=_bytes, metavar="SIZE", action="append", help=text
     )
-    text = "the shared folder for its files (default: that of the other guests)"
-    parser.add_argument("--storage", "--disks", metavar="FOLDER", help=text)
+    text = "a storage of the cluster file, mirror, or the path of a shared folder"
+    parser.add_argument("--storage", "--disks", metavar="STORAGE", help=text)
     text = "BRIDGE, BRIDGE,vlan=TAG, a network of libvirt, or none; once for each card"
     parser.add_argument("--network", metavar="NAME", action="append", help=text)
     text = "chooses the hardware (default: windows for an ISO of Microsoft)"

@@ -84,4 +84,4 @@ def _places(deletion: Deletion, path: str) -> str:
     for views in by_inode.values():
         what = size(views[0].size_bytes) if views[0].is_regular else "a folder"
         places.append(f"{what} on {', '.join(view.node for view in views)}")
-    return "; ".join(places) or f"with {deletion.volumes}, on each of its nodes"
+    return "; ".join(places) or f"with {deletion.volumes}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.runner import Outcome, Plan
     from vmha.heartbeat.setup.accounts import Accounts
+    from vmha.heartbeat.setup.lvm import Wanted
     from vmha.heartbeat.setup.machine import Machine
     from vmha.heartbeat.setup.plan import Site
 
@@ -52,6 +54,7 @@ EXAMPLES = """\
   vmha setup node1 node2 --controllers controllers.txt --yes
   vmha setup node1 node2 --bridge
   vmha setup node1 node2 --mirror /dev/sdb
+  vmha setup node1 node2 node3 --lvm san=/dev/mapper/mpatha
   vmha setup node1 node2 --watchdog --witness nas
   vmha setup --join node3      # vmha.yaml has the nodes of the cluster
   vmha setup --join node6 --remote
@@ -62,6 +65,7 @@ EXAMPLES = """\
 A line of the file for --controllers, which only its owner may be able to read:
   node1 192.0.2.11 fence PASSWORD"""
 
+LUN = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,31})=(/dev/[!-~]+)")
 ADDED = (
     "{} votes. If the nodes lose each other, it decides which half goes on, whatever "
     "guests run there. Replace the nodes' copies of the cluster file."
@@ -80,6 +84,13 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     _add_forms(parser)
     mirroring.add(parser)
+    parser.add_argument(
+        "--lvm",
+        metavar="NAME=DEVICE",
+        action="append",
+        help="make an empty LUN that all members see the storage NAME, with shared "
+        "LVM; DEVICE is its path on the first node",
+    )
     _add_watchdog(parser)
     parser.add_argument(
         "--controllers",
@@ -148,6 +159,7 @@ def _add_forms(parser: argparse.ArgumentParser) -> None:
     )
     # Without its own entry, --watchdog would take this abbreviation away.
     one.add_argument("--w", dest="witness", help=argparse.SUPPRESS)
+    one.add_argument("--l", dest="leave", help=argparse.SUPPRESS)  # and --lvm this one
     one.add_argument("--no-witness", action="store_true", help="remove that vote")
     one.add_argument(
         "--undo",
@@ -166,6 +178,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.setup import changes
 
     mirroring.check(arguments)
+    if arguments.lvm and (arguments.undo or not arguments.node):
+        text = "use it with the nodes' names; a node that joins needs no option"
+        raise BadUsage(text, "--lvm")
     if arguments.remote and arguments.join is None:
         raise BadUsage("use it with --join", "--remote")
     if arguments.watchdog or arguments.softdog:
@@ -205,6 +220,7 @@ def _set_up(arguments: argparse.Namespace, streams: Streams) -> int:
     allowed = terminal.consent(arguments, streams)
     options = Options(path, arguments.name, arguments.packages, arguments.controllers)
     options = options._replace(mirroring=mirroring.wanted(arguments))
+    options = options._replace(lun=_lun(arguments.lvm or []))
     if arguments.bridge:
         options = options._replace(bridge=True)
     elif not (arguments.yes or arguments.json or arguments.dry_run):
@@ -236,6 +252,25 @@ def _set_up(arguments: argparse.Namespace, streams: Streams) -> int:
     return terminal.NO if unproven or without_bridge else 0
 
 
+def _lun(given: Sequence[str]) -> Wanted | None:
+    """Read --lvm; raises BadUsage."""
+    from vmha.heartbeat.setup.lvm import Wanted
+
+    if not given:
+        return None
+    if len(given) > 1:
+        raise BadUsage("give one LUN, and run vmha setup again for the next", "--lvm")
+    match = LUN.fullmatch(given[0])
+    if match is None:
+        text = "give a name and a device, such as san=/dev/mapper/mpatha"
+        raise BadUsage(text, "--lvm")
+    if match[1] in ("mirror", "vmha"):
+        raise BadUsage(
+            f"{match[1]} is reserved for --mirror: choose another name", "--lvm"
+        )
+    return Wanted(*match.groups())
+
+
 class Dialogue:
     """What the administrator is shown and asked."""
 
@@ -246,7 +281,8 @@ class Dialogue:
     def show_servers(self, plan: Plan[Checklist]) -> None:
         """Describe the servers, and list the steps."""
         if not plan.refusals:
-            _show(plan.details.site, self._streams, bool(self._arguments.mirror))
+            site = plan.details.site
+            _show(site, self._streams, _has_storage(site, self._arguments))
             self.show_steps(plan)
 
     def show_steps(self, plan: Plan[Checklist]) -> None:
@@ -342,7 +378,15 @@ def _asked(rest: Sequence[Machine], known: Accounts, streams: Streams) -> Accoun
     return known._replace(given=asked, username=username, password=password)
 
 
-def _show(site: Site, streams: Streams, is_mirrored: bool) -> None:
+def _has_storage(site: Site, arguments: argparse.Namespace) -> bool:
+    """Return whether guests get a storage even if no share is mounted."""
+    from vmha.agents.cib import storages
+
+    is_asked = arguments.mirror or arguments.lvm
+    return bool(is_asked or storages.configured(site.configuration))
+
+
+def _show(site: Site, streams: Streams, has_storage: bool) -> None:
     """Tell what was found."""
     from vmha.heartbeat.command.tables import paragraph
     from vmha.heartbeat.forecast import locks
@@ -360,7 +404,7 @@ def _show(site: Site, streams: Streams, is_mirrored: bool) -> None:
             ),
         ]
         paragraph(streams, f"{machine.name}: {', '.join(facts)}")
-    for note in notes.of_site(site, is_mirrored):
+    for note in notes.of_site(site, has_storage):
         paragraph(streams, note)
     for share in site.locking:
         for line in locks.advice(share, "guests"):
@@ -393,7 +437,7 @@ def _outcome(
         )
     for sentence in locks.waits({one: ["guests"] for one in site.locking}):
         paragraph(streams, sentence)
-    if not (arguments.mirror or any(one.shares for one in site.machines)):
+    if not (_has_storage(site, arguments) or any(one.shares for one in site.machines)):
         for line in locks.advice_before_mount():
             streams.line(line)
     if os.path.exists(arguments.file):

@@ -107,6 +107,7 @@ def _facts(guest: ListedGuest, own: GuestSettings) -> Iterator[tuple[str, str]]:
         yield "Boots from", ", ".join(own.hardware.boot_order)
         for name, source in own.hardware.removed_disks.items():
             yield "Removed", f"disk {name}, whose data was left in {source}"
+    yield "Storage", own.storage
     yield "Policy", ", ".join(_policy(own.policy))
     yield "Backups", _backup(own.backup) if own.backup else "not set up"
 

@@ -12,6 +12,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from vmha.heartbeat.api.snapshot import Reverted
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.domain.snapshot import Snapshot
     from vmha.heartbeat.operation.runner import Plan
@@ -19,14 +20,16 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Keep the state of a guest's disks before an update, and revert to it if the update
-fails. A snapshot takes a moment; the guest may run or be stopped. It allows live
-migration, and it is deleted automatically when it expires. It is on the same storage
-as the disks: it does not replace a backup.
+fails. The guest may run or be stopped. In qcow2 files and on Ceph a snapshot takes a
+moment, and can include the memory. On a mirror, on LVM and for raw files it is a full
+copy in the folder for backups. It allows live migration, and it is deleted
+automatically when it expires: it does not replace a backup.
 
 Exit codes: 0 success; 1 failed for some guests, or not confirmed; 2 refused, or bad
 input."""
 EXAMPLES = """\
   vmha snapshot create db1 before-update --for 3d
+  vmha snapshot create web1 running --memory
   vmha snapshot list
   vmha snapshot revert db1 before-update"""
 CREATE, LIST, REVERT, DELETE = "create", "list", "revert", "delete"
@@ -39,7 +42,11 @@ ACTIONS = {
     EXPIRE: "delete the expired snapshots of the guests on this node",
     RELEASE: "let a stopped guest start again after a killed create or delete",
 }
-COLUMNS = ("guest", "snapshot", "made", "expires", "disks")
+COLUMNS = ("guest", "snapshot", "made", "expires", "disks", "kind")
+MEMORY_RESULTS = {
+    "resumed": "It has resumed with the snapshot's memory.",
+    "pending": "Its next start resumes the snapshot's memory.",
+}
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -72,7 +79,23 @@ def add(parser: argparse.ArgumentParser) -> None:
             until = "how long it is kept: 12h, 3d, 2w (default: 7d, at most 31d)"
             action.add_argument("--for", metavar="TIME", dest="kept", help=until)
             action.set_defaults(asks=False)  # --yes only accepts a longer standstill
+            saves = "also save the memory, so that a revert resumes the running system"
+            action.add_argument("--memory", action="store_true", help=saves)
+        if name == REVERT:
+            _add_revert(action)
         action.add_argument("--json", action="store_true", help="print JSON")
+
+
+def _add_revert(action: argparse.ArgumentParser) -> None:
+    memory = action.add_mutually_exclusive_group()
+    resumes = "resume the snapshot's memory (default, if it has one)"
+    memory.add_argument("--memory", action="store_true", default=None, help=resumes)
+    boots = "boot the guest from the snapshot's disks"
+    memory.add_argument(
+        "--no-memory", dest="memory", action="store_false", default=None, help=boots
+    )
+    finishes = "only finish a revert that was killed"
+    action.add_argument("--finish", action="store_true", help=finishes)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
@@ -82,10 +105,12 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     def show(plan: Plan[object]) -> None:
         if arguments.dry_run and arguments.action == CREATE:
             kept = duration(int(str(plan.facts["kept_h"])) * HOUR, exact=True)
-            pause = f"{arguments.guest} pauses while its snapshot is made"
-            if plan.facts["is_stopped"]:
-                pause = f"{arguments.guest} cannot start while its snapshot is made"
-            streams.line(f"{pause}. The snapshot is kept for {kept}.")
+            streams.line(f"{_effect(plan.facts)}. The snapshot is kept for {kept}.")
+        if arguments.action == REVERT and plan.facts["is_copy"] and plan.facts["files"]:
+            streams.line(
+                f"The snapshot is a copy: {arguments.guest} is stopped while its "
+                "present disks are copied, and the snapshot's are written."
+            )
         disks.show_files(plan, streams)
 
     context = terminal.context(arguments, streams, show)
@@ -99,13 +124,37 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.action == LIST:
         return _list(*api.snapshots(context, arguments.guests), arguments.json, streams)
     kept = getattr(arguments, "kept", None)
-    request = api.SnapshotRequest(arguments.guest, arguments.name, kept, arguments.json)
+    request = api.SnapshotRequest(
+        arguments.guest,
+        arguments.name,
+        kept,
+        arguments.json,
+        getattr(arguments, "memory", None),
+        getattr(arguments, "finish", False),
+    )
     asked = (context, request, terminal.consent(arguments, streams))
     if arguments.action == CREATE:
         return disks.ended(api.create(*asked), _created, arguments, streams)
     if arguments.action == DELETE:
         return disks.ended(api.delete(*asked), _deleted, arguments, streams)
     return disks.ended(api.revert(*asked), _reverted, arguments, streams)
+
+
+def _effect(facts: Mapping[str, object]) -> str:
+    """Return what a new snapshot means for its guest."""
+    guest = facts["guest"]
+    if facts["is_copy"]:
+        folder = facts["copied_to"] or "a folder for backups, which is not set up"
+        state = "must stay stopped" if facts["is_stopped"] else "keeps running"
+        return (
+            f"The disks of {guest} have no snapshots of their own, so this is a full "
+            f"copy to {folder}. {guest} {state}"
+        )
+    if facts["is_stopped"]:
+        return f"{guest} cannot start while its snapshot is made"
+    if facts["has_memory"]:
+        return f"{guest} pauses while its snapshot is made and its memory is saved"
+    return f"{guest} pauses while its snapshot is made"
 
 
 def _created(
@@ -117,15 +166,14 @@ def _created(
         state = {"stood_s": round(made.stood_s, 2), "is_frozen": made.is_frozen}
         state["was_stopped"] = made.was_stopped
         streams.json({"guest": guest, **snapshot._asdict(), **state})
-    elif made.was_stopped:
-        streams.line(
-            f"{guest}: snapshot {snapshot.name}, until {moment(snapshot.ends_s)}"
-        )
-    else:
-        streams.line(
-            f"{guest}: snapshot {snapshot.name}, until {moment(snapshot.ends_s)}; the "
-            f"guest was paused for {duration(made.stood_s)}"
-        )
+        return
+    memory = " with its memory" if snapshot.has_memory else ""
+    text = f"{guest}: snapshot {snapshot.name}{memory}, until {moment(snapshot.ends_s)}"
+    if snapshot.is_copy:
+        text += "; it is a verified copy in the folder for backups"
+    elif not made.was_stopped:
+        text += f"; the guest was paused for {duration(made.stood_s)}"
+    streams.line(text)
 
 
 def _deleted(
@@ -149,15 +197,18 @@ def _released(was_held: bool, arguments: argparse.Namespace, streams: Streams) -
 
 
 def _reverted(
-    result: tuple[Snapshot, float], arguments: argparse.Namespace, streams: Streams
+    result: Reverted, arguments: argparse.Namespace, streams: Streams
 ) -> None:
     guest = arguments.guest
-    before = result[0].name
-    took_s = result[1]
+    before = result.before.name
+    took_s = result.took_s
     if arguments.json:
-        streams.json({"guest": guest, "before": before, "took_s": round(took_s, 1)})
+        answer = {"guest": guest, "before": before, "took_s": round(took_s, 1)}
+        streams.json({**answer, "memory": result.memory or None})
         return
     streams.line(f"{guest} is reverted to {arguments.name}, after {duration(took_s)}")
+    if result.memory in MEMORY_RESULTS:
+        streams.line(MEMORY_RESULTS[result.memory])
     streams.line(f"To undo that: vmha snapshot revert {guest} {before}")
 
 
@@ -181,7 +232,9 @@ def _list(
 
 def _row(guest: str, snapshot: Snapshot) -> tuple[str, ...]:
     state = f"not {', '.join(snapshot.missing)}" if snapshot.missing else "all"
-    return guest, snapshot.name, moment(snapshot.made_s), moment(snapshot.ends_s), state
+    kind = "with memory" if snapshot.has_memory else "in place"
+    times = (moment(snapshot.made_s), moment(snapshot.ends_s))
+    return guest, snapshot.name, *times, state, "copy" if snapshot.is_copy else kind
 
 
 def _expired(

@@ -1,4 +1,4 @@
-"""``vmha storage``: one line for each file system and thin pool."""
+"""``vmha storage``: one line for each named storage, file system and thin pool."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ if TYPE_CHECKING:
     from vmha.heartbeat.doctor.spaces import SpaceRow
 
 DESCRIPTION = """\
-List the file systems that hold guests' disks or backups, and the nodes' thin pools,
-with their free space. All nodes measure them now. Shared storage is listed once.
+List the storages of the cluster file, the file systems that hold guests' disks or
+backups, and the nodes' thin pools, with their free space. All nodes measure them now.
+Shared storage is listed once.
 
 Exit codes: 0 all was measured; 1 something is unknown; 2 the cluster does not
 answer."""
@@ -38,11 +39,17 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.forecast.notes import listed
 
     view = storage(terminal.context(arguments, streams))
-    code = terminal.NO if view.unknown or view.missing else 0
+    code = terminal.NO if view.unknown or view.missing or view.unmeasured else 0
     if arguments.json:
         rows = [{**row.space._asdict(), "nodes": row.nodes} for row in view.rows]
         streams.json(
-            {"storage": rows, "unknown": view.unknown, "missing": view.missing}
+            {
+                "storage": rows,
+                "unknown": view.unknown,
+                "missing": view.missing,
+                "named": [storage._asdict() for storage in view.named],
+                "unmeasured": view.unmeasured,
+            }
         )
         return code
     cells = [_cells(row) for row in view.rows]
@@ -52,6 +59,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     for node, reasons in sorted(view.unknown.items()):
         for reason in reasons:
             streams.say(f"warning: not measured on {node}: {reason}")
+    for name in view.unmeasured:
+        streams.say(f"warning: no node has measured the storage {name}")
     if view.missing:
         names = listed(view.missing)
         streams.say(f"warning: no node has found the files of {names}: see vmha check")
@@ -64,12 +73,16 @@ def _cells(row: SpaceRow) -> tuple[str, ...]:
 
     space = row.space
     is_filesystem = space.kind == FILESYSTEM
+    label = f"{space.name} ({space.kind})"
+    if is_filesystem:
+        names = ", ".join(space.storages)
+        label = f"{names} ({space.name})" if names else space.name
     return (
-        space.name if is_filesystem else f"{space.name} ({space.kind})",
+        label,
         listed(list(row.nodes)),
         size(space.used_bytes + space.free_bytes),
         size(space.free_bytes),
         f"{math.ceil(round(100 * space.level, 6))} %",  # as df does
         "-" if space.full_in_s is None else duration(space.full_in_s),
-        str(len(space.guests)) if is_filesystem else "-",
+        str(len(space.guests)) if is_filesystem or space.storages else "-",
     )

@@ -9,6 +9,7 @@ from vmha.heartbeat.doctor.check import Check
 from vmha.heartbeat.doctor.checks import (
     alerts,
     backups,
+    ceph,
     cluster,
     cluster_file,
     corosync,
@@ -52,6 +53,7 @@ _TOPICS = {
         operations,
         locks,
         hosts,
+        ceph,
         guest_nodes,
         mirrors,
         guest_clusters,

@@ -16,6 +16,7 @@ from contextlib import suppress
 from functools import partial
 
 from vmha.agents import pacemaker
+from vmha.agents.cib import storages
 from vmha.agents.domainxml import document, identity
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.deadline import Deadline
@@ -70,6 +71,11 @@ def gather(deadline: Deadline) -> dict[str, object]:
         cib = configuration.configuration
         if fence_keys.configured(cib):
             questions["fence_keys"] = lambda: fence_keys.problems(cib)
+        named = storages.configured(cib).values()
+        if pools := [storage for storage in named if storage.kind == storages.RBD]:
+            from vmha.heartbeat.doctor.node import ceph
+
+            questions["ceph"] = lambda: ceph.tell(pools, deadline)
         if lags.of(cib, lags.read()):
             questions["replicas"] = lambda: replicas.tell(cib, deadline)
         if configuration.remote_hosts:

@@ -17,7 +17,7 @@ from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.doctor import concerns
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.doctor.filling import HOUR_S
-from vmha.heartbeat.records import outlook, warnings
+from vmha.heartbeat.records import live_restores, outlook, warnings
 
 AGAIN_S = 290.0
 LOOK_S = 30.0
@@ -31,6 +31,7 @@ def keep(
 
     With ``nodes`` the remote hosts are asked.
     """
+    warnings.warn("live-restore", live_restores.alerts(cib.configuration))
     before = outlook.read()
     if 0 <= now_s - before.at_s < AGAIN_S:
         return

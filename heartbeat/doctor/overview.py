@@ -38,6 +38,7 @@ from vmha.heartbeat.doctor.unproven import Unproven
 from vmha.heartbeat.doctor.verdict import Verdict
 from vmha.heartbeat.forecast.guests import CPU, priority_of
 from vmha.heartbeat.operation.refusal import ONLINE
+from vmha.heartbeat.records import live_restores
 from vmha.heartbeat.records.lags import Lag
 from vmha.heartbeat.records.protection import Protection
 from vmha.heartbeat.render.marks import MAINTENANCE, MARK, MARKED
@@ -112,6 +113,7 @@ class OpenWork(NamedTuple):
     operation: str
     subject: str
     remedy: str
+    lead: str = ""  # what is said before the remedy, if it only waits for a person
 
 
 class Overview(NamedTuple):
@@ -138,6 +140,7 @@ class Overview(NamedTuple):
     now_s: float = 0.0
     parting: Parting | None = None
     frozen: tuple[FrozenGuest, ...] = ()
+    restoring: Mapping[str, live_restores.LiveRestore] = {}
     unchecked: tuple[UncheckedStart, ...] = ()
     banned: tuple[tuple[str, str], ...] = ()
     restarted: tuple[tuple[str, str], ...] = ()  # why, and which guest
@@ -186,6 +189,7 @@ class Overview(NamedTuple):
             and all(device.is_well for device in self.devices)
             and not self.unfenced
             and not self.frozen
+            and not self.restoring
             and all(mirror.is_protected for mirror in self.mirrors)
             and not any(node.problem for node in self.guest_nodes)
             and all(pair.secondary for pair in self.lockstep)
@@ -214,7 +218,14 @@ class Overview(NamedTuple):
         pairs = [pair.as_json() for pair in self.lockstep]
         served = [{"guest": one.guest, **one.as_json()} for one in self.services]
         inside = [node._asdict() for node in self.guest_nodes]
-        unfinished = [work._asdict() for work in self.unfinished]
+        unfinished = [
+            {
+                "operation": work.operation,
+                "subject": work.subject,
+                "remedy": work.remedy,
+            }
+            for work in self.unfinished
+        ]
         return {
             "well": self.is_well,
             "cluster": self.cluster,
@@ -292,6 +303,7 @@ def of(
         mounts=given_up.mounts(cib.configuration, observed),
         services=tuple(services.of(cib.configuration).values()),
         frozen=frozen.of(cib),
+        restoring=live_restores.of(cib.configuration),
         unchecked=unchecked.of(cib),
         restarted=tuple(
             (why, g.id) for g in cib.guests if (why := why_restarted(g.id, now))

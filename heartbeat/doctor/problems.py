@@ -132,7 +132,8 @@ def warnings(overview: Overview) -> Iterator[Problem]:
 
 
 def _way_on(work: OpenWork) -> str:
-    return f"if the {work.operation} has stopped, run {work.remedy}"
+    lead = work.lead or f"if the {work.operation} has stopped"
+    return f"{lead}, run {work.remedy}"
 
 
 def _of_replicas(overview: Overview) -> Iterator[Problem]:
@@ -220,6 +221,9 @@ def _of_guests(overview: Overview) -> Iterator[Problem]:
             f"may be unable to write: {frozen.remedy}."
         )
         yield Problem("guest-frozen", text, [frozen.guest])
+    for name, restore in overview.restoring.items():
+        code = "live-restore-waits" if restore.problem else "live-restore"
+        yield Problem(code, restore.text(name), [name])
     forms = "Guest {} is held", "Guests {} are held"
     yield from _grouped("guest-held", overview.banned, *forms)
     forms = "Guest {} was restarted", "Guests {} were restarted"

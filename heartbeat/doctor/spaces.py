@@ -49,7 +49,9 @@ def merged(answers: Mapping[str, SpaceAnswer]) -> list[SpaceRow]:
     for _, by_node in sorted(groups.items()):
         fullest = min(by_node.values(), key=lambda space: space.free_bytes)
         guests = sorted({guest for space in by_node.values() for guest in space.guests})
-        rows.append(SpaceRow(fullest._replace(guests=tuple(guests)), tuple(by_node)))
+        names = sorted({name for space in by_node.values() for name in space.storages})
+        whole = fullest._replace(guests=tuple(guests), storages=tuple(names))
+        rows.append(SpaceRow(whole, tuple(by_node)))
     return rows
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from lxml import etree
 
-from vmha.agents.domainxml import devices
+from vmha.agents.domainxml import devices, rbd
 from vmha.agents.domainxml.document import Document
 
 MEDIA = ("cdrom", "floppy")
@@ -158,6 +158,16 @@ class Definition:
     def filesystems(self) -> list[Filesystem]:
         """All file systems."""
         return [Filesystem(one) for one in self.root.iterfind("devices/filesystem")]
+
+    @property
+    def locations(self) -> set[str]:
+        """The files, devices and images in Ceph that any <source> names."""
+        document = Document(self.root, "", "a definition")
+        return {
+            *document.attributes(".//source", "file"),
+            *document.attributes(".//source", "dev"),
+            *(image.path for image in rbd.images(document)),
+        }
 
     def disk(self, target: str) -> Disk | None:
         """Return the disk that has this name in the guest; libvirt allows only one."""

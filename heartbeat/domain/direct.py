@@ -14,14 +14,17 @@ from collections.abc import Mapping, Sequence
 
 from lxml import etree
 
+from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.domain import disks
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.rbd_pool import Pool
 
 ANSWERS_S = 60.0
 
@@ -34,6 +37,8 @@ def against(definition: Document, disk: disks.SourceDisk) -> str:
     defined = Definition.of(definition).disk(disk.target)
     if not disk.source:
         return f"disk {disk.target} has no path on this node"
+    if _is_incomplete(disk):
+        return f"the live restore of disk {disk.target} has not ended"
     if defined is None:
         return ""
     if defined.is_encrypted:
@@ -44,6 +49,16 @@ def against(definition: Document, disk: disks.SourceDisk) -> str:
     if links and not _follows_headers(disk, links):
         return f"the definition gives disk {disk.target} a backing chain of its own"
     return ""
+
+
+def _is_incomplete(disk: disks.SourceDisk) -> bool:
+    """Its header may name no backing file, and what it lacks then reads as zeros."""
+    if disk.kind != images.COPIED or not os.path.isfile(disk.source):
+        return False
+    try:
+        return overlay.unfinished(disk.source) is not None
+    except OSError as error:
+        raise Refused(f"{error.filename or disk.source}: {error.strerror}") from error
 
 
 def _follows_headers(disk: disks.SourceDisk, links: list[etree._Element]) -> bool:
@@ -72,7 +87,7 @@ def unlocked(path: str) -> str:
     Its backing files are locked, but only against writers. A data file or the extents
     of a VMDK are locked too, and those the guest must write.
     """
-    return images.named({"file": {"filename": path, "locking": "off"}})
+    return images.named({"file": images.protocol(path, locking="off")})
 
 
 def stamp(chains: Mapping[str, Sequence[str]]) -> str:
@@ -84,6 +99,9 @@ def stamp(chains: Mapping[str, Sequence[str]]) -> str:
     for path in (path for chain in chains.values() for path in chain):
         if images.has_writer(path):
             raise GaveWay(f"{path} is in use, although the guest was stopped")
+        if image := rbd.at(path):
+            facts.append(Pool.of(image).modified(image.name))
+            continue
         with open(path, "rb") as file:
             now = os.fstat(file.fileno())
             if stat.S_ISREG(now.st_mode):

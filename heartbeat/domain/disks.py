@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.domainxml import devices
 from vmha.heartbeat.domain.definition import Definition
 
 TYPE_CHECKING = False
@@ -25,7 +26,7 @@ RECORDING = "qcow2"
 class SourceDisk(NamedTuple):
     """A disk that is copied: its name in the guest, its image and the image's format.
 
-    ``source`` is "" for an image without a path on the node; ``pool`` is then that
+    ``source`` is "" for an image that qemu-img cannot open; ``pool`` is then that
     of its volume, if any. An old one, of qcow2's version 2, cannot record changes.
     """
 
@@ -57,7 +58,7 @@ def chosen(definition: Document) -> tuple[list[SourceDisk], list[str]]:
         else:
             kind = disk.driver("type") or "raw"
             pool = disk.source("pool")
-            found.append(SourceDisk(disk.target, disk.path, kind, pool=pool))
+            found.append(SourceDisk(disk.target, disk.location, kind, pool=pool))
     return found, left_out
 
 
@@ -124,5 +125,5 @@ def nvram_device(definition: Document) -> str:
     """Return the volume with a guest's UEFI variables, "" for none."""
     from vmha.heartbeat.storage import kinds  # most callers need none of what it loads
 
-    paths = definition.attributes("os/nvram/source", "dev")
+    paths = [devices.Disk(nvram).location for nvram in definition.parts("os/nvram")]
     return next((path for path in paths if kinds.is_volume(path)), "")

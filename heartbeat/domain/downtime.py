@@ -28,8 +28,14 @@ from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
-from vmha.heartbeat.records import event
-from vmha.heartbeat.render.marks import BEFORE, EXCHANGE, is_held, why_renaming
+from vmha.heartbeat.records import event, storage_moves
+from vmha.heartbeat.render.marks import (
+    BEFORE,
+    EXCHANGE,
+    is_held,
+    why_renaming,
+    why_restoring,
+)
 from vmha.heartbeat.text.durations import duration
 
 POLL_S = 0.5
@@ -89,6 +95,10 @@ class Downtime:
         """Raise Refused for a replica, or if another subcommand's exchange is open."""
         cib = Configuration(self._context.cluster.read(self._context.deadline()))
         ownership.require_own_disks(cib, self._guest)
+        if subcommand != "backup" and (why := why_restoring(cib.meta(self._guest))):
+            raise Refused(f"{self._guest}: {why}")
+        if why := storage_moves.why_copying(cib.meta(self._guest)):
+            raise Refused(why)
         ban = self.ban()
         if ban and (ban.split()[0] != subcommand or ban.startswith(RELEASE)):
             self._require_no_rename()

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.images import COMPARE, COPIED, QEMU_IMG, QEMU_IO, named
-from vmha.heartbeat.storage.work import Work
+from vmha.heartbeat.storage.work import Reader, Work
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -71,7 +71,11 @@ class Changes(NamedTuple):
 
 
 def copy(
-    export: Export, target: str, watch: Watch, compression: str = ""
+    export: Export,
+    target: str,
+    watch: Watch,
+    compression: str = "",
+    also: Reader | None = None,
 ) -> tuple[int, str]:
     """Copy a disk or its changes; return the disk's size and the file's checksum.
 
@@ -79,20 +83,31 @@ def copy(
     """
     if export.previous:
         how = partial(
-            _copy_changes, export=export, target=target, compression=compression
+            _copy_changes,
+            export=export,
+            target=target,
+            compression=compression,
+            also=also,
         )
         return _checked(how, target, watch)
     return copy_image(
-        named({"file": export.options}), "raw", target, watch, compression
+        named({"file": export.options}), "raw", target, watch, compression, also
     )
 
 
 def copy_image(
-    source: str, kind: str, target: str, watch: Watch, compression: str = ""
+    source: str,
+    kind: str,
+    target: str,
+    watch: Watch,
+    compression: str = "",
+    also: Reader | None = None,
 ) -> tuple[int, str]:
     """Do the same for all of an image in the format ``kind``."""
     return _checked(
-        lambda work: _copy_all(work, source, kind, target, compression), target, watch
+        lambda work: _copy_all(work, source, kind, target, compression, also),
+        target,
+        watch,
     )
 
 
@@ -110,7 +125,14 @@ def _checked(
     return made[0]
 
 
-def _copy_all(work: Work, source: str, kind: str, target: str, compression: str) -> str:
+def _copy_all(
+    work: Work,
+    source: str,
+    kind: str,
+    target: str,
+    compression: str,
+    also: Reader | None,
+) -> str:
     packed = ["-c", "-o", f"compression_type={compression}"] if compression else []
     work.begin("copying")
     with images.written(target) as cache:
@@ -119,10 +141,12 @@ def _copy_all(work: Work, source: str, kind: str, target: str, compression: str)
         images.pad(target)
     with images.comparing(work, target):
         words = [*COMPARE, "-f", kind, "-F", COPIED, source, target]
-        return work.run_and_hash(words, target)
+        return work.run_and_hash(words, target, also)
 
 
-def _copy_changes(work: Work, export: Export, target: str, compression: str) -> str:
+def _copy_changes(
+    work: Work, export: Export, target: str, compression: str, also: Reader | None
+) -> str:
     """The new file first stands on the export, and then on the previous copy.
 
     Reading a part copies it into the file (copy-on-read).
@@ -158,7 +182,7 @@ def _copy_changes(work: Work, export: Export, target: str, compression: str) -> 
         over["l2-cache-entry-size"] = "4096"
         both = [named({**over, "backing": one}) for one in (source, image)]
         with images.comparing(work, target):
-            return work.run_and_hash([*COMPARE, *both], target)
+            return work.run_and_hash([*COMPARE, *both], target, also)
 
 
 def changes(work: Work, export: Export) -> Changes:

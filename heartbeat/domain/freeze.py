@@ -35,6 +35,7 @@ from vmha.agents.vm.presence.record import (
     MOVES,
     STILL,
     STOPS,
+    SUSPENDS,
     Record,
     RecordStore,
 )
@@ -51,7 +52,8 @@ guard.main(*sys.argv[2:])
 """
 LONGEST_S = 300.0  # of a container's standstill
 STARTS_S = 20.0
-LOCKS_S = {FREEZES: 10.0, MOVES: 2.0}  # the last guard, or a monitor, may have them
+# The last guard, or a monitor, may have them.
+LOCKS_S = {FREEZES: 10.0, MOVES: 2.0, SUSPENDS: 2.0}
 POLL_S = 0.1
 BUSY = "the guest is being moved, stopped or frozen: try again after that"
 
@@ -156,9 +158,9 @@ class Safeguard:
         with ExitStack() as descriptors:
             locks = [*kept]
             for action in (FREEZES, MOVES):
-                locks.insert(0, _lock(self._store, self._guest, action))
+                locks.insert(0, lock_for(self._store, self._guest, action))
                 descriptors.callback(os.close, locks[0])
-            self._guard = _guard("main", (*self._words, *map(str, locks)), locks)
+            self._guard = started_guard("main", (*self._words, *map(str, locks)), locks)
 
     def _say(self, word: str) -> None:
         if self._guard and self._guard.stdin:
@@ -188,13 +190,13 @@ class Standstill:
         has paused stays paused.
         """
         with ExitStack() as ending:
-            lock = _lock(self._store, self.guest, FREEZES)
+            lock = lock_for(self._store, self.guest, FREEZES)
             ending.callback(os.close, lock)
             is_left = self._store.is_marked(self.guest, FROZEN)
             if is_left or not self._freezer.is_frozen():
                 mark = self._store.beside(self.guest, FROZEN)
                 words = (str(self._freezer.file), self._freezer.thawed, mark)
-                guard = _guard("container", words, [lock])
+                guard = started_guard("container", words, [lock])
                 self._guard = ending.enter_context(guard)
                 ending.callback(self._thaw)
                 self._store.mark(self.guest, FROZEN)
@@ -236,7 +238,7 @@ class Standstill:
         self._store.forget(self.guest, FROZEN)
 
 
-def _guard(
+def started_guard(
     function: str, words: Sequence[str], locks: Sequence[int]
 ) -> subprocess.Popen[bytes]:
     """Return a guard that is ready, and has the locks; raises Refused."""
@@ -261,7 +263,7 @@ def _answer(guard: subprocess.Popen[bytes] | None) -> bytes:
     return said.readline() if said and is_there else b""
 
 
-def _lock(store: RecordStore, guest: str, action: str) -> int:
+def lock_for(store: RecordStore, guest: str, action: str) -> int:
     """Return the lock for which a migration or another freeze waits; raises GaveWay."""
     deadline = Deadline(LOCKS_S[action])
     while not (deadline.expired() or store.is_held(guest, STOPS)):

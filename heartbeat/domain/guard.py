@@ -29,9 +29,12 @@ FROZEN_LOCKED_S = 25.0
 LOCK_TRIES, POLL_S = 5, 0.1  # a monitor has the lock for a moment
 THAWS_S = 90.0  # the agent answers no thaw while it freezes
 ENDS_S = 30.0
+SUSPENDED_S = 240.0  # after 300 s of silence a service's probe may restart the guest
+RESUMES_S = 600.0  # libvirt refuses until the storage has flushed an aborted save
 ANSWERS_S = 15
 AGENT_ANSWERS_S = 8
 LIBVIRTS_DEFAULT = -2
+OWN_PAUSES = ("paused (user)", "paused (unknown)")  # the second after libvirt's restart
 VIRSH, ATTRIBUTES = "/usr/bin/virsh", "/usr/sbin/attrd_updater"
 
 
@@ -154,6 +157,32 @@ def container(freezer: str, thawed: str, file: str) -> None:
         control.write(thawed)
     with suppress(OSError):
         os.unlink(file)
+
+
+def suspension(uri: str, uuid: str, file: str, left: str, *locks: str) -> None:
+    """Resume a guest that still has the mark ``file`` when the input ends or is late.
+
+    With the mark ``left`` it may run on another node, and must stay paused here.
+    """
+    _stay()
+    os.environ["LC_ALL"] = "C"
+    guest = _Guest(uri, uuid, file, "")
+    os.write(1, b"ready\n")
+    select.select([0], [], [], SUSPENDED_S + ANSWERS_S)
+    until = time.monotonic() + RESUMES_S
+    while os.path.exists(file) and time.monotonic() < until:
+        if "Operation: Snapshot" in guest.virsh("domjobinfo")[1]:
+            guest.virsh("domjobabort")
+        code, state = guest.virsh("domstate", "--reason")
+        if code and "failed to get domain" not in state:
+            time.sleep(1)
+        elif state not in OWN_PAUSES or os.path.exists(left):
+            with suppress(FileNotFoundError):
+                os.unlink(file)
+        elif guest.virsh("resume")[0]:
+            time.sleep(1)
+    for lock in locks:  # a command that hangs has them too
+        fcntl.flock(int(lock), fcntl.LOCK_UN)
 
 
 def _stay() -> None:

@@ -39,6 +39,7 @@ class Feature(Enum):
     POWER_OFF = "a stop that does not wait for its shutdown"
     DELETE_DISKS = "the deletion of its disks with it"
     RENAME = "another name"
+    MOVE_DISKS = "another storage"
 
 
 _LOCKSTEP = (
@@ -56,12 +57,17 @@ UNSUPPORTED = {
     (Kind.LOCKSTEP, Feature.RESIZE): _LOCKSTEP.format("changes of hardware and limits"),
     (Kind.LOCKSTEP, Feature.DELETE_DISKS): _LOCKSTEP.format("--delete-disks"),
     (Kind.LOCKSTEP, Feature.RENAME): _LOCKSTEP.format("a rename"),
+    (Kind.LOCKSTEP, Feature.MOVE_DISKS): _LOCKSTEP.format("a move of its disks"),
     (Kind.LOCKSTEP, Feature.CONTROL): (
         "{guest} is a lockstep guest: do that from inside the guest"
     ),
     (Kind.LOCKSTEP, Feature.POWER_OFF): (
         "{guest} is a lockstep guest, whose stop cannot be cut short: use vmha stop "
         "{guest}"
+    ),
+    (Kind.CONTAINER, Feature.MOVE_DISKS): (
+        "{guest} is a container, and has no disks to move: stop it, copy its folders, "
+        "and name them in its definition"
     ),
     # It shares the node's kernel, and is not shut in.
     (Kind.CONTAINER, Feature.BACKUP_DRILL): (
@@ -102,22 +108,8 @@ class Guest(NamedTuple):
         return kinds.of_parameters(context, self.parameters)
 
     def obstacle(self, feature: Feature) -> str:
-        """Return why its kind or its storage rules a feature out; or ""."""
-        if sentence := UNSUPPORTED.get((self.kind, feature)):
-            return sentence.format(guest=self.name)
-        return self._without_snapshots() if feature is Feature.SNAPSHOT else ""
-
-    def _without_snapshots(self) -> str:
-        from vmha.heartbeat.storage import kinds
-
-        name = self.name
-        storage = kinds.kind_of(self.parameters)
-        if not storage.has_snapshots:
-            return (
-                f"{name} is on a {storage.noun}, which has no snapshots: use vmha "
-                f"backup create {name}, and vmha backup restore {name} to go back"
-            )
-        return ""
+        """Return why its kind rules a feature out; or ""."""
+        return UNSUPPORTED.get((self.kind, feature), "").format(guest=self.name)
 
     def require(self, feature: Feature) -> None:
         """Raise Refused if there is an ``obstacle``."""

@@ -132,8 +132,8 @@ def _disk(disk: Disk) -> DiskReport:
 
 
 def _source(disk: Disk) -> str:
-    if disk.kind in ("file", "block") or not disk.has_source:
-        return disk.path
+    if disk.location or disk.kind in ("file", "block") or not disk.has_source:
+        return disk.location
     if disk.kind == "volume":
         return f"{disk.source('pool')}/{disk.source('volume')}"
     if disk.kind == "network":

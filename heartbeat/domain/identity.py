@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.domainxml import document
+from vmha.agents.domainxml import document, firmware
 from vmha.heartbeat.domain.definition import MEDIA
 
 MAC = "52:54:00"  # QEMU's
@@ -179,6 +179,7 @@ def _firmware(root: etree._Element, nvram: str) -> None:
         one.text = nvram or None
     for source in root.findall("devices/tpm/backend/source"):
         remove(source)
+    firmware.set_tpm_volume(root, "")
 
 
 def _network_cards(root: etree._Element, identity: Identity) -> None:

@@ -14,9 +14,11 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.domain import access, disks, state
 from vmha.heartbeat.domain.errors import GaveWay
 from vmha.heartbeat.domain.lookup import resolved
+from vmha.heartbeat.render.marks import RESTORING
 from vmha.heartbeat.storage import images
 from vmha.heartbeat.storage.progress import SPARE_BYTES, Say, Watch
 from vmha.heartbeat.storage.work import Stalled, Work
@@ -86,6 +88,10 @@ class Job:
             )
         self.definition = backups.definition()
         self.running = document.parse(backups.running_definition(), guest)
+        if overlay.served(self.running):
+            raise Refused(f"guest {guest} cannot be copied: {RESTORING}")
+        if self.running.parts("devices/disk/mirror"):
+            raise GaveWay(f"the disks of {guest} are being moved: try again after that")
         self.socket = str(access.own_folder(self.running.child("name")) / SOCKET)
         chosen, self.left_out = disks.chosen(resolved(self.running, backups.uri))
         if stored is not None:

@@ -9,6 +9,7 @@ from typing import Callable
 
 from lxml import etree
 
+from vmha.agents import copied
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import devices, document
 from vmha.agents.domainxml.identity import declared_uuid
@@ -76,6 +77,7 @@ def definition_of(guest: str, parameters: Mapping[str, str]) -> document.Documen
 def definition_text(parameters: Mapping[str, str]) -> str:
     """Return that definition as it is stored; raises AgentError."""
     path = parameters.get("config", "")
+    copied.require_current(path, os.environ, Deadline(ANSWERS_S))
     return read_text(path, Deadline(ANSWERS_S)) if path else _defined(parameters)
 
 

@@ -14,11 +14,13 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.domainxml import rbd
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.domain.hardware import DiskReport, Hardware
+from vmha.heartbeat.storage.rbd_pool import Pool
 
 SAMPLE_S = 0.5
 AT_ONCE = 4
@@ -113,6 +115,9 @@ def with_sizes(
 
 def _by_path(disk: DiskReport, deadline: Deadline) -> DiskReport:
     """Add what the storage itself shows; only child processes touch it."""
+    if image := rbd.at(disk.source):
+        pool = Pool(image.pool, image.login, deadline)
+        return disk._replace(size_bytes=pool.size_bytes(image.name))
     if not os.path.isabs(disk.source):
         return disk
     if deadline.expired():
@@ -123,8 +128,8 @@ def _by_path(disk: DiskReport, deadline: Deadline) -> DiskReport:
     if used_bytes is None:  # a block device
         return disk
     argv = [QEMU_IMG, "info", "-U", "--output=json", "-f", disk.format, disk.source]
-    image = json.loads(_output(argv, deadline))
-    return disk._replace(size_bytes=int(image["virtual-size"]), used_bytes=used_bytes)
+    facts = json.loads(_output(argv, deadline))
+    return disk._replace(size_bytes=int(facts["virtual-size"]), used_bytes=used_bytes)
 
 
 def _on_storage(path: str, deadline: Deadline) -> tuple[int, int | None]:

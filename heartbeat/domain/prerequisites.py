@@ -33,6 +33,7 @@ class Needs(NamedTuple):
     missing: dict[str, list[str]]
     unanswered: list[str]
     immovable: str | None = None
+    tpm_volume: str = ""
 
 
 FORMAT = Record("facts of a definition", Needs, remedy=SAME_VERSION)
@@ -48,12 +49,12 @@ def obstacles(
     script = f"vmha node-facts --config {shlex.quote(config)}"
     asked = {name: partial(nodes.run, name, script, deadline) for name in names}
     answers = together(asked, deadline)
-    said = [
-        FORMAT.read(a, f"the answer of {n}")
+    said = {
+        n: FORMAT.read(a, f"the answer of {n}")
         for n, a in answers.items()
         if not isinstance(a, AgentError)
-    ]
-    ties = [needs.immovable for needs in said if needs.immovable]
+    }
+    ties = [needs.immovable for needs in said.values() if needs.immovable]
     missing = [
         f"{name}: {problem}"
         for name, answer in answers.items()
@@ -61,6 +62,12 @@ def obstacles(
             [str(answer)] if isinstance(answer, AgentError) else lacks(answer)
         )
     ]
+    if any(needs.tpm_volume for needs in said.values()) and not missing:
+        missing = [
+            f"{name}: it would not use the TPM's volume: upgrade vmha there"
+            for name, needs in said.items()
+            if not needs.tpm_volume
+        ]
     return missing, list(dict.fromkeys(ties))
 
 

@@ -16,11 +16,14 @@ from contextlib import suppress
 from pathlib import Path
 
 from vmha.agents.domainxml import firmware
+from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.protocol import durable
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.tpm import volume
 from vmha.heartbeat.domain.disks import nvram_device
 from vmha.heartbeat.records.copies import NVRAM, RECORD, TPM, Copy, Origin
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.tpm import IN_COPY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -46,13 +49,19 @@ class State:
         """Read the files, and name those that cannot be had; raises OSError."""
         kind = "".join(self._running.attributes("os/nvram", "type"))
         if device := nvram_device(self._running):
-            self.contents[NVRAM] = Path(device).read_bytes()
+            self.contents[NVRAM] = images.read_bytes(device)
         elif kind in ("block", "network"):
             self.left_out.append(f"{UEFI_VARIABLES} (on {kind} storage)")
         if nvram := firmware.nvram_path(self._running):
             self._read(UEFI_VARIABLES, nvram, {NVRAM: Path(nvram)})
         if tpm := firmware.tpm_path(self._running):
             self._read(TPM_STATE, tpm, self._tpm_files(Path(tpm)))
+        if device := firmware.tpm_volume(self._running):
+            uuid = declared_uuid(self._running)
+            try:
+                self.contents[IN_COPY] = volume.read(device, uuid)
+            except Refused as error:
+                self.left_out.append(f"{TPM_STATE} ({error})")
 
     def _tpm_files(self, own: Path) -> dict[str, Path]:
         """Lay out a folder as libvirt's default one, which has a folder per version."""

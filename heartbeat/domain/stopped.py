@@ -97,6 +97,8 @@ def require_at_rest(cib: Configuration, guest: str, own_mark: str = "") -> None:
     if why := why_unproven(cib, guest):
         raise Refused(why)
     meta = cib.meta(guest)
+    if why := marks.why_restoring(meta):
+        raise Refused(f"{guest}: {why}")
     command = meta.get(marks.EXCHANGE)
     if marks.is_held(meta) and command != own_mark:
         remedy = f"run vmha {command}" if command else "repeat it"
@@ -110,12 +112,14 @@ class StopProof:
     """Exists only for a guest that is proven stopped; all raises AgentError.
 
     ``text`` is its definition as it is stored. ``definition`` has the paths of volumes.
+    ``own_mark`` is the command by which the caller itself holds the guest.
     """
 
-    def __init__(self, context: Context, name: str) -> None:
+    def __init__(self, context: Context, name: str, own_mark: str = "") -> None:
         self._context = context
+        self._own_mark = own_mark
         cib = self._first_cib = self._cib()
-        require_at_rest(cib, name)
+        require_at_rest(cib, name, own_mark)
         self.guest = Guest.of(cib, name)
         is_last = last_host(cib, name) == context.nodes.own
         self.ran_here = is_last and _is_history_whole(cib, name)
@@ -206,7 +210,7 @@ class StopProof:
         is_same = Guest.of(cib, name) == self.guest
         if not is_same or history(cib, name) != history(self._first_cib, name):
             raise self._changed()
-        require_at_rest(cib, name, own_mark)
+        require_at_rest(cib, name, own_mark or self._own_mark)
 
     def _ask_hosts(self, cib: Configuration) -> None:
         """Pacemaker does not see a stopped guest that virsh has started."""

@@ -113,10 +113,11 @@ def remaining(
         per_node=frozenset(journal.per_node),
         is_repeat=True,
     )
-    if journal.volumes == guest:
-        plan = plan._replace(volumes=kinds.owned_by(context, cib, guest))
+    storage, _, owner = journal.volumes.rpartition("/")
+    if owner == guest and storage in ("", *kinds.names(cib)):
+        plan = plan._replace(volumes=kinds.left_as(context, cib, journal.volumes))
     elif journal.volumes:
-        how = f"if it is left, run vmha remove {journal.volumes} --delete-disks"
+        how = f"if it is left, run vmha remove {owner} --delete-disks"
         plan = plan._replace(kept={f"the storage {journal.volumes}": how})
     plan = plan._replace(with_volumes=_with_volumes(cib, known, plan))
     plan = _sifted(context, cib, known, plan)
@@ -244,19 +245,26 @@ def _with_volumes(
         raise Refused(f"{volumes} must stay, because {users[0]} uses it")
     paths = volumes.paths()
     for other in (entry for entry in known if not plan.is_own(entry)):
-        named = (other.xml.attributes(".//source", key) for key in ("dev", "file"))
-        if shared := set(paths) & set().union(*named):
+        if shared := _named_by(other.xml, paths):
             user = other.resource or other.name
             raise Refused(f"{volumes} must stay, because {user} uses {min(shared)}")
     devices = set(filter(volumes.is_volume, paths))
     for entry in known:
-        is_foreign = devices.isdisjoint(entry.xml.attributes(".//source", "dev"))
+        is_foreign = devices.isdisjoint(Definition.of(entry.xml).locations)
         if entry.resource == plan.guest and devices and is_foreign:
             raise Refused(
                 f"{volumes} may be another guest's: the definition of {plan.guest} on "
                 f"{entry.node} names none of its volumes"
             )
     return tuple(paths)
+
+
+def _named_by(xml: Document, paths: Sequence[str]) -> set[str]:
+    """An image in Ceph may have been entered by hand, with another user."""
+    by_hand = xml.attributes(".//source[@protocol='rbd']", "name")
+    beginnings = tuple(f"rbd:{name.partition(':')[0]}:" for name in by_hand)
+    named = Definition.of(xml).locations
+    return {path for path in paths if path in named or path.startswith(beginnings)}
 
 
 def _whole_inventory(context: Context, cib: Configuration) -> list[KnownDefinition]:
@@ -278,7 +286,7 @@ def _files(xml: Document) -> Iterator[tuple[str, str]]:
         if not disk.has_source:
             continue
         if disk.kind != "file":
-            yield disk.path or f"disk {disk.target}", f"it is a {disk.kind} disk"
+            yield disk.location or f"disk {disk.target}", f"it is a {disk.kind} disk"
         elif disk.is_written or disk.serial == seed.SERIAL:
             yield disk.path, ""
         elif disk.path:
@@ -289,7 +297,7 @@ def _files(xml: Document) -> Iterator[tuple[str, str]]:
                 yield path, "it is a file system, not a disk"
     if nvram := firmware.nvram_path(xml):
         yield nvram, ""
-    if firmware.has_own_tpm(xml):
+    if firmware.has_own_tpm(xml) and not firmware.tpm_volume(xml):
         yield firmware.tpm_path(xml), ""
 
 

@@ -15,6 +15,7 @@ from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.domain import inventory, removed_disks
 from vmha.heartbeat.domain.definition import Definition, Disk
 from vmha.heartbeat.domain.inventory import KnownDefinition
@@ -25,9 +26,15 @@ from vmha.heartbeat.storage.images import files_in
 
 WITHOUT_BASE = ("", "raw", "iso", "fat", "dir")
 """Formats that have no backing file; libvirt takes a disk without a format as raw."""
+# The image of a live restore builds only on a backup, which most nodes do not serve.
 _CHAIN = """[ ! -e "$p" ] || {{
-why=$(qemu-img info -U --backing-chain --output=json -f {} -- "$p" 2>&1 >&3)
+why=$(exec 2>&1 >&3; set -- -U --output=json -f {} -- "$p"
+if head -c {} -- "$p" | grep -qaF {}
+then own=$(qemu-img info "$@") && printf '[%s]' "$own"
+else qemu-img info --backing-chain "$@"
+fi)
 }} 3>&1 || printf '!%s' "$why" """
+_LIVE = f":{overlay.PORT}/{overlay.NAME}-"
 
 
 class _Image(NamedTuple):
@@ -188,7 +195,7 @@ def _chains(context: Context, node: str, images: Sequence[_Image]) -> list[str]:
     for image_format in {image.format for image in images}:
         of_format = {i.path for i in images if i.format == image_format}
         paths = sorted(filter(os.path.isabs, of_format))
-        command = _CHAIN.format(shlex.quote(image_format))
+        command = _CHAIN.format(shlex.quote(image_format), overlay.HEADER_BYTES, _LIVE)
         for path, answer in zip(paths, node_files.each(context, node, command, paths)):
             answers[path, image_format] = answer
     return [answers.get((image.path, image.format), "") for image in images]

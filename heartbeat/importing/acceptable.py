@@ -97,6 +97,11 @@ class _Work:
         elif part.startswith("storage["):
             self._whole["storage"] = ()
             self._note("storage", problem.message)
+        elif part == "storages":
+            kept = self._whole.setdefault(part, dict(self._file.storages))
+            name = rest if rest in kept else rest.partition(".")[0]
+            kept.pop(name, None)
+            self._note(f"storage {name}", problem.message)
         elif part in ("guest_clusters", "sites"):
             self._whole[part] = {}
             self._note(part, problem.message)

@@ -157,6 +157,8 @@ def _rules(
             continue
         if {element.get("rsc"), element.get("with-rsc")} <= guests and not len(element):
             rules += _colocation(element)
+        elif element.get("id") in kinds.rule_ids(str(element.get("rsc"))):
+            continue
         elif not ownership.is_own(element):
             unread.append(f"constraint {element.get('id')}: {_why(element)}")
     return tuple(sorted(set(rules), key=repr)), prefers, unread

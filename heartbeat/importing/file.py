@@ -12,7 +12,14 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration, guest_clusters, is_false, number, times
+from vmha.agents.cib import (
+    Configuration,
+    guest_clusters,
+    is_false,
+    number,
+    storages,
+    times,
+)
 from vmha.heartbeat.clusterfile import writing
 from vmha.heartbeat.clusterfile.schema import refused_guest_name
 from vmha.heartbeat.clusterfile.sizes import NoSize
@@ -105,6 +112,7 @@ def imported(
         alerts=alerts.configured(cib),
         guest_clusters=_guest_clusters(asked, left_out),
         sites=replica.sites(asked),
+        storages=storages.configured(asked),
     )
     wait_s = _tie_break_s(options) if tiebreak.is_needed(file) else None
     file = fencing.with_watchdog(replace(file, tie_break_s=wait_s), asked, left_out)

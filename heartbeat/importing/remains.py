@@ -11,6 +11,7 @@ from collections import defaultdict
 from lxml import etree
 
 from vmha.agents.cib import Configuration, guest_clusters
+from vmha.agents.cib.storage_moves import FORMER_PATHS, STORAGE_MOVE
 from vmha.agents.cib.times import seconds
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, MEMORY
 from vmha.heartbeat.importing.cluster import hosts
@@ -43,6 +44,7 @@ CARRIED = frozenset(
         *guest_nodes.ATTRIBUTES,
         *replica.ATTRIBUTES,
         *(recovery.POLICY, recovery.ANSWERS, marks.TAGS, marks.FORMER_NAMES),
+        *(STORAGE_MOVE, FORMER_PATHS),
         *(guest_clusters.NAME, guest_clusters.KEYS),
     )
 )
@@ -70,7 +72,8 @@ def settings(cib: etree._Element, sizes: Mapping[str, int]) -> list[str]:
 def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
     """Yield the resources that are no guests, and guests inside of something."""
     remote = {*hosts(known)} & {*known.remote_hosts}
-    own_agents = {*_OWN_AGENTS, *kinds.helpers().values()}
+    helpers = kinds.helpers()  # another resource with dlm's agent is the user's
+    own_agents = {*_OWN_AGENTS, *(a for a in helpers.values() if ":vmha:" in a)}
     for ident, one in known.primitives.items():
         if one.get("template"):
             yield f"resource {ident}: it is made from a template"
@@ -87,6 +90,8 @@ def _strangers(known: Configuration, guests: set[str]) -> Iterator[str]:
         elif ident in remote:
             if port := (known.parameters(ident) or {}).get("port"):
                 yield f"remote host {ident}: its port {port}"
+        elif ident in helpers:
+            continue
         elif agent[0] != "stonith" and ":".join(agent) not in own_agents:
             yield f"resource {ident} ({':'.join(filter(None, agent))}) is not a guest"
 

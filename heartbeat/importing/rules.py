@@ -108,7 +108,7 @@ def orders(cib: etree._Element, guests: set[str]) -> Orders:
         members = {ref.get("id") for ref in one.iter("resource_ref")}
         if not members & guests and not {then, first} & guests:
             continue
-        if one.get("id") in kinds.rule_ids(first):
+        if one.get("id") in kinds.rule_ids(first) | kinds.rule_ids(then):
             continue
         why = _otherwise(one, guests)
         if why:

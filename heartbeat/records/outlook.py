@@ -23,7 +23,8 @@ class Space(NamedTuple):
     """A file system by its mount point, or a part of a thin pool by GROUP/POOL.
 
     ``guests`` have disks on it. ``doctor.filling`` sets ``stage``, and ``full_in_s``
-    if there is a trend.
+    if there is a trend. ``storages`` are its names in the cluster file; with the kind
+    lvm or rbd, that is also its ``name``.
     """
 
     kind: str
@@ -34,6 +35,7 @@ class Space(NamedTuple):
     guests: tuple[str, ...] = ()
     full_in_s: float | None = None
     stage: str = ""
+    storages: tuple[str, ...] = ()
 
     @property
     def key(self) -> str:

@@ -10,6 +10,7 @@ import shlex
 from collections.abc import Sequence
 from functools import partial
 
+from vmha.agents import copied
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.heartbeat.cluster import connections, parallel
 from vmha.heartbeat.forecast.retries import Retry
@@ -21,6 +22,12 @@ WHOLE = """\
 timeout -s KILL 10 sh -c 'for file; do
     ! tr -d "\\000" <"$file" | grep -aq "</domain" || printf "%s\\n" "$file"
 done' - {paths} 2>/dev/null || :"""
+# A remote host has no timer that would fetch a copied definition.
+FETCH = """\
+timeout -s KILL 10 sh -c 'for file; do
+    [ -e "$file" ] || vmha node-files --fetch "$file"
+done' - {paths} >/dev/null 2>&1
+"""
 
 
 def where_readable(
@@ -34,7 +41,10 @@ def where_readable(
     paths = {retry: _definitions(cib, retry.resource) for retry in retries}
     if not any(paths.values()):
         return list(retries)
-    script = WHOLE.format(paths=shlex.join(sorted(set().union(*paths.values()))))
+    every = set[str]().union(*paths.values())
+    script = WHOLE.format(paths=shlex.join(sorted(every)))
+    if fetched := sorted(every & copied.revisions(cib).keys()):
+        script = FETCH.format(paths=shlex.join(fetched)) + script
     deadline = context.deadline(ANSWERS_S)
     questions = {
         host: partial(context.nodes.run, host, script, deadline)

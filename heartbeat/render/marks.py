@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 PREFIX = "vmha-"
 MARK, MARKED = "written-by", "vmha"
-FORMAT = Format("configuration", 2, "vmha-format", "delete it")
-"""Versions 1 and 2 differ in their scores. A later one sets this cluster property."""
+FORMAT = Format("configuration", 3, "vmha-format", "delete it")
+"""Versions 1 and 2 differ in their scores. Only 3, with named storages, is stated."""
 MAINTENANCE = "vmha-maintenance"
 """The attribute of a node on which ``vmha maintain`` has not ended."""
 POWER = membership.POWER
@@ -42,6 +42,9 @@ RENAME = "vmha-rename"
 """The journal of a guest's unfinished ``vmha rename``, which also sets EXCHANGE."""
 FORMER_NAMES = "vmha-former-names"
 """What a renamed guest and its files were called."""
+LIVE_RESTORE = "vmha-live-restore"
+"""The record of a guest whose images still need a backup (``live_restores``)."""
+RESTORING = "it still needs its backup; let it run until its live restore has ended"
 TAGS = "vmha-tags"
 """The words by which commands can select a guest, separated by commas."""
 
@@ -72,6 +75,11 @@ def why_renaming(meta: Mapping[str, str]) -> str:
     if not (meta.get(RENAME) and meta.get(EXCHANGE)):
         return ""
     return f"it is being renamed; if that command was killed, run vmha {meta[EXCHANGE]}"
+
+
+def why_restoring(meta: Mapping[str, str]) -> str:
+    """Say that a guest's disks are incomplete, "" if no live restore is under way."""
+    return RESTORING if meta.get(LIVE_RESTORE) else ""
 
 
 def is_held(meta: Mapping[str, str]) -> bool:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import Union
 
+from vmha.agents.cib.storages import Holding, NamedStorage
 from vmha.heartbeat.render.places import Places
 from vmha.heartbeat.render.recovery import AUTO
 
@@ -181,6 +182,7 @@ class GuestEntry:
     recovery: str = AUTO
     answers: str | None = None
     tags: tuple[str, ...] = ()
+    holding: Holding | None = None  # its key lvm or rbd
 
 
 @dataclass(frozen=True)
@@ -294,7 +296,8 @@ class GuestClass:
 class ClusterFile:
     """A whole cluster file. All tuples are sorted by name, rules by what they say.
 
-    ``storage`` has mount points and volume groups with guests' disks.
+    ``storage`` has the mount points and volume groups that the nodes watch, and
+    ``storages`` the places for guests' disks, by name.
     """
 
     path: str
@@ -314,6 +317,7 @@ class ClusterFile:
     watchdog_s: int | None = None
     guest_clusters: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # keys
     sites: Mapping[str, OtherSite] = field(default_factory=dict)
+    storages: Mapping[str, NamedStorage] = field(default_factory=dict)
 
     @property
     def members(self) -> tuple[Node, ...]:

@@ -31,6 +31,7 @@ from vmha.heartbeat.render import (
     replica,
     scores,
     start_order,
+    storages,
     throttle,
     timeouts,
 )
@@ -103,7 +104,9 @@ def configuration(file: ClusterFile) -> Configuration:
         marked.append(listener.resource())
     mirrors = {guest.name: guest.mirror for guest in file.guests if guest.mirror}
     marked += [mirror.resource()] if mirrors else []
+    marked += storages.resources(file.storages)
     constraints: list[Constraint] = [
+        *storages.constraints(file),
         *mirror.constraints(mirrors),
         *placed.locations,
         *_host_groups(file),
@@ -178,6 +181,7 @@ def _properties(file: ClusterFile) -> dict[str, str]:
         "transition-delay": TRANSITION_DELAY,
         **connections.properties(file),
         **replica.properties(file.sites),
+        **storages.properties(file),
         **throttle.DEFAULTS,
         **throttle.given(file.policy),
     }
@@ -235,8 +239,12 @@ def unmarked(
 
 
 def _options(guest: GuestEntry) -> dict[str, str]:
-    mirrored = {mirror.PARAMETER: guest.mirror} if guest.mirror else {}
-    return {**guest.options, **mirrored}
+    options = dict(guest.options)
+    if guest.mirror:
+        options[mirror.PARAMETER] = guest.mirror
+    if guest.holding:
+        options[guest.holding.kind] = guest.holding.value
+    return options
 
 
 def _interval_s(guest: GuestEntry) -> int:

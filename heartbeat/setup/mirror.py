@@ -18,44 +18,18 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.setup.empty_disk import EMPTY
+from vmha.heartbeat.setup.empty_disk import SCRIPT as DEVICE
 from vmha.heartbeat.setup.plan import Site, Step
 from vmha.heartbeat.setup.steps import CLUSTER_S, Steps
 from vmha.heartbeat.storage.local_mirror import FOLDER, LINK, LINK_FILE, Link
 from vmha.heartbeat.storage.volumes import EXTENT_BYTES, GROUP
 from vmha.heartbeat.text.sizes import size
 
-KIND, EMPTY, TAG = "mirror", "empty", "vmha-mirror"
+KIND, TAG = "mirror", "vmha-mirror"
 REJECTED = f'"r|^/dev/drbd|","r|^/dev/block/147:|","r|^/dev/{GROUP}/|"'
 RULES = "/etc/udev/rules.d/57-vmha-mirror.rules"
 
-# It needs only Debian's essential packages. The kernel refuses O_EXCL for a device that
-# is mounted, is swap, or is part of another one. Raw data have no signature.
-DEVICE = r"""
-verdict() {
-    is() { echo "$*"; exit; }
-    [ -b "$1" ] || is is not a block device
-    kind=$(lsblk -dno TYPE "$1") && bytes=$(blockdev --getsize64 "$1") &&
-        marks=$(wipefs --no-act --noheadings --output TYPE "$1") || is cannot be read
-    [ "$kind" != lvm ] || is is a logical volume
-    [ "$(blockdev --getro "$1")" = 0 ] || is is read-only
-    [ -z "$marks" ] || is "holds data ($(echo "$marks" | sort -u | xargs))"
-    [ "$(lsblk -no NAME "$1" | wc -l)" = 1 ] || is has partitions or is in use
-    perl -MFcntl -e 'sysopen(F, $ARGV[0], O_RDONLY | O_EXCL) or exit 1' "$1" &&
-        [ -z "$(find /proc/[0-9]*/fd -lname "$1")$(losetup -j "$1")" ] || is is in use
-    [ "$bytes" -ge 67108864 ] || is has less than 64 MiB
-    for offset in 0 $((bytes - 1048576)); do
-        cmp -s -n 1048576 -i "$offset:0" "$1" /dev/zero
-        case $? in 0) ;; 1) is holds data ;; *) is cannot be read ;; esac
-    done
-    is empty
-}
-device=$(readlink -m -- "$device")
-echo "device=$device"
-echo "verdict=$(verdict "$device")"
-echo "size=$(blockdev --getsize64 "$device")"
-echo "sector=$(blockdev --getss "$device")"
-echo "wwn=$(lsblk -dno WWN "$device")"
-"""
 SYSTEM = rf"""
 vgs --noheadings -o vg_uuid,pv_name,vg_tags {GROUP} | while read -r uuid disk tags; do
     printf '%s\n' "group=$uuid" "disks=$(readlink -m "$disk")" "tags=$tags"
@@ -105,8 +79,12 @@ END
 udevadm control --reload
 ! command -v update-initramfs || update-initramfs -u -k all </dev/null
 """
-# Without an answer, vgcreate also declines a device with a signature.
-CREATE = f"vgcreate -s {EXTENT_BYTES}b --addtag {TAG} {GROUP} {{}} </dev/null\n"
+# Without an answer, vgcreate also declines a device with a signature. Beside shared LVM
+# it would wait for lvmlockd, which does not run yet on a new server.
+CREATE = (
+    f"vgcreate -s {EXTENT_BYTES}b --config global/use_lvmlockd=0 --addtag {TAG} "
+    f"{GROUP} {{}} </dev/null\n"
+)
 RECORD = f"""\
 mkdir -p "$(dirname {LINK_FILE})"
 cat >{LINK_FILE}.new; sync; mv {LINK_FILE}.new {LINK_FILE}; sync

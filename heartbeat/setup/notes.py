@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 CLOCKS_S = 1.0
 
 
-def of_site(site: Site, is_mirrored: bool = False) -> Iterator[str]:
+def of_site(site: Site, has_storage: bool = False) -> Iterator[str]:
     """Yield what is known before the first change."""
     machines = site.machines
     if len({one.processor for one in machines}) > 1:
@@ -43,7 +43,7 @@ def of_site(site: Site, is_mirrored: bool = False) -> Iterator[str]:
             "The nodes share one network only: if it fails, they lose each other. A "
             "second one is the best investment."
         )
-    if not (is_mirrored or frozenset.intersection(*(m.shares for m in machines))):
+    if not (has_storage or frozenset.intersection(*(m.shares for m in machines))):
         yield (
             "No shared storage is mounted. You can add it later; guests need it to "
             "move between servers (NFS, iSCSI, Ceph: docs/storage.md)."

@@ -12,6 +12,7 @@ from vmha.agents import cib as cibs
 from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.render import lvm
 from vmha.heartbeat.setup import hosts
 from vmha.heartbeat.setup.machine import (
     PACKAGES,
@@ -253,12 +254,13 @@ def foreign(machine: Machine, partners: str = "") -> str:
 
 
 def workload(machine: Machine) -> Iterator[str]:
-    """Yield all but the fence devices, and the agents that only watch a node."""
+    """Yield all but the fence devices, and the agents that only serve guests."""
     if machine.cib:
         cib = cibs.parse(machine.cib)
         for name in cib.primitives:
             standard, _, agent = cib.agent(name)
-            if standard != "stonith" and agent not in WATCHERS:
+            is_lvm = name in lvm.LOCKING or agent == lvm.TYPE
+            if standard != "stonith" and agent not in WATCHERS and not is_lvm:
                 yield name
 
 

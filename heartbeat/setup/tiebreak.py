@@ -9,6 +9,8 @@ from __future__ import annotations
 import os
 import shlex
 
+from vmha.agents.cib import Configuration
+from vmha.agents.cib.times import seconds
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import read_text, rewrite
@@ -56,6 +58,19 @@ def settle(nodes: Nodes, names: Sequence[str], path: str) -> int | None:
     nodes.run(names[0], SET.format(shlex.quote(str(wait_s))), deadline)
     rewrite(path, changed)
     return wait_s
+
+
+def kept(text: str, cib: Configuration) -> str:
+    """Return the cluster's own file with the time of ``settle``; raises Unfit.
+
+    That file gets it only when setup ends, so an earlier apply would take it back.
+    """
+    wait_s = round(seconds(cib.options.get(tiebreak.OPTION)) or 0)
+    if KEY in text or len(cib.members) != tiebreak.NODES:
+        return text
+    if wait_s in (0, tiebreak.UNMEASURED_S):
+        return text
+    return editing.with_entry(text, f"{KEY}: {wait_s}", SECTION)
 
 
 def failover_s(timers: Timers, wait_s: int) -> int:

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
+from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.identity import canonical_uuid
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
@@ -45,6 +46,7 @@ def localized(
     """
     sent = _checked(xml)
     etree.strip_elements(sent, removed_disks.LIST)  # these stay at the other site
+    firmware.set_tpm_volume(sent, "")  # its state comes as a file
     logs = f"{LOGS}/{name_for(_text(at(sent, 'name')[0]))}-"
     lacks = [*_without_disks(sent, images)]
     lacks += host_ends.detach(sent, networks or {}, logs)

@@ -28,9 +28,8 @@ from vmha.heartbeat.domain.container.folders import Folder, check_replaceable
 from vmha.heartbeat.domain.container.moment import STAGE
 from vmha.heartbeat.domain.container.tree_copy import TREE, TreeCopy
 from vmha.heartbeat.domain.freeze import Standstill
-from vmha.heartbeat.domain.snapshot import Snapshot
+from vmha.heartbeat.domain.snapshot import KEPT_S, Snapshot, Stopped
 from vmha.heartbeat.domain.stopped import StopProof
-from vmha.heartbeat.snapshot.reverting import KEPT_S, Stopped
 from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
 from vmha.heartbeat.text.times import stamp

@@ -22,18 +22,20 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.domain import removed_disks, snapshot
 from vmha.heartbeat.domain.definition import Definition
-from vmha.heartbeat.domain.snapshot import Snapshot
+from vmha.heartbeat.domain.snapshot import KEPT_S, Snapshot, Stopped
 from vmha.heartbeat.snapshot import stored
 from vmha.heartbeat.storage import images
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
-    from contextlib import AbstractContextManager
 
-KEPT_S = 7 * 86400.0
+    from vmha.heartbeat.snapshot.resuming import Resuming
 
-Stopped = Callable[[Callable[[], bool]], "AbstractContextManager[None]"]
+MIXED = (
+    "the guest stays stopped, because its disks do not belong together: {}; repair "
+    "that, then repeat the command"
+)
 
 
 def skipped(guest: str, definition: Document, wanted: Snapshot) -> Iterator[str]:
@@ -55,6 +57,15 @@ def skipped(guest: str, definition: Document, wanted: Snapshot) -> Iterator[str]
             )
 
 
+def require_all_disks(wanted: Snapshot) -> None:
+    """Raise Refused for a snapshot that lacks one of the guest's disks."""
+    if wanted.missing:
+        raise Refused(
+            f"nothing was changed: snapshot {wanted.name} does not have disk "
+            f"{', '.join(wanted.missing)}, so the disks would not belong together"
+        )
+
+
 class Reverting:
     """The reverts of one guest; ``paths`` are its images.
 
@@ -63,19 +74,20 @@ class Reverting:
     """
 
     def __init__(
-        self, paths: Iterable[str], stopped: Stopped, say: Callable[[str], None]
+        self,
+        paths: Iterable[str],
+        stopped: Stopped,
+        say: Callable[[str], None],
+        resuming: Resuming | None = None,
     ) -> None:
+        self._resuming = resuming
         self._paths = list(paths)
         self._stopped = stopped
         self._say = say
 
     def check(self, wanted: Snapshot) -> None:
         """Raise Refused if the images cannot be reverted to a snapshot."""
-        if wanted.missing:
-            raise Refused(
-                f"nothing was changed: snapshot {wanted.name} does not have disk "
-                f"{', '.join(wanted.missing)}, so the disks would not belong together"
-            )
+        require_all_disks(wanted)
         for path in self._paths:
             if os.path.exists(path) and os.path.exists(path + stored.HELD):
                 raise Refused(
@@ -101,11 +113,15 @@ class Reverting:
         with exclusive(lock), self._stopped(self._is_whole):
             self._check_unused()
             before = self._kept()
+            if self._resuming:
+                self._resuming.keep(before)
             self._say(f"reverting to {wanted.name}")
             try:
                 self._change(wanted)
             except (OSError, AgentError) as error:
                 self._take_back(before, error)
+            if self._resuming:
+                self._resuming.offer()
         return before
 
     def _is_whole(self) -> bool:
@@ -142,6 +158,8 @@ class Reverting:
                 durable.rename(path, path + stored.HELD)
         for path in self._paths:
             stored.apply(path, wanted.tag)
+        if self._resuming:
+            self._resuming.put(wanted)
         for path in self._paths:
             durable.rename(path + stored.HELD, path)
 
@@ -150,8 +168,5 @@ class Reverting:
         try:
             self._change(before)
         except (OSError, AgentError) as error:
-            raise Refused(
-                "the guest stays stopped, because its disks do not belong together: "
-                f"{error}; repair that, then repeat the command"
-            ) from error
+            raise Refused(MIXED.format(error)) from error
         raise Refused(f"the guest was not changed: {reason}") from reason

@@ -18,6 +18,7 @@ from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.hypervisor.connection import connect
+from vmha.agents.hypervisor.memory import Memory
 from vmha.agents.hypervisor.snapshots import Image, Snapshots
 from vmha.agents.hypervisor.uri import LXC
 from vmha.agents.hypervisor.virsh import REPLICA_JOBS
@@ -32,6 +33,7 @@ from vmha.heartbeat.domain.freeze import Safeguard, Standstill
 from vmha.heartbeat.domain.lookup import OtherDisks, definition_of, resolved
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.domain.stopped import StopProof
+from vmha.heartbeat.domain.suspension import Suspension, end_abandoned
 from vmha.heartbeat.snapshot import container, stored
 from vmha.heartbeat.text.durations import duration
 
@@ -75,8 +77,9 @@ class RunningGuest:
     ) -> None:
         self._is_node = is_node
         self.guest = guest
-        self._record = record
-        self._backups = Backups(connection, domain)
+        self.record = record
+        self.backups = Backups(connection, domain)
+        self.memory = Memory(connection, domain)
         self._snapshots = Snapshots(connection, domain)
 
     def snapshots(self) -> list[Snapshot]:
@@ -105,11 +108,11 @@ class RunningGuest:
         ``parameters`` are those of its resource. ``is_patient``: it may stand still for
         longer than a moment.
         """
-        with precedence.taken(self._record.name):  # a job renames the top images
+        with precedence.taken(self.record.name):  # a job renames the top images
             images = self.check(name, parameters, is_patient)
             made = Snapshot(name, time.time(), ends_s)
-            guard = Safeguard(self.guest, self._record, NO_BACKUP)
-            with guard.frozen(self._backups, say):
+            guard = self.safeguard()
+            with guard.frozen(self.backups, say):
                 began_s = time.monotonic()
                 self._snapshots.create(made.tag, [i.node for i in images.values()])
                 stood_s = time.monotonic() - began_s
@@ -125,32 +128,50 @@ class RunningGuest:
         if any(one.name == name for one in known):
             raise Refused(f"{self.guest} has a snapshot {name} already")
         expected_s = snapshot.standstill_s(sum(i.size_bytes for i in images.values()))
-        if self._is_node and expected_s > PATIENT_S:  # Pacemaker may give up after 10 s
-            raise Refused(
-                f"{self.guest} is a guest node, and Pacemaker may restart it in a "
-                f"pause of about {duration(round(expected_s))}: make a backup instead: "
-                f"vmha backup create {self.guest}"
-            )
-        if expected_s > LONGEST_S or (expected_s > PATIENT_S and not is_patient):
-            raise Refused(_too_long(self.guest, expected_s))
-        self._check_idle()
+        require_short(self.guest, expected_s, self._is_node, is_patient)
+        self.check_idle()
         return images
 
     def delete(self, wanted: Snapshot) -> None:
         """Delete a snapshot; the guest keeps all that it has written since."""
-        self._check_idle()
-        with precedence.taken(self._record.name):
+        self.check_idle()
+        with precedence.taken(self.record.name):
             for image in self._snapshots.images().values():
                 if wanted.tag in image.tags:
                     self._snapshots.delete(wanted.tag, image.node)
 
+    def take_paused(self, made: Snapshot, _: Suspension) -> None:
+        """Make the snapshot of a guest that the caller has checked and paused."""
+        images = self._snapshots.images()
+        self._snapshots.create(made.tag, [images[d.target].node for d in self._disks()])
+
+    def safeguard(self) -> Safeguard:
+        """Return what freezes its file systems."""
+        return Safeguard(self.guest, self.record, NO_BACKUP)
+
+    def suspension(self) -> Suspension:
+        """Return what pauses it."""
+        return Suspension(self.guest, self.record, self.memory)
+
+    def running_definition(self) -> Document:
+        """Return the definition with the devices that it has now."""
+        running = document.parse(self.backups.running_definition(), self.guest)
+        return resolved(running, self.record.uri)
+
+    def require_disks(self, defined: Document) -> None:
+        """Raise Refused unless it runs with the disks that a revert would change."""
+        if snapshot.locations(self.running_definition()) != snapshot.locations(defined):
+            raise Refused(
+                f"{self.guest} runs with other disks than its definition has: first "
+                f"run vmha restart {self.guest}"
+            )
+
     def _disks(self) -> list[disks.SourceDisk]:
-        running = document.parse(self._backups.running_definition(), self.guest)
-        return disks.chosen(resolved(running, self._record.uri))[0]
+        return disks.chosen(self.running_definition())[0]
 
     def _definition(self) -> Document:
-        parsed = document.parse(self._backups.definition(), self.guest)
-        return resolved(parsed, self._record.uri)
+        parsed = document.parse(self.backups.definition(), self.guest)
+        return resolved(parsed, self.record.uri)
 
     def _images(self, parameters: Mapping[str, str]) -> dict[str, Image]:
         """Return the images that get a snapshot; raises Refused if that cannot be."""
@@ -167,8 +188,9 @@ class RunningGuest:
         refuse_for(self.guest, reasons)
         return {disk.target: images[disk.target] for disk in chosen}
 
-    def _check_idle(self) -> None:
-        if (job := self._backups.job()) and REPLICA_JOBS not in job:
+    def check_idle(self) -> None:
+        """Raise Refused during a backup."""
+        if (job := self.backups.job()) and REPLICA_JOBS not in job:
             raise Refused(
                 f"{self.guest} is being backed up: try again when that has ended"
             )
@@ -249,6 +271,7 @@ def opened(
     node = os.uname().nodename
     if record is None:
         raise NotHere(f"guest {guest} does not run on {node}")
+    end_abandoned(guest, record)  # until then QEMU cannot write to its images
     deadline = Deadline(ANSWERS_S)
     connection = connect(record.uri, deadline)
     try:
@@ -262,6 +285,15 @@ def opened(
             yield RunningGuest(guest, record, connection, seen.domain, is_node)
     finally:
         connection.close(Deadline(ANSWERS_S))
+
+
+@contextmanager
+def machine(guest: str) -> Iterator[RunningGuest]:
+    """Do the same for a guest that is no container."""
+    with opened(guest) as running:
+        if isinstance(running, Container):
+            raise Refused(f"{guest} runs as a container")
+        yield running
 
 
 def image_obstacles(disk: disks.SourceDisk, size_bytes: int) -> list[str]:
@@ -278,6 +310,18 @@ def refuse_for(guest: str, reasons: list[str]) -> None:
             f"{guest} cannot have snapshots: {'; '.join(reasons)}. Make a backup "
             f"instead: vmha backup create {guest}"
         )
+
+
+def require_short(guest: str, pause_s: float, is_node: bool, is_patient: bool) -> None:
+    """Raise Refused if a snapshot of its disks would pause a guest for too long."""
+    if is_node and pause_s > PATIENT_S:  # Pacemaker may give up after 10 s
+        raise Refused(
+            f"{guest} is a guest node, and Pacemaker may restart it in a pause of "
+            f"about {duration(round(pause_s))}: make a backup instead: vmha backup "
+            f"create {guest}"
+        )
+    if pause_s > LONGEST_S or (pause_s > PATIENT_S and not is_patient):
+        raise Refused(_too_long(guest, pause_s))
 
 
 def _too_long(guest: str, expected_s: float) -> str:

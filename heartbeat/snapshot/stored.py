@@ -23,10 +23,9 @@ if TYPE_CHECKING:
     from vmha.heartbeat.domain.disks import SourceDisk
     from vmha.heartbeat.domain.snapshot import Snapshot
 
-HELD = ".vmha-reverting"
-"""What the name of an image ends with while it is changed, so that no guest starts."""
+HELD = snapshot.HELD
 ASIDE = ".vmha-snapshotting"
-"""The same while it gets or loses a snapshot; its data stay as they are."""
+"""Like HELD, while an image gets or loses a snapshot; its data stay as they are."""
 ANSWERS_S = 10.0
 LONGEST_S = 3600.0  # qemu-img must not be ended in the middle only because it is slow
 
@@ -71,7 +70,7 @@ def tags(path: str) -> dict[str, int]:
 
 def place(path: str) -> str:
     """Return where an image is now: a command that changes it has renamed it."""
-    names = (path, path + HELD, path + ASIDE)
+    names = (path, path + HELD, path + ASIDE, os.path.realpath(path) + HELD)
     return next(filter(os.path.exists, names), path)
 
 

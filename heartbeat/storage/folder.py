@@ -25,7 +25,6 @@ class FolderStorage(Storage):
 
     noun = "folder"
     form = IMAGE
-    has_snapshots = True
     has_shared_files = True
 
     def __init__(self, folder: str = "") -> None:

@@ -3,7 +3,7 @@
 A function that writes an image returns only after the storage has
 it, and it was read back and compared: QEMU's tools end with 0 if their last flush
 fails. Meanwhile ``watch`` is called several times a second; what it raises ends the
-work.
+work. A volume is a block device, or an image in Ceph, which only QEMU's tools open.
 """
 
 from __future__ import annotations
@@ -14,10 +14,13 @@ import os
 import stat
 import struct
 from contextlib import contextmanager, suppress
+from tempfile import NamedTemporaryFile, TemporaryDirectory
 
+from vmha.agents.domainxml import rbd
 from vmha.agents.protocol import durable, process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.storage.rbd_pool import Pool
 from vmha.heartbeat.storage.work import Failed, Work, flush
 
 TYPE_CHECKING = False
@@ -72,8 +75,8 @@ def copy(
     """
 
     def task(work: Work) -> None:
-        if stat.S_ISBLK(os.stat(source).st_mode):  # another node may have written it
-            with open(source, "rb") as device:
+        if not rbd.at(source) and stat.S_ISBLK(os.stat(source).st_mode):
+            with open(source, "rb") as device:  # another node may have written it
                 flush(device.fileno())
         work.begin("copying", files=2)
         with written(target) as cache:
@@ -106,36 +109,99 @@ def share(source: str, target: str, watch: Watch) -> bool:
     return True
 
 
-def fill(source: str, device: str, watch: Watch, is_zeroed: bool = False) -> None:
-    """Write a copy's whole content to a block device; raises Refused or OSError.
+def fill(
+    source: str, device: str, watch: Watch, is_zeroed: bool = False, kind: str = COPIED
+) -> None:
+    """Write a copy's whole content to a volume; raises Refused or OSError.
 
-    The rest of a larger device stays as it is.
+    The rest of a larger device stays as it is. ``kind`` is the source's format.
     """
+    if is_zeroed and (image := rbd.at(device)):
+        words = ["measure", "--output=json", "-f", kind, "-O", COPIED, source]
+        Pool.of(image).require_room(json.loads(_ask(words, 10 * ANSWERS_S))["required"])
 
     def task(work: Work) -> None:
-        work.device = os.stat(device).st_rdev
         work.begin("copying", files=2)
-        with _flushed(device, os.open(device, os.O_WRONLY)) as cache:
-            words = [*CONVERT, "-n", "-t", cache, "-f", COPIED, "-O", "raw"]
+        with overwritten(work, device) as cache:
+            words = [*CONVERT, "-n", "-t", cache, "-f", kind, "-O", "raw"]
             if is_zeroed:
                 words.append("--target-is-zero")
             work.run([*words, source, device])
-        part = {"size": size_bytes(source), "file": {"filename": device}}
+        size = size_bytes(source) if kind == COPIED else virtual_bytes(source, kind)
+        part = {"size": size, "file": protocol(device)}
         with comparing(work, device, files=2):
-            work.run([*COMPARE, "-f", COPIED, "-F", "raw", source, named(part)])
+            work.run([*COMPARE, "-f", kind, "-F", "raw", source, named(part)])
 
     Work(task).wait(watch)
 
 
+@contextmanager
+def overwritten(work: Work, volume: str) -> Iterator[str]:
+    """Yield the cache mode with which QEMU writes to a volume, and then flush that."""
+    if rbd.at(volume):  # without a cache, a write ends when Ceph has stored it
+        yield "none"
+        return
+    work.device = os.stat(volume).st_rdev
+    with _flushed(volume, os.open(volume, os.O_WRONLY)) as cache:
+        yield cache
+
+
+def protocol(path: str, **of_file: object) -> dict[str, object]:
+    """Return the option "file" for ``named``; Ceph has none of those ``of_file``."""
+    if image := rbd.at(path):
+        login = {"user": image.login.user, "conf": image.login.conf}
+        return {"driver": "rbd", "pool": image.pool, "image": image.name, **login}
+    return {"filename": path, **of_file}
+
+
+def is_on_network(path: str) -> bool:
+    """Return whether a volume's path is none of the file system."""
+    return rbd.at(path) is not None
+
+
+@contextmanager
+def as_files(volumes: Sequence[str], kind: str) -> Iterator[tuple[list[str], str]]:
+    """Yield paths and their format for a program that changes a little of volumes.
+
+    For those on the network it gets overlays, which are written back afterwards.
+    """
+    if not any(map(is_on_network, volumes)):
+        yield list(volumes), kind
+        return
+    with TemporaryDirectory(dir="/var/tmp") as folder:
+        overlays = [f"{folder}/{number}.{COPIED}" for number in range(len(volumes))]
+        for overlay, volume in zip(overlays, volumes):
+            _ask(["create", "-q", "-f", COPIED, "-F", kind, "-b", volume, overlay])
+        yield overlays, COPIED
+        for overlay in overlays:
+            words = ["commit", "-q", "-t", "writethrough", "-f", COPIED, overlay]
+            _ask(words, 10 * ANSWERS_S)
+
+
 def fill_with_bytes(source: str, device: str) -> None:
-    """Write a small file as it is to a block device; raises Refused or OSError."""
+    """Write a small file as it is to a volume; raises Refused or OSError."""
     with open(source, "rb") as file:
         content = file.read()
+    if is_on_network(device):
+        _ask(["convert", "-n", "-t", "none", "-f", "raw", "-O", "raw", source, device])
+        if head(device, "raw", len(content)) != content:
+            raise Refused(f"{device} does not read back as written")
+        return
     with open(device, "r+b", buffering=0) as volume:
         volume.write(content)
         flush(volume.fileno())
         if os.pread(volume.fileno(), len(content), 0) != content:
             raise Refused(f"{device} does not read back as written")
+
+
+def read_bytes(path: str) -> bytes:
+    """Return all that a small volume or file holds; raises AgentError or OSError."""
+    if is_on_network(path):
+        with NamedTemporaryFile() as file:
+            _ask(["convert", "-f", "raw", "-O", "raw", path, file.name])
+            return file.read()
+    with open(path, "rb") as volume:
+        return volume.read()
 
 
 @contextmanager
@@ -288,6 +354,8 @@ def chain(path: str) -> list[str]:
 
 def files(path: str, kind: str) -> list[str]:
     """Return all files with the data of an image that may be in use; raises Refused."""
+    if is_on_network(path) and kind == "raw":  # QEMU would give it another name
+        return [path]
     words = ["info", "-U", "--backing-chain", "--output=json", "-f", kind, path]
     return list(dict.fromkeys(files_in(_ask(words))))
 
@@ -349,9 +417,7 @@ def require_self_contained(path: str, shown: str) -> None:
 
 def head(path: str, kind: str, length: int, timeout_s: float = ANSWERS_S) -> bytes:
     """Return the first bytes that a guest reads from an image; raises Refused."""
-    import tempfile
-
-    with tempfile.NamedTemporaryFile() as part:
+    with NamedTemporaryFile() as part:
         extent = (f"if={path}", f"of={part.name}", f"bs={length}", "count=1")
         _ask(["dd", "-f", kind, "-O", "raw", *extent], timeout_s)
         return part.read(length)
@@ -359,6 +425,8 @@ def head(path: str, kind: str, length: int, timeout_s: float = ANSWERS_S) -> byt
 
 def has_writer(path: str | Path) -> bool:
     """Return whether a QEMU writes to a file; it is opened only to read."""
+    if image := rbd.at(str(path)):
+        return Pool.of(image).has_writer(image.name)
     wanted = _FLOCK.pack(fcntl.F_WRLCK, os.SEEK_SET, QEMU_WRITES, 1, 0)
     with open(path, "rb") as file:
         held = _FLOCK.unpack(fcntl.fcntl(file, fcntl.F_GETLK, wanted))[0]
@@ -411,6 +479,8 @@ def lock(path: str) -> str:
     Only who opens it to write meets the lock of a raw image. Nothing is written, and
     what is in the image does not matter: a damaged one can be replaced.
     """
+    if image := rbd.at(path):
+        return Pool.of(image).why_in_use(image.name)
     words = [QEMU_IO, "-f", "raw", "-c", "quit", path]
     answer = process.run(words, Deadline(ANSWERS_S))
     if answer.exit_code == 0:

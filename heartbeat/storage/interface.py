@@ -12,10 +12,12 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import ClassVar, NamedTuple
 
+from lxml import etree
+
+from vmha.agents.domainxml import rbd
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from lxml import etree
-
     from vmha.agents.cib import Configuration
     from vmha.agents.domainxml.document import Document
     from vmha.agents.protocol.deadline import Deadline
@@ -23,6 +25,9 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.refusal import Refusal
     from vmha.heartbeat.render.model import GuestEntry
     from vmha.heartbeat.storage.staging import Staging
+
+# What a <disk> says about its present image, and would be wrong for another one.
+_OF_THE_IMAGE = ("source", "backingStore", "mirror", "auth", "encryption")
 
 
 class DiskForm(NamedTuple):
@@ -37,13 +42,38 @@ class DiskForm(NamedTuple):
         """Return QEMU's name for the format of the data."""
         return self.driver["type"]
 
+    def point(self, element: etree._Element, path: str) -> None:
+        """Let a <disk> or <nvram> have its data at a path; ``Disk.location`` reads it.
+
+        Its <driver>, if it has one, gets the settings of this form.
+        """
+        for tag in _OF_THE_IMAGE:
+            for child in element.findall(tag):
+                element.remove(child)
+        element.text = None
+        element.set("type", self.type)
+        if image := rbd.at(path):
+            element.append(image.source())
+        else:
+            etree.SubElement(element, "source", {self.key: path})
+        for driver in element.iterfind("driver"):
+            etree.strip_elements(driver, "metadata_cache")
+            etree.strip_attributes(driver, "discard")  # not every storage can take one
+            for name, value in self.driver.items():
+                driver.set(name, value)
+            if driver.get("io") == "native":  # that needs direct I/O
+                del driver.attrib["io"]
+
 
 IMAGE = DiskForm("file", "file", {"type": "qcow2", "cache": "none", "discard": "unmap"})
+RBD = DiskForm("network", "name", {"type": "raw", "cache": "none", "discard": "unmap"})
 
 
 class Volume(NamedTuple):
     """A guest opens ``path``, and its data is in ``backing``.
 
+    qemu-img opens the ``path`` as a raw image. It need not be one of the file system,
+    so read and write it through ``images``.
     A resize's journal stores the ``key``, so no other kind may take it for its own.
     """
 
@@ -57,7 +87,6 @@ class Storage(ABC):
 
     noun: ClassVar[str]  # for sentences: "db1 is on a NOUN"
     form: ClassVar[DiskForm]  # of the disks that vmha makes
-    has_snapshots: ClassVar[bool]
     has_shared_files: ClassVar[bool]  # otherwise each host has its own ``folder``
     folder: str
 
@@ -116,6 +145,45 @@ class Space(ABC):
         """Count a volume with this size from now on; refused if there is no room."""
 
 
+class VolumeSnapshot(NamedTuple):
+    """A snapshot of the volumes at ``paths``, with the ``notes`` that it was given.
+
+    It is not ``is_whole`` after a kill while it was taken or deleted, or if a volume
+    has lost its part. Then it can only be deleted.
+    """
+
+    name: str
+    paths: tuple[str, ...]
+    notes: Mapping[str, str]
+    is_whole: bool
+
+
+class Snapshots(ABC):
+    """The storage's own snapshots of one guest's volumes; any host can ask."""
+
+    @abstractmethod
+    def listing(self) -> list[VolumeSnapshot]:
+        """Return them, the oldest first."""
+
+    @abstractmethod
+    def take(self, name: str, paths: Sequence[str], notes: Mapping[str, str]) -> None:
+        """Take one, volume by volume: the guest must not write meanwhile.
+
+        ``notes`` may be as large as a definition. A name that is in use is refused.
+        """
+
+    @abstractmethod
+    def roll_back(self, name: str) -> None:
+        """Give a stopped guest's volumes its data and sizes; all snapshots stay.
+
+        After a kill their data is mixed, until this is repeated.
+        """
+
+    @abstractmethod
+    def delete(self, name: str) -> None:
+        """Delete what there is of it."""
+
+
 class VolumeStorage(Storage):
     """A storage that makes, grows and deletes the volumes of one guest.
 
@@ -147,6 +215,11 @@ class VolumeStorage(Storage):
     def entered(self, guest: GuestEntry) -> GuestEntry:
         """Return the guest with its name."""
         return self.entered_as(guest, self.name)
+
+    @property
+    def snapshots(self) -> Snapshots | None:
+        """Return its own snapshots; None if this kind has none."""
+        return None
 
     # What ``kinds`` asks of each kind.
 
@@ -262,6 +335,18 @@ class VolumeStorage(Storage):
     @abstractmethod
     def opened(self) -> AbstractContextManager[None]:
         """Make its volumes usable on this node; that ends also after a kill."""
+
+    def find_lost(self, path: str) -> Volume | None:
+        """Return its volume at a path if that is gone, and ``add`` can make it anew."""
+        return None
+
+    # A running guest that arrives or leaves without its agent.
+
+    def open_for_guest(self) -> None:
+        """Do on this node what the agent's start does; also for unfinished volumes."""
+
+    def close_for_guest(self) -> None:
+        """Do what the agent's stop does; also again, or if the volumes are gone."""
 
     # A resize, also of a running guest.
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from vmha.agents.domainxml.document import Document, parse
-from vmha.agents.mirror import coverage, marks, published, resource, state
+from vmha.agents.mirror import coverage, drbd, marks, published, resource, state
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.protocol.files import read_text
@@ -45,7 +45,6 @@ class MirrorStorage(VolumeStorage):
     noun = "mirror"
     # No discard: afterwards the two disks of a mirror need not read the same.
     form = DiskForm("block", "dev", {"type": "raw", "cache": resource.CACHE})
-    has_snapshots = False
     has_shared_files = False
     parameter = rules.PARAMETER
     is_exclusive = True
@@ -248,6 +247,15 @@ class MirrorStorage(VolumeStorage):
     def opened(self) -> AbstractContextManager[None]:
         """Be its primary."""
         return local_mirror.opened(resource.read(self.name))
+
+    def open_for_guest(self) -> None:
+        """Become its primary."""
+        drbd.promote(resource.read(self.name), Deadline(local_mirror.STEP_S))
+
+    def close_for_guest(self) -> None:
+        """Become its secondary, if this node has it."""
+        if self.name in resource.names():
+            drbd.demote(resource.read(self.name), Deadline(local_mirror.STEP_S))
 
     def require_resizable(
         self, guest: str, offline: Sequence[str], sizes: Collection[int]

@@ -34,9 +34,12 @@ def io_bytes(pid: int, kinds: tuple[str, ...] = ("rchar", "wchar")) -> int:
 
 
 def processor_s(pid: int) -> float:
-    """Return the processor time that a process has used, 0 if it is gone (proc(5))."""
+    """Return the processor time of a process's first thread, 0 if it is gone (proc(5)).
+
+    The threads of Ceph's library use some also while they wait in vain.
+    """
     try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
+        with open(f"/proc/{pid}/task/{pid}/stat", "rb") as file:
             fields = file.read().rpartition(b")")[2].split()
     except OSError:
         return 0.0

@@ -96,6 +96,12 @@ def free_bytes(deadline: Deadline) -> int:
     return int(_report(deadline, "vgs", "vg_free", GROUP)[0][0])
 
 
+def capacity(deadline: Deadline) -> tuple[int, int]:
+    """Return the bytes of the volume group, and those that are left."""
+    size_bytes, free = _report(deadline, "vgs", "vg_size,vg_free", GROUP)[0]
+    return int(size_bytes), int(free)
+
+
 def create(new: LogicalVolume, deadline: Deadline) -> None:
     """Make one; it still has the data of former ones."""
     words = ["--name", os.path.basename(new.path), "--size", f"{new.size_bytes}b"]

@@ -38,7 +38,10 @@ AHEAD_BYTES = 64 * 1024 * 1024
 FOLLOWS_S = 0.01
 TAIL = 4096  # bytes of a program's output that have its last share, or its reason
 _SUMMARIES = ("tar: Exiting with", "tar: Error is not recoverable")  # after the reason
-_SHARE = re.compile(rb"\(([\d.]+)/100%\)")
+_SHARE = re.compile(rb"[( ]([\d.]+)(?:/100%\)|% complete)")  # of qemu-img, of rbd
+
+Reader = Callable[[memoryview], None]
+"""Also gets all bytes of a file whose checksum is taken."""
 
 
 class Stalled(Refused):
@@ -164,7 +167,9 @@ class Work:
             output.seek(0)
             return output.read()
 
-    def run_and_hash(self, words: Sequence[str], path: str) -> str:
+    def run_and_hash(
+        self, words: Sequence[str], path: str, also: Reader | None = None
+    ) -> str:
         """Run a program that reads a file, and return the file's checksum.
 
         The checksum keeps in step with the program, so the storage is read only once.
@@ -172,7 +177,7 @@ class Work:
         digest = hashlib.sha256()
         with self._running(words, "") as (child, output):
             allowed = 0
-            for number, block in enumerate(self._blocks(path)):
+            for number, block in enumerate(self._blocks(path, also)):
                 digest.update(block)
                 while number * BLOCK >= allowed and child.poll() is None:
                     allowed = io_bytes(child.pid) + AHEAD_BYTES
@@ -183,22 +188,24 @@ class Work:
             _check(child, output)
         return digest.hexdigest()
 
-    def sha256(self, path: Path) -> str:
+    def sha256(self, path: Path, also: Reader | None = None) -> str:
         """Return a file's checksum, read from the storage and not from the cache."""
         with path.open("rb") as file:
             flush(file.fileno())
         digest = hashlib.sha256()
-        for block in self._blocks(str(path)):
+        for block in self._blocks(str(path), also):
             digest.update(block)
             self.done_bytes += len(block)
         return digest.hexdigest()
 
-    def _blocks(self, path: str) -> Iterator[memoryview]:
+    def _blocks(self, path: str, also: Reader | None) -> Iterator[memoryview]:
         buffer = memoryview(bytearray(BLOCK))
         with open(path, "rb", buffering=0) as file:
             while count := file.readinto(buffer):
                 self._check_wanted()
                 self._own_progress += count
+                if also:
+                    also(buffer[:count])
                 yield buffer[:count]
 
     def _check_wanted(self) -> None:

@@ -58,6 +58,8 @@ class Resource:
         self.agent = ":".join(word for word in words if word)
         pairs = primitive.iterfind("instance_attributes/nvpair")
         self.given = {p.get("name", ""): p.get("value", "") for p in pairs}
+        pairs = primitive.iterfind("meta_attributes/nvpair")
+        self.meta = {p.get("name", ""): p.get("value", "") for p in pairs}
         self.template = primitive.get("template", "")
         self.has_rules = primitive.find(".//instance_attributes/rule") is not None
         self.node = ""  # of a fence device: what its pcmk_host_list is to become

@@ -25,7 +25,7 @@ def planned(
     cib: ElementTree.Element, names: list[str], back: bool
 ) -> list[tuple[Resource, str]]:
     """Return each resource with its new type; raises Unfit for the first problem."""
-    from vmha.heartbeat.render import owners
+    from vmha.heartbeat.render import marks, owners
 
     types = {new: old for old, new in TYPES.items()} if back else TYPES
     found = {
@@ -42,6 +42,8 @@ def planned(
             accepted = " or ".join(types)
             raise Unfit(f"{name} is {resource.agent}; it must be {accepted}")
         new = types[resource.agent]
+        if back and (why := marks.why_restoring(resource.meta)):
+            raise Unfit(f"{name}: {why}")
         problem = misfit(resource, new)
         if problem:
             raise Unfit(f"{name}: {problem}")

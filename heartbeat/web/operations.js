@@ -148,6 +148,14 @@ export const snapshot = (guest) => ({
     { ...NAME, hint: "Empty: the time" },
     { name: "for", label: "Keep for", value: "7d", hint: "Such as 12h, 3d or 2w" },
     {
+      name: "memory",
+      label: "Contents",
+      choices: [
+        ["", "Disks"],
+        ["--memory", "Disks and memory"],
+      ],
+    },
+    {
       name: "long",
       label: "If it needs a long pause",
       choices: [
@@ -156,8 +164,8 @@ export const snapshot = (guest) => ({
       ],
     },
   ],
-  words: ({ name, long, ...kept }) =>
-    ["snapshot", "create", guest, name, ...options(kept), long].filter(Boolean),
+  words: ({ name, memory, long, ...kept }) =>
+    ["snapshot", "create", guest, name, ...options(kept), memory, long].filter(Boolean),
 });
 
 /** @param {string} guest @param {string} name */

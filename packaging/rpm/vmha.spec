@@ -67,6 +67,7 @@ a dead guest at once. ocf:vmha:NodeHealth lets live guests leave a node before
 it fails. ocf:vmha:StorageGuard moves guests off a node that has lost its
 storage. ocf:vmha:NodeCapacity advertises what each node has room for.
 ocf:vmha:Mirror brings up the DRBD mirrors of guests.
+ocf:vmha:VolumeGroup activates their volumes on a shared LUN.
 
 %package lockstep
 Summary:        Highly available virtual machines - lockstep (experimental)
@@ -242,6 +243,7 @@ fi
 %{ocf_folder}/NodeHealth
 %{ocf_folder}/StorageGuard
 %{ocf_folder}/VirtualMachine
+%{ocf_folder}/VolumeGroup
 %{parts}/vmha-agents
 %dir %{_unitdir}/pacemaker.service.d
 %{_unitdir}/pacemaker.service.d/vmha.conf

@@ -21,6 +21,7 @@ HARMLESS = {
     "heartbeat/domain/guard.py": "a guest that may be frozen is reported at once",
     "heartbeat/switch/agents.py": "api/switch.py waits; then maintenance mode is on",
     "heartbeat/switch/plan.py": "--show-metadata only reads",
+    "heartbeat/cluster/digests.py": "--digests only reads",
     "heartbeat/cluster/options.py": "--list-options only reads",
     "heartbeat/forecast/proof.py": "it returns a command for setup",
     "heartbeat/forecast/retries.py": "it returns a command for recovery",

@@ -16,7 +16,7 @@ ROWS = (
     "apply two_nodes lab demo mixed_versions forgotten_host "
     "migration timing claims controllers faults maintenance resize history clone",
     "site_moves recovery remote_hosts "
-    "doctor watch upgrade disasters hands storage_guard forgotten topology "
+    "doctor watch upgrade disasters hands storage_guard copied forgotten topology "
     "forecast ledger stock no_systemd restore verbs turns create templates alerts",
     "first_day soak "
     "drill failover bad_input switch capacity health backup balance containers "

@@ -16,11 +16,11 @@ from lab.hosts import cluster, guests, pacemaker
 from lab.hosts.backups import CHANNEL, DEFINED, SIZE, STORE, configure
 from lab.hosts.host import Host
 from lab.hosts.operation import Resource
-from lab.hosts.pair import Pair, bring_up
+from lab.hosts.pair import NET, Pair, bring_up
 from lab.hosts.pool import Pool
 from lab.images import guest as tiny
 from lab.images.guest import Guest
-from lab.storage import Storage
+from lab.storage import Storage, small_ceph
 
 
 @pytest.fixture(scope="session")
@@ -31,6 +31,17 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     hosts = bring_up(tmp_path_factory.mktemp("hosts"))
     yield hosts
     hosts.end()
+
+
+@pytest.fixture(scope="session")
+def ceph(pair: Pair) -> Iterator[small_ceph.Ceph]:
+    """A real Ceph, for long tests. Both hosts have its ceph.conf and a keyring."""
+    network = Path(f"/proc/{pair.alpha.pid}/ns/net")
+    with small_ceph.running(network, f"10.{NET}.0.1") as served:
+        for host in (pair.alpha, pair.beta):
+            host.run("mount", "-t", "tmpfs", "-o", "mode=755", "vmha-test", "/etc/ceph")
+            host.run("sh", "-euc", served.client_script())
+        yield served
 
 
 @pytest.fixture

@@ -22,6 +22,7 @@ NAMES = (
     "GuestWatch",
     "StorageGuard",
     "Mirror",
+    "VolumeGroup",
     "LockstepMachine",
 )
 AGENTS = {name: f"{FOLDER}/{name}" for name in NAMES}

@@ -19,6 +19,7 @@ SOURCES = ("agents", "fence", "heartbeat", "setup.py", "pyproject.toml", "README
 LIMIT_S = 400
 METADATA = {
     "resource.d/vmha/VirtualMachine": ["meta-data"],
+    "resource.d/vmha/VolumeGroup": ["meta-data"],
     "resource.d/vmha/GuestWatch": ["meta-data"],
     "resource.d/vmha/LockstepMachine": ["meta-data"],
     "resource.d/vmha/Mirror": ["meta-data"],

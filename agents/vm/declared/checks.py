@@ -78,3 +78,11 @@ def migrate_options(text: str) -> str:
     return (
         f"{', '.join(unknown)} is not supported; give some {virsh_options.accepted()}"
     )
+
+
+def storage_and_owner(text: str) -> str:
+    """Accept two names with a slash between them."""
+    storage, _, owner = text.partition("/")
+    if storage and owner and not user_name(storage + owner):
+        return ""
+    return "give STORAGE/OWNER, each of letters, digits, '.', '_' and '-'"

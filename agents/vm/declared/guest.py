@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.parameters import STRING, Parameter
-from vmha.agents.vm.declared.checks import absolute_path, connection_uri, mirror_name
+from vmha.agents.vm.declared.checks import (
+    absolute_path,
+    connection_uri,
+    mirror_name,
+    storage_and_owner,
+)
 
 PARAMETERS: tuple[Parameter, ...] = (
     Parameter(
@@ -44,5 +49,25 @@ PARAMETERS: tuple[Parameter, ...] = (
         "nodes.",
         unique_group="mirror",
         check=mirror_name,
+    ),
+    Parameter(
+        "lvm",
+        STRING,
+        "The guest's volumes on shared LVM",
+        "STORAGE/OWNER: a storage with the key lvm in the cluster file, and the name "
+        "under which the guest's disks were made there. vmha create sets it, and vmha "
+        "move --storage changes it.",
+        reloadable=True,
+        check=storage_and_owner,
+    ),
+    Parameter(
+        "rbd",
+        STRING,
+        "The guest's images in Ceph",
+        "STORAGE/OWNER: a storage with the key rbd in the cluster file, and the name "
+        "under which the guest's disks were made there. vmha create sets it, and vmha "
+        "move --storage changes it.",
+        reloadable=True,
+        check=storage_and_owner,
     ),
 )

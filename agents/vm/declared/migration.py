@@ -155,6 +155,16 @@ PARAMETERS: tuple[Parameter, ...] = (
         reloadable=True,
     ),
     Parameter(
+        "migration_auto_parallel",
+        BOOLEAN,
+        "Use parallel connections on a fast link",
+        "Unless migration_parallel is given, a link of more than 10 Gbit/s gets one "
+        "connection for each 10 Gbit/s, and at most 8. Not with TLS, compression, "
+        "post-copy or a tunnel, nor between different releases of QEMU.",
+        default="true",
+        reloadable=True,
+    ),
+    Parameter(
         "migration_postcopy",
         BOOLEAN,
         "Use post-copy if a migration does not converge",

@@ -12,14 +12,21 @@ from __future__ import annotations
 
 from vmha.agents.hypervisor import backups, domains, migration
 from vmha.agents.hypervisor import uri as uris
-from vmha.agents.hypervisor.migration import BACKUP, MIGRATION_OUT, TUNNELLED, Job
+from vmha.agents.hypervisor.connection import Connection
+from vmha.agents.hypervisor.migration import (
+    BACKUP,
+    MIGRATION_OUT,
+    TUNNELLED,
+    Job,
+    Transfer,
+)
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol import exitcodes
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
-from vmha.agents.vm import configuration, storage
-from vmha.agents.vm.migration import announcement, cold, route
+from vmha.agents.vm import configuration, storage, storage_move, tpm
+from vmha.agents.vm.migration import announcement, cold, route, streams
 from vmha.agents.vm.migration.attempts import Attempts
 from vmha.agents.vm.migration.convergence import Convergence, Step
 from vmha.agents.vm.migration.options import MigrationOptions
@@ -70,6 +77,7 @@ def migrate_to(operation: Operation, observer: Observer, store: RecordStore) -> 
     for name in _WAY:
         operation.values.text(name)
     hold(operation, store, operation.instance, MOVES)
+    storage_move.require_no_switch(operation, store)
     storage.require_working_guest(operation, store.read(operation.instance))
     ours = claims.of(operation, store)
     known = ours.meant(operation.values, operation.deadline)
@@ -139,6 +147,7 @@ class _Migration:
             if self._has_arrived_before(seen):
                 return self._outcome(Verdict.ARRIVED)
             self._check_source(seen)
+            storage_move.end_block_jobs(self.operation, seen)
             verdict = self._attempt(seen)
             if verdict is not Verdict.STAYED:
                 return self._outcome(verdict)
@@ -215,8 +224,12 @@ class _Migration:
         hosts = self.preflight.releases(source) if self.options.needs_releases else []
         transfer = self.attempts.transfer(hosts)
         self.preflight.check_needs(seen, transfer, self.options.unsafe)
+        if problem := tpm.prepare_target(self.operation, seen.sight.uuid):
+            raise self.target.untouched(problem)
         if transfer.mode != TUNNELLED:  # libvirt refuses a separate URI for the memory
             transfer.uri = self._data_uri(self.attempts.number)
+        if self.options.chooses_streams and self.guest.driver == route.QEMU:
+            self._add_streams(source, transfer)
         self.operation.watchdog.say(
             f"{self.guest} was being migrated to {self.target.node}; its job has not "
             "ended"
@@ -233,6 +246,15 @@ class _Migration:
         if verdict is Verdict.HALTED_AT_SOURCE:
             verdict = self._resume_here(seen)
         return verdict
+
+    def _add_streams(self, source: Connection, transfer: Transfer) -> None:
+        if not streams.may_have_several(transfer):
+            return
+        host = uris.host(transfer.uri or self.target.connect().uri)
+        count = streams.towards(host, transfer, self.target.limit())
+        if count and streams.are_alike(self.preflight.releases(source)):
+            transfer.parallel = count
+            self._log(f"the link is fast enough for {count} parallel connections")
 
     def _data_uri(self, attempt: int) -> str:
         values = self.operation.values

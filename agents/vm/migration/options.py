@@ -86,8 +86,13 @@ class MigrationOptions:
         return transfer
 
     def drop_refused(self, transfer: Transfer, failure: str) -> bool:
-        """Go on without the feature that a failure names; False if it names none."""
+        """Go on without the feature that a failure names; False if it names none.
+
+        Parallel connections that nobody has asked for go after any failure.
+        """
         feature = optional.named(transfer, failure)
+        if transfer.parallel and self.chooses_streams:
+            feature = optional.PARALLEL
         if feature:
             self._dropped.add(feature)
         return bool(feature)
@@ -132,6 +137,14 @@ class MigrationOptions:
         wanted = self._flag("migration_postcopy", *virsh_options.POSTCOPY)
         is_possible = optional.POSTCOPY not in self._dropped
         return wanted and is_possible and self._mode() != TUNNELLED
+
+    @property
+    def chooses_streams(self) -> bool:
+        """Return whether the number of connections is left to the agent."""
+        if self._values.given("migration_parallel") or self._parallel():
+            return False
+        has_failed = optional.PARALLEL in self._dropped
+        return not has_failed and self._flag("migration_auto_parallel")
 
     @property
     def needs_releases(self) -> bool:

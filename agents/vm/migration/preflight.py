@@ -12,6 +12,7 @@ import os
 from collections.abc import Callable
 
 from vmha.agents import pacemaker
+from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.features import HOST_CPU, Features
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import connection as connections
@@ -39,7 +40,7 @@ from vmha.agents.protocol.errors import (
     Unreachable,
 )
 from vmha.agents.protocol.text import virsh_domain
-from vmha.agents.vm import leftovers
+from vmha.agents.vm import leftovers, live_restore
 from vmha.agents.vm.migration import storage, vlans
 from vmha.agents.vm.migration.options import unencrypted
 from vmha.agents.vm.presence.identity import Identity
@@ -192,7 +193,7 @@ class Preflight:
         the contents of disks, host devices.
         """
         from vmha.agents.domainxml import devices, document, needs
-        from vmha.agents.vm import firmware
+        from vmha.agents.vm import firmware, tpm
 
         self._check_encryption(transfer)
         text = self._definition_of(seen)
@@ -204,13 +205,18 @@ class Preflight:
         for ask in (
             lambda: self._snapshots(seen),
             lambda: firmware.objection(parsed, self._operation.deadline),
+            lambda: tpm.obstacle(self._operation, parsed, self._is_rehearsal),
             lambda: storage.Storage(
                 parsed, self._target.connect(), self._operation.deadline
             ).problem(transfer, is_unsafe),
             lambda: self._missing_bridge(needed),
             lambda: self._missing_vlan(devices.vlans(parsed)),
+            lambda: self._unusable_ceph(rbd.images(parsed)),
             lambda: self._missing_secret(needed),
             lambda: self._taken_port(devices.display_ports(parsed)),
+            lambda: live_restore.hand_over(
+                self._operation, seen, parsed, self._is_rehearsal
+            ),
         ):
             problem = self._unless_silent(ask)
             if problem:
@@ -369,6 +375,30 @@ class Preflight:
                 path += f"/brif/{vlan.port}"
             if migration.is_absent(target.connect(), target.limit(), path):
                 return f"it lacks {vlan}: {problem}"
+        self._log_unconfirmed(problem)
+        return ""
+
+    def _unusable_ceph(self, images: list[rbd.Image]) -> str:
+        """Have the target open the images, and give its libvirt the key.
+
+        A target that cannot be asked may have the key already.
+        """
+        if not images:
+            return ""
+        from vmha.agents import ceph
+
+        target = self._target
+        uri = "" if self._is_rehearsal else self._guest.uri
+        limit = self._operation.deadline.part(vlans.ANSWERS_S)
+        try:
+            why = ceph.obstacle(images, uri, limit, [*vlans.SSH, "--", target.node])
+        except AgentError as error:
+            problem = f"it cannot be prepared for Ceph over ssh: {error}"
+        else:
+            return why and f"it cannot open the disks in Ceph: {why}"
+        secrets = [("ceph", image.login.usage) for image in images]
+        if hosting.missing_secret(target.connect(), target.limit(), secrets):
+            return problem
         self._log_unconfirmed(problem)
         return ""
 

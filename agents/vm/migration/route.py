@@ -45,12 +45,17 @@ def _announced(target: Connection, limit: Deadline) -> str:
 
 def _leads_away(name: str, limit: Deadline) -> bool:
     """Return whether a name resolves here, and not to this node itself."""
+    found = resolved(name, limit)
+    return bool(found) and not any(a.startswith("127.") or a == "::1" for a in found)
+
+
+def resolved(name: str, limit: Deadline) -> list[str]:
+    """Return the addresses of a host; none if they are unknown."""
     if not name:
-        return False
+        return []
     asking = Pending(_addresses, (name,))  # the name server may not answer
     asking.wait(limit.remaining_s())
-    found = asking.outcome() or []
-    return bool(found) and not any(a.startswith("127.") or a == "::1" for a in found)
+    return asking.outcome() or []
 
 
 def _addresses(name: str) -> list[str]:

@@ -30,12 +30,14 @@ DAMAGED = "damaged"  # a record that could not be read, and was made again
 GUEST, HEALTH = "guest", "health"  # its identity; the history of its health checks
 NOTE = "definition"  # the definition with which it was started
 LEFT = "left"  # a migration to another node was begun, and the guest may have left
+SWITCHES = "switches"  # vmha move has paused it, and it may have other disks by now
+SWITCHES_S = 600.0  # after which that command and its guard count as killed
 UNNAMED = "unnamed"  # an unknown guest may have arrived by migration
 PAUSED = "paused"  # a disk error has paused it, and a StorageGuard may resume it
 BROKEN = "broken"  # it was resumed several times, and each time the error came back
 LOST = "lost"  # the StorageGuard of a remote host needs its monitor to fail
 FROZEN = "frozen"  # a backup or a snapshot may have left its file systems frozen
-STILL = "still"  # renewed while a backup or a snapshot keeps a container frozen
+STILL = "still"  # renewed while a backup or a snapshot keeps the guest still
 QUIET = "quiet"  # the last check inside found no guest agent and no problem
 DUMPS = "dumps"  # renewed for each monitor while the guest writes a crash dump
 HALTED = "halted"  # the node may have an attribute that says it does not execute
@@ -47,6 +49,8 @@ SHUTS_DOWN = "shuts-down"  # renewed while a command waits for the guest's shutd
 SHUTS_DOWN_S = 90.0  # after which that command counts as killed
 SILENT = "silent"  # of another node: it has let a start wait in vain
 FREEZES = "freezes"  # the lock of a backup or a snapshot, from the freeze to the thaw
+SUSPENDS = "suspends"  # the lock of a snapshot that pauses the guest
+SUSPENDED = "suspended"  # such a snapshot may have left it paused
 STARTS, MOVES, STOPS = "starts", "moves", "stops"  # the actions that lock an instance
 _FIELDS = ("name", "uuid", "driver", "uri", "source", "pending")
 _RESOURCE = "resource"  # the resource's full id; the file name may be shortened
@@ -151,7 +155,16 @@ class RecordStore:
     def remove(self, instance: str) -> None:
         """Remove an instance's files; call it only after the guest is proven gone."""
         marks = (LEFT, UNNAMED, PAUSED, BROKEN, LOST, FROZEN, STILL, QUIET, DUMPS)
-        for kind in (HEALTH, NOTE, *marks, SHUTS_DOWN, GUEST, POWER_OFF):
+        for kind in (
+            HEALTH,
+            NOTE,
+            *marks,
+            SWITCHES,
+            SHUTS_DOWN,
+            SUSPENDED,
+            GUEST,
+            POWER_OFF,
+        ):
             self.forget(instance, kind)
 
     def forget(self, instance: str, kind: str) -> None:

@@ -13,6 +13,7 @@ from vmha.heartbeat.backup.restore.obstacles import obstacle
 from vmha.heartbeat.backup.selection import named_stores
 from vmha.heartbeat.backup.store import Store, in_folders
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records import live_restores
 from vmha.heartbeat.records.copies import AHEAD_S, Copy, flaw, newest_verified
 from vmha.heartbeat.records.restores import Phase, RestoreRecord
 
@@ -50,6 +51,8 @@ def catalogs(context: Context, guests: Sequence[str]) -> Iterator[Catalog]:
         age_s = max(0.0, now_s - newest.at_s) if newest else None
         far = [now_s - c.at_s for c in own if c.offsite_s and c.at_s < now_s + AHEAD_S]
         why = kept(own, store.settings, now_s)
+        for name in live_restores.needed(store.folder, own):
+            why.setdefault(name, "needed by a live restore")
         if store.invalid:
             why = {copy.name: why.get(copy.name, "invalid setting") for copy in own}
         yield Catalog(

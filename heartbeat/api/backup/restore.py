@@ -14,9 +14,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple
 
+from vmha.agents.cib.constraints import locations
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import selection
 from vmha.heartbeat.backup.restore import losses
+from vmha.heartbeat.backup.restore.following import Following
+from vmha.heartbeat.backup.restore.live import OTHERWISE, LiveOptions
 from vmha.heartbeat.backup.restore.losses import Losses
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.restoring import Restoring
@@ -34,19 +37,31 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Plan
 from vmha.heartbeat.records import restores
 from vmha.heartbeat.records.copies import Copy
+from vmha.heartbeat.records.live_restores import LiveRestore
 from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text import times
 from vmha.heartbeat.text.durations import duration
+from vmha.heartbeat.text.sizes import MIB
 
 
 class RestoreResult(NamedTuple):
-    """``is_anew``: the guest's disks were lost, so no previous ones are kept."""
+    """``is_anew``: the guest's disks were lost, so no previous ones are kept.
+
+    ``unfinished`` is a live restore whose copy has a problem, or waits for a start.
+    """
 
     guest: str
     copy: str | None
     notes: tuple[str, ...]
     took_s: float
     is_anew: bool
+    unfinished: LiveRestore | None = None
+
+
+class Live(NamedTuple):
+    """Asks for a live restore; ``bytes_per_s`` limits the copy of each disk."""
+
+    bytes_per_s: int = 0
 
 
 def restore(
@@ -55,12 +70,13 @@ def restore(
     wanted: selection.BackupChoice,
     consent: Consent,
     wants_json: bool = False,
+    live: Live | None = None,
 ) -> DiskOutcome[RestoreResult]:
     """Give a guest the disks of a backup.
 
     --force gives up an interrupted restore, and accepts unknown users of the disks.
     """
-    return Restore(guest, consent, wants_json, wanted).run(context)
+    return Restore(guest, consent, wants_json, wanted, live).run(context)
 
 
 def confirm(
@@ -85,11 +101,18 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         others = partial(disks_of_others, selection.configuration(context), guest)
         downtime = Downtime(context, guest)
         nodes = hosts.of_cluster(context)
-        self._online = nodes.online
+        self._hosts = nodes
         self._files = GuestFiles(guest, "", ())
         self._storage = kinds.of_parameters(context, self._store.parameters)
+        self._following = Following(context, guest)
         self._machine = Restoring(
-            self._store, self._storage, downtime, nodes, others, context.progress
+            self._store,
+            self._storage,
+            downtime,
+            nodes,
+            others,
+            context.progress,
+            self._following.renew,
         )
         return Route(other_node(context, guest), [*self.name.split(), guest, "--yes"])
 
@@ -102,7 +125,7 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
     def _in_use(self, context: Context, override: str = "") -> list[Refusal]:
         """Object to each other user; ``override`` accepts only the unknown ones."""
         cib = selection.configuration(context)
-        asked = {*self._online} & {*connections.hosts(cib)} | {context.nodes.own}
+        asked = {*self._hosts.online} & {*connections.hosts(cib)} | {context.nodes.own}
         files = self._files
         if volumes := self._storage.volumes:
             # Only its own volumes are written. If they are lost, it gets new ones, and
@@ -250,6 +273,7 @@ class Restore(_RestoreOperation):
     """Begins a restore, or finishes the interrupted one of the same backup."""
 
     wanted: selection.BackupChoice
+    live: Live | None = None
     name = "backup restore"
     claims_later = True
 
@@ -259,7 +283,15 @@ class Restore(_RestoreOperation):
         route = self._open(context)
         guest = self.guest
         has_force = "--force" in self.consent.overrides
-        self._is_forced = has_force and self._machine.is_stuck()
+        copying = self._following.marked()
+        self._only_follows = bool(copying) and not (
+            has_force or self._machine.is_held()
+        )
+        if copying and self._only_follows:
+            return self._plan_to_follow(route, copying)
+        if self.live:
+            self._machine.live = self._live_options(context, self.live)
+        self._is_forced = has_force and (self._machine.is_stuck() or bool(copying))
         before = None if self._is_forced else self._machine.state()
         self._copy: Copy | None = None  # None: the interrupted restore is finished
         self._lost = Losses()
@@ -292,12 +324,7 @@ class Restore(_RestoreOperation):
                 "--as",
             )
         self._warn_of_stop(context, route.node)
-        argv = [*route.words, "--at", self._name]
-        if self.wanted.is_foreign:
-            argv.append("--foreign")
-        if has_force:
-            argv.append("--force")
-        route = route._replace(words=argv)
+        route = route._replace(words=self._relayed(route, has_force))
         shown = {**self._lost.as_json(), "unrestored": list(self._lost.unrestored)}
         if is_checked and self._copy:
             shown["steps"] = self._steps(context, self._copy)
@@ -307,6 +334,50 @@ class Restore(_RestoreOperation):
     def look_again(self, context: Context, plan: Plan[Route]) -> Sequence[Refusal]:
         """Look for other users again if a person was asked."""
         return self._in_use(context, "--force") if self._is_reviewed else ()
+
+    def _relayed(self, route: Route, has_force: bool) -> list[str]:
+        argv = [*route.words, "--at", self._name]
+        if self.wanted.is_foreign:
+            argv.append("--foreign")
+        if has_force:
+            argv.append("--force")
+        if self.live:  # an older vmha refuses it
+            argv.append("--live")
+        if self.live and self.live.bytes_per_s:
+            argv += ["--bandwidth", str(self.live.bytes_per_s // MIB)]
+        return argv
+
+    def _plan_to_follow(self, route: Route, copying: LiveRestore) -> Plan[Route]:
+        """Any node can do that, also while the backup folder does not answer."""
+        guest = self.guest
+        self._name = copying.copy
+        if not self._means(copying.copy):
+            text = (
+                f"the live restore of {copying.copy} has not ended: wait for that, "
+                f"undo it with vmha backup revert {guest}, or add --force"
+            )
+            facts = {"guest": guest, "copy": copying.copy}
+            return Plan(route, "", None, [Refusal("unfinished", text, facts=facts)])
+        steps = [f"Show the progress of the live restore from {copying.copy}."]
+        return self._planned(route._replace(node=""), copy=copying.copy, steps=steps)
+
+    def _live_options(self, context: Context, live: Live) -> LiveOptions:
+        guest = self.guest
+        cib = selection.configuration(context)
+        if volumes := self._storage.volumes:
+            raise Refused(
+                f"{guest} is on {volumes}, whose raw volumes cannot read from a "
+                f"backup: {OTHERWISE}"
+            )
+        if guest not in cib.guests("vmha", "VirtualMachine"):
+            raise Refused(
+                f"only vmha's agent starts a guest from a backup: run vmha switch "
+                f"{guest}, or {OTHERWISE}"
+            )
+        banned = {place.node for place in locations(cib).get(guest, ()) if place.is_ban}
+        names = [host for host in connections.hosts(cib) if host not in banned]
+        online = [host for host in self._hosts.online if host in names]
+        return LiveOptions(hosts.Hosts(context.nodes, names, online), live.bytes_per_s)
 
     def _losses(self, context: Context, node: str, copy: Copy) -> Losses:
         lost = losses.of_restore(context.nodes, node, self._store, copy)
@@ -321,9 +392,13 @@ class Restore(_RestoreOperation):
         exchange = f"Give {guest} the backup's data."
         if context.state(context.deadline()).where(guest):
             exchange = f"Stop {guest}, give it the backup's data, and start it again."
+        backup = f"the backup of {times.both(copy.at_s)}, {age} ago"
+        steps = [f"Read and verify {backup}.", exchange]
+        if self.live:
+            steps[0] = f"Make empty images that read from {backup}."
+            steps.append(f"Verify and copy the data while {guest} runs.")
         return [
-            f"Read and verify the backup of {times.both(copy.at_s)}, {age} ago.",
-            exchange,
+            *steps,
             f"Keep what was replaced, until vmha backup confirm {guest} or vmha backup "
             f"revert {guest}.",
         ]
@@ -372,6 +447,10 @@ class Restore(_RestoreOperation):
         snapshots = self._lost.of_snapshots
         dropped = f"\nThe restore drops {snapshots}." if snapshots else ""
         others = "".join(f"\nThe {note}." for note in self._lost.unrestored)
+        if self.live:
+            others += (
+                f"\n{self.guest} depends on its storage until all data are copied."
+            )
         return (
             f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
             f"{foreign}{dropped}{others}\n"
@@ -379,9 +458,25 @@ class Restore(_RestoreOperation):
         )
 
     def _work(self, context: Context) -> RestoreResult:
-        return self._timed(self._restore, self._name)
+        began_s = time.monotonic()
+        result = self._timed(self._restore, self._name)
+        copying = self._following.marked()
+        if copying is None:
+            return result
+        context.notice(
+            f"note: {self.guest} uses the backup {copying.copy}, and its data follow "
+            "while it runs, also if you end this command"
+        )
+        unfinished = self._following.await_end(copying)
+        if self._only_follows and not unfinished:
+            recorded = self._machine.state()
+            result = result._replace(is_anew=not (recorded and recorded.has_former))
+        took_s = round(time.monotonic() - began_s, 1)
+        return result._replace(took_s=took_s, unfinished=unfinished)
 
     def _restore(self) -> tuple[str, ...]:
+        if self._only_follows:
+            return ()
         if self._copy is None:
             return self._machine.finish(self._name)
         is_own = self._store.owner.owns(self._copy)

@@ -27,6 +27,7 @@ from vmha.heartbeat.setup import (
     controllers,
     detection,
     fencing,
+    lvm,
     mirror,
     notes,
     passwords,
@@ -56,6 +57,7 @@ class Options(NamedTuple):
     mirroring: mirror.Mirroring | None = None
     watchdogs: Request | None = None
     is_remote: bool = False  # of the node that joins
+    lun: lvm.Wanted | None = None
 
 
 class Built(NamedTuple):
@@ -154,6 +156,12 @@ class SetUp(ServerOperation[Built]):
         refusals = needs.obstacles(site, bool(debs))
         if refusals := refusals or list(remote_hosts.obstacles(site)):
             return Checklist(site).planned(refusals)
+        self._lvm = lvm.SharedLvm(
+            self.options.lun, site, self._steps, self.options.path
+        )
+        self._first_steps, self._last_steps, refusals = self._lvm.planned()
+        if refusals:
+            return Checklist(site).planned(refusals)
         if site.replacements:
             return self._plan_replacement(context, site)
         disks, refusals = mirror.planned(self.options.mirroring, site, self._steps)
@@ -166,7 +174,11 @@ class SetUp(ServerOperation[Built]):
         if self._wants_bridge and (refusals := list(bridge.obstacles(site))):
             return Checklist(site).planned(refusals)
         self._checklist: Checklist = Checklist(site, self._missing(site) + disks)
-        return self._checklist.planned()
+        return self._with_lvm().planned()
+
+    def _with_lvm(self) -> Checklist:
+        site, todo = self._checklist
+        return Checklist(site, [*self._first_steps, *todo, *self._last_steps])
 
     def _look(self, debs: Sequence[Path]) -> Site:
         """Look at the servers; the first speaks for the cluster, so it must have it."""
@@ -176,6 +188,8 @@ class SetUp(ServerOperation[Built]):
         if self.newcomer or site.machines[0] not in site.replacements:
             return site
         first = site.survivors[0].name
+        if self.options.lun:  # the device is that of the first node
+            raise BadUsage("leave it out while a server is replaced", "--lvm")
         self.names = sorted(self.names, key=lambda name: name != first)
         if mirroring := self.options.mirroring:
             swapped = mirroring._replace(devices=mirroring.devices[::-1])
@@ -196,7 +210,7 @@ class SetUp(ServerOperation[Built]):
         )
         todo, refusals = self._replacing.planned(context, site)
         self._checklist = Checklist(site, todo)
-        return self._checklist.planned(refusals)
+        return self._with_lvm().planned(refusals)
 
     def _plan_watchdogs(self, context: Context, site: Site) -> list[Refusal]:
         """Use them if a flag or the cluster file asks for it; return the refusals."""
@@ -234,10 +248,25 @@ class SetUp(ServerOperation[Built]):
         return bridge.among(steps, site) if self._wants_bridge else steps
 
     def execute(self, context: Context, plan: Plan[Checklist]) -> Built:
+        """Prepare for shared LVM, complete the cluster, then make a volume group."""
+        self._take_lvm(context, self._first_steps)
+        built = self._complete(context, self._checklist)
+        if built.unproven and self._last_steps:
+            context.notice("The volume group is made when all fencing is proven.")
+        else:
+            self._take_lvm(context, self._last_steps)
+        return built
+
+    def _take_lvm(self, context: Context, steps: Sequence[needs.Step]) -> None:
+        for step in steps:
+            with checklist.timed(context, step):
+                self._lvm.take(step)
+
+    def _complete(self, context: Context, details: Checklist) -> Built:
         """Do what is missing, then prove the fencing."""
-        if plan.details.site.replacements:
-            return self._replace(context, plan.details)
-        site = self._build(context) if plan.details.todo else plan.details.site
+        if details.site.replacements:
+            return self._replace(context, details)
+        site = self._build(context) if details.todo else details.site
         self._take_disks(context, site)
         if self._unreset:
             names = ", ".join(self._unreset)
@@ -352,7 +381,8 @@ class SetUp(ServerOperation[Built]):
         ):
             context.notice(note)
         file, text = accounts.file_of(site, self._accounts, ready, self.options.path)
-        if self._accounts.file is None and not self.options.mirroring:
+        has_volumes = self.options.mirroring or self.options.lun
+        if self._accounts.file is None and not has_volumes:
             file = replace(file, storage=storage.of_guests(site, self._steps))
             text = writing.text_of(file)
         if self._watchdogs:

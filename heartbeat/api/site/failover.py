@@ -41,6 +41,7 @@ from vmha.heartbeat.site.report import (
     Report,
 )
 from vmha.heartbeat.site.server import start_on_server
+from vmha.heartbeat.storage import guest_files
 from vmha.heartbeat.text.durations import duration
 
 
@@ -305,6 +306,10 @@ def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
         arrival.reserve(planned, identities.asked(cib, hosts))
     incoming.warnings += arrival.install(place, planned, hosts)
     if not paired.is_single:
+        config = planned.parameters.get("config", "")
+        if guest_files.is_copied(cib, config):  # an absent host has the former disks
+            with store.refusing(place):
+                guest_files.commit(context, config)
         departure.release(context, paired, guest)
         if any(f.resource == guest for f in context.state(context.deadline()).failures):
             lifecycle.forget_failures(context, guest)

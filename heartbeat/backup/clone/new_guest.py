@@ -47,9 +47,9 @@ PREFIX = ".vmha-clone"
 class CloneOptions(NamedTuple):
     """What is to be different in the new guest; None and "": as in the original.
 
-    ``folder`` takes the images. Without ``is_connected`` its network cards are
-    unplugged, because the original's addresses are inside the guest. ``network`` is
-    for its cloud-init.
+    ``folder`` takes the images; a request may have a storage's name there. Without
+    ``is_connected`` its network cards are unplugged, because the original's addresses
+    are inside the guest. ``network`` is for its cloud-init.
     """
 
     name: str
@@ -96,23 +96,31 @@ class NewGuest(NamedTuple):
 
 
 def planned(
-    copy: Copy, place: Path, options: CloneOptions, uri: str = SYSTEM
+    copy: Copy,
+    place: Path,
+    options: CloneOptions,
+    uri: str = SYSTEM,
+    takes_all: bool = False,
 ) -> NewGuest:
-    """Return the guest that a copy in ``place`` can become; raises Refused."""
+    """Return the guest that a copy in ``place`` can become; raises Refused.
+
+    If its folder ``takes_all``, the UEFI variables go there too.
+    """
     definition = verification.definition(copy, place)
     if copy.is_container:
         return _container(copy, place, options, definition)
     original = document.parse(definition, copy.guest)
     files = [_image(copy, place, disk, options) for disk in _found(copy, original, uri)]
     nvram = ""
+    home = options.folder if takes_all else ""
     if (place / NVRAM).exists():
         former = firmware.nvram_path(original)
-        folder = os.path.dirname(former) or firmware.NVRAM_FOLDER
+        folder = home or os.path.dirname(former) or firmware.NVRAM_FOLDER
         nvram = os.path.join(folder, f"{options.name}_VARS.fd")
         files.append(File(str(place / NVRAM), nvram, former))
     own = {disk.target: one.path for disk, one in zip(copy.disks, files)}
     who = identity.new(
-        options.name, own, nvram or _first_nvram(copy, original, options)
+        options.name, own, nvram or _first_nvram(copy, original, options.name, home)
     )
     seed = ""
     if options.network:
@@ -127,7 +135,7 @@ def planned(
     return NewGuest(who.name, who.uuid, xml, tuple(files), lacks, place)
 
 
-def _first_nvram(copy: Copy, original: Document, options: CloneOptions) -> str:
+def _first_nvram(copy: Copy, original: Document, name: str, folder: str) -> str:
     """Return where libvirt is to make the variables, if the original has never run.
 
     Its default folder is not shared, so a failover would lose them.
@@ -135,7 +143,7 @@ def _first_nvram(copy: Copy, original: Document, options: CloneOptions) -> str:
     former = firmware.nvram_path(original)
     if not (former and copy.was_stopped):
         return ""
-    path = os.path.join(os.path.dirname(former), f"{options.name}_VARS.fd")
+    path = os.path.join(folder or os.path.dirname(former), f"{name}_VARS.fd")
     staging.require_free([path])
     return path
 
@@ -144,13 +152,8 @@ def on_volumes(
     copy: Copy, place: Path, options: CloneOptions, storage: VolumeStorage
 ) -> tuple[NewGuest, list[Volume]]:
     """Return a guest whose only file is a seed, and the volumes it would get now."""
-    if options.folder:
-        raise Refused(
-            f"{options.name} gets a {storage.noun}, as {copy.guest} has one: leave "
-            "--disks out"
-        )
     volumes.check_whole(storage, verification.definition(copy, place), copy, place)
-    new = storage.planned([*volumes.contents(copy, place).values()])
+    new = storage.planned(volumes.sizes(storage.form, copy, place))
     guest = planned(copy, place, options._replace(folder=storage.folder))
     xml = volumes.defined(guest.xml, copy, storage.form, new)
     seeds = tuple(file for file in guest.files if file.texts)

@@ -18,15 +18,21 @@ from vmha.agents.cib import Configuration
 from vmha.heartbeat.apply.change import Limits
 from vmha.heartbeat.apply.register import CopiedChange, CopyChange
 from vmha.heartbeat.apply.registration import Registration
-from vmha.heartbeat.backup import verification, volumes
-from vmha.heartbeat.backup.clone import batch, container, new_guest, resource, sysprep
+from vmha.heartbeat.backup import tpm, verification, volumes
+from vmha.heartbeat.backup.clone import (
+    batch,
+    container,
+    destination,
+    new_guest,
+    resource,
+    sysprep,
+)
 from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.clusterfile import sizes
 from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.forecast.guests import size
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.records.copies import Copy
-from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
@@ -80,22 +86,34 @@ def planned(
 ) -> Newcomer:
     """Return the guest that a copy can become; raises Refused.
 
-    It is defined as the original is, and needs as much beyond its own size.
+    On the original's storage it is defined in the same way. It needs as much beyond its
+    own size.
     """
     copy = source.chain[0]
     folder = source.place
     original = Guest.of(cib, copy.guest)
-    storage = kinds.like(context, original.parameters, options.name)
+    storage, takes_all = destination.chosen(
+        context, cib, original, options.folder, options.name
+    )
+    if takes_all and storage.has_shared_files:
+        destination.require_shared(context, cib, copy.guest, storage.folder)
+    options = options._replace(folder=storage.folder)
     if storage.volumes:
         guest, new = new_guest.on_volumes(copy, folder, options, storage.volumes)
     else:
-        guest = new_guest.planned(copy, folder, options, original.uri)
+        guest = new_guest.planned(copy, folder, options, original.uri, takes_all)
         new = []
+    if takes_all:
+        destination.require_tpm_folder(context, cib, copy.guest, guest.xml)
     new_guest.allocation(guest, storage).require_free(guest.paths)
     place: File | Persistent = Persistent(guest.uuid, original.uri)
     parameters = {"domain": options.name}
-    if former := original.parameters.get("config"):
-        path = os.path.join(os.path.dirname(former), f"{options.name}.xml")
+    former = original.parameters.get("config", "")
+    mounts = None
+    if former or takes_all:
+        home = storage.folder if takes_all else os.path.dirname(former)
+        path = os.path.join(home, f"{options.name}.xml")
+        mounts = destination.mounts(cib, path, guest.xml) if takes_all else None
         place = File(path, former)
         parameters = {"config": path}
     parameters.update(storage.parameters)
@@ -105,7 +123,9 @@ def planned(
         cpu = own.cpu
     if options.memory_mib is not None or not memory_mib:
         memory_mib = own.memory_mib
-    wanted = resource.NewResource(options.name, parameters, cpu, memory_mib, is_clone)
+    wanted = resource.NewResource(
+        options.name, parameters, cpu, memory_mib, is_clone, mounts
+    )
     return Newcomer(copy, guest, place, wanted, storage, is_clone, tuple(new))
 
 
@@ -114,7 +134,7 @@ def check_room(guests: Sequence[Newcomer], source: Original) -> None:
     first = guests[0]
     if storage := first.storage.volumes:
         if len(guests) > 1:
-            sizes_bytes = list(volumes.contents(first.copy, source.place).values())
+            sizes_bytes = volumes.sizes(storage.form, first.copy, source.place)
             storage.require_room(sizes_bytes * len(guests))
         return
     count = len(guests) if first.copy.name else len(guests) + 1
@@ -217,10 +237,11 @@ def _write(attempts: Sequence[_Attempt], say: Say) -> list[str]:
 def _fill(new: Newcomer, storage: VolumeStorage, say: Say) -> tuple[list[Volume], str]:
     copy = new.copy
     place = new.guest.place
-    made = storage.make([*volumes.contents(copy, place).values()])
+    made = storage.make(volumes.sizes(storage.form, copy, place))
     with storage.opened():
         with verification.checked(place.parent, copy.name, say):
             volumes.fill(made, copy, place, say)
+        tpm.give_new(storage.form, made, new.guest.xml)
         if not new.is_clone:
             return made, UNCHANGED
         say(f"{new.guest.name}: {RENEWING}")

@@ -17,12 +17,19 @@ from vmha.agents.cib import Configuration
 from vmha.agents.cib.guest_clusters import HOLD
 from vmha.agents.cib.times import seconds
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import conventions, ownership
+from vmha.heartbeat.cluster import conventions, local_files, ownership
 from vmha.heartbeat.forecast.guests import AGENTS, CPU, memory_name
 from vmha.heartbeat.render import cib as writing
 from vmha.heartbeat.render import guest_nodes, recovery, rendering
-from vmha.heartbeat.render.configuration import Operation, Primitive
-from vmha.heartbeat.render.marks import MARK, MIGRATION, PREFIX, RESTART
+from vmha.heartbeat.render.configuration import (
+    INFINITY,
+    Colocation,
+    Constraint,
+    Operation,
+    Order,
+    Primitive,
+)
+from vmha.heartbeat.render.marks import MARK, MIGRATION, PREFIX, RESTART, is_marked
 from vmha.heartbeat.storage import kinds
 
 TYPE_CHECKING = False
@@ -37,13 +44,17 @@ KEPT = (f"{PREFIX}backup-",)
 
 
 class NewResource(NamedTuple):
-    """The new resource: its name, changed parameters, and what it needs."""
+    """The new resource: its name, changed parameters, and what it needs.
+
+    ``mounts`` are the resources of its file systems; None for those of the original.
+    """
 
     name: str
     parameters: Mapping[str, str]
     cpu: int
     memory_mib: int
     is_backed_up: bool = True
+    mounts: tuple[str, ...] | None = None
 
 
 def added(
@@ -65,6 +76,10 @@ def added(
         raise Refused("the cluster's configuration has no resources")
     resources.append(writing.resource_element(_primitive(cib, original, wanted)))
     _constrain(made, cib, original, wanted.name)
+    if wanted.mounts is not None:
+        _follow_mounts(
+            made, wanted.name, wanted.mounts, is_marked(cib.primitives[original])
+        )
     kinds.add_rules(made, wanted.name, wanted.parameters)
     return made
 
@@ -73,6 +88,8 @@ def _primitive(cib: Configuration, original: str, wanted: NewResource) -> Primit
     parameters = cib.parameters(original)
     if parameters is None:
         raise Refused(f"rules decide on the parameters of {original}")
+    of_original = {"config", "domain", *kinds.parameter_names()}
+    parameters = {n: v for n, v in parameters.items() if n not in of_original}
     meta = {
         name: value
         for name, value in cib.meta(original, has_defaults=False).items()
@@ -142,3 +159,23 @@ def _constrain(
                 ident = str(part.get("id")).removeprefix(PREFIX)
                 part.set("id", f"{name}-{ident}")
         one.addnext(new)
+
+
+def _follow_mounts(
+    made: etree._Element, name: str, mounts: tuple[str, ...], is_in_file: bool
+) -> None:
+    """Let the guest depend on these file systems, in the place of the original's."""
+    section = next(made.iterfind("configuration/constraints"))
+    known = local_files.mounters(Configuration(made))
+    for constraint in list(section):
+        ends = {constraint.get(end) for end in ENDS}
+        if name in ends and ends & known:
+            section.remove(constraint)
+    rules: list[Constraint] = []
+    for mount in mounts:
+        if is_in_file:  # as its key ``after`` will be rendered
+            rules.append(Order(f"{PREFIX}after-{mount}-{name}", mount, name))
+        else:
+            rules.append(Order(f"{name}-after-{mount}", mount, name))
+            rules.append(Colocation(f"{name}-with-{mount}", name, mount, INFINITY))
+    section.extend(map(writing.constraint_element, rules))

@@ -70,6 +70,11 @@ def renew(guest: str, paths: Sequence[str], kind: str = images.COPIED) -> str:
     """
     if not os.path.exists(SYSPREP):
         return "this node has no virt-sysprep (package guestfs-tools)"
+    with images.as_files(paths, kind) as (files, image_format):
+        return _renew(guest, files, image_format)
+
+
+def _renew(guest: str, paths: Sequence[str], kind: str) -> str:
     words = [SYSPREP, "--quiet", "--no-network", "--operations", OPERATIONS]
     words += ["--hostname", host_name(guest), "--format", kind]
     words += [word for path in paths for word in ("--add", path)]

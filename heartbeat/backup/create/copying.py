@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Callable, NamedTuple
 
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.restore.blocks import SUFFIX, BlockChecksums
 from vmha.heartbeat.backup import hold
 from vmha.heartbeat.backup.create import chain
 from vmha.heartbeat.cluster.checkpoints import PREFIX, keep_only
@@ -78,6 +79,7 @@ class Copier:
         self._guard = guard
         self._say = say
         self._origins: dict[str, Origin] = {}
+        self._blocks: dict[str, bytes] = {}
 
     def copy(
         self, stored: Document | None, copies: Sequence[Copy], wants_full: str = ""
@@ -145,7 +147,7 @@ class Copier:
         finally:
             if job.end():
                 self._guard.done()  # else the guard goes on
-        files = {DEFINITION: job.definition.encode(), **checkpoint}
+        files = {DEFINITION: job.definition.encode(), **checkpoint, **self._blocks}
         return self._record(place, at_s, copied, files | self._state.contents, base)
 
     def _copy_disk(self, disk: SourceDisk, place: Path, parent: str) -> CopiedDisk:
@@ -157,7 +159,11 @@ class Copier:
         watch = CheckedWatch(
             what, self._say, self._site.scratch.check_room, self._site.guarded_folder
         )
-        made = export.copy(shown, str(place / file), watch, self._site.compression)
+        blocks = BlockChecksums()
+        made = export.copy(
+            shown, str(place / file), watch, self._site.compression, blocks.update
+        )
+        self._blocks[file + SUFFIX] = blocks.content(made[1])
         return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
 
     def _checkpoint(self, name: str) -> dict[str, bytes]:

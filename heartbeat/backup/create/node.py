@@ -235,19 +235,21 @@ def _clear(scratch: Path) -> None:
 
 
 def guest_folder(root: str, guest: str) -> Path:
-    """Return the guest's folder, made if it is missing; raises Refused.
-
-    Without its mount, the folder of all copies is one on this node's own disk.
-    """
+    """Return the guest's folder, made if it is missing; raises Refused."""
     folder = Path(root, name_for(guest))
-    protection.check_declared_mounts(root)
     try:
-        if os.stat(root).st_dev == os.stat("/").st_dev:
-            raise Refused(
-                f"{root} is on this node's root file system: mount the shared storage "
-                "for the backups there"
-            )
+        require_mounted(root)
         folder.mkdir(mode=0o700, exist_ok=True)
     except OSError as error:
         raise Refused(f"{folder} cannot be made: {error.strerror}") from error
     return folder
+
+
+def require_mounted(root: str) -> None:
+    """Raise Refused or OSError if copies would go to this node's own disk."""
+    protection.check_declared_mounts(root)
+    if os.stat(root).st_dev == os.stat("/").st_dev:
+        raise Refused(
+            f"{root} is on this node's root file system: mount the shared storage "
+            "for the backups there"
+        )

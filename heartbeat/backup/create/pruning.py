@@ -11,6 +11,7 @@ import time
 from vmha.heartbeat.backup.create import retention
 from vmha.heartbeat.backup.hold import delete
 from vmha.heartbeat.cluster import clock
+from vmha.heartbeat.records import live_restores
 from vmha.heartbeat.records.copies import ancestors, newest_verified
 
 TYPE_CHECKING = False
@@ -53,5 +54,6 @@ def prune(store: Store, say: Callable[[str], None], proven: str = "") -> list[Co
         again = store.reread(unread[-1], say)
         read.add(again.name)
         own = [again if copy.name == again.name else copy for copy in own]
+    needed = {*kept, *live_restores.needed(store.folder, own)}
     # The newest go first: no copy is left without one that it needs.
-    return [c for c in own if c.name in kept or not delete(store.folder / c.name)]
+    return [c for c in own if c.name in needed or not delete(store.folder / c.name)]

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore.blocks import SUFFIX, BlockChecksums
 from vmha.agents.vm import firmware
 from vmha.heartbeat.backup import hold
 from vmha.heartbeat.backup.create import container
@@ -31,10 +32,12 @@ from vmha.heartbeat.storage.progress import Say, Watch
 from vmha.heartbeat.storage.work import Work
 
 
-def copy(context: Context, guest: str, site: Site, known: Sequence[Copy]) -> Copy:
+def copy(
+    context: Context, guest: str, site: Site, known: Sequence[Copy], own_mark: str = ""
+) -> Copy:
     """Return the new copy, verified; after AgentError or OSError nothing is left."""
     say = context.progress
-    proof = StopProof(context, guest)
+    proof = StopProof(context, guest, own_mark)
     if is_container(proof.definition):
         taken = disks_of_others(configuration(context), guest)
         return container.copy(
@@ -47,8 +50,9 @@ def copy(context: Context, guest: str, site: Site, known: Sequence[Copy]) -> Cop
             with proof.reading_images(chosen):
                 origins = origins_of(guest, chosen, say)
                 files = _firmware(context, proof)
-                copied = [_copy_disk(proof, disk, place, site, say) for disk in chosen]
+                copied = dict(_copy_disk(proof, d, place, site, say) for d in chosen)
         contents = {DEFINITION: proof.text.encode(), **files.contents}
+        contents |= {disk.file + SUFFIX: blocks for disk, blocks in copied.items()}
         checksums = state.keep(place, contents)
         made = Copy(
             guest,
@@ -77,7 +81,7 @@ def _volumes_opened(context: Context, proof: StopProof) -> Iterator[None]:
         yield
         return
     storage.require_current("wait until it is")
-    paths = [disk.path for disk in Definition.of(proof.definition).disks]
+    paths = [disk.location for disk in Definition.of(proof.definition).disks]
     for path in (*paths, nvram_device(proof.definition)):
         if storage.is_volume(path) and storage.find(path) is None:
             raise Refused(f"{path} is no volume of {storage}: correct the definition")
@@ -87,7 +91,8 @@ def _volumes_opened(context: Context, proof: StopProof) -> Iterator[None]:
 
 def _copy_disk(
     proof: StopProof, disk: SourceDisk, place: Path, site: Site, say: Say
-) -> CopiedDisk:
+) -> tuple[CopiedDisk, bytes]:
+    """Return the disk in the copy, and the checksums of its blocks."""
     source = direct.unlocked(disk.source)
     if Path(disk.source).is_block_device():
         # It has no times. Past the cache, the comparison shows a write of another host.
@@ -96,10 +101,12 @@ def _copy_disk(
     what = f"{proof.guest.name}: {disk.target}"
     watch = CheckedWatch(what, say, proof.check, site.guarded_folder)
     file = file_of(disk)
+    blocks = BlockChecksums()
     made = export.copy_image(
-        source, disk.kind, str(place / file), watch, site.compression
+        source, disk.kind, str(place / file), watch, site.compression, blocks.update
     )
-    return CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
+    copied = CopiedDisk(disk.target, file, disk.source, disk.kind, *made)
+    return copied, blocks.content(copied.sha256)
 
 
 def _firmware(context: Context, proof: StopProof) -> state.State:

@@ -11,7 +11,7 @@ import shlex
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.backup import verification, volumes
+from vmha.heartbeat.backup import tpm, verification, volumes
 from vmha.heartbeat.backup.restore.plan import BESIDE, RestorePlan
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster import definitions
@@ -37,7 +37,8 @@ def plan(store: Store, storage: VolumeStorage, copy: Copy) -> RestorePlan:
         raise Refused(f"{lost}, and the guest has no config: {BESIDE}")
     text = verification.definition(copy, place)
     volumes.check_whole(storage, text, copy, place)
-    storage.require_room([*volumes.contents(copy, place).values()])
+    tpm.require_state(storage.form, place)
+    storage.require_room(volumes.sizes(storage.form, copy, place))
     note = (
         f"{lost}: the guest gets a new one, and the definition of the backup; a "
         f"previous one is kept as {path}.{ASIDE}"
@@ -65,9 +66,10 @@ def make(
     for path in sorted({config, usual, seed}):  # or they go with the old volumes
         on_hosts(PUT_ASIDE, path)
     storage.delete()
-    new = storage.make([*volumes.contents(copy, place).values()])
+    new = storage.make(volumes.sizes(storage.form, copy, place))
     with storage.opened():
         volumes.fill(new, copy, place, say)
+        tpm.give_back(storage.form, new, place, ASIDE)
     on_hosts(PUT_BACK, seed)
     if os.path.exists(seed):
         storage.spread(seed)

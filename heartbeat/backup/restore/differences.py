@@ -20,7 +20,7 @@ def removed(copy: Copy, now: Document) -> list[str]:
         return []
     present = Definition.of(now).disks
     names = {disk.target for disk in present}
-    paths = {disk.path for disk in present if disk.path}
+    paths = {disk.location for disk in present if disk.location}
     return [
         disk.target
         for disk in copy.disks

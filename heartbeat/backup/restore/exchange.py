@@ -25,6 +25,7 @@ from vmha.heartbeat.backup import volumes
 from vmha.heartbeat.domain.container import folders
 from vmha.heartbeat.records.restores import Kind, Part, Step
 from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage.interface import Volume, VolumeStorage
 from vmha.heartbeat.storage.progress import Say, Watch
 
 FORMER = "vmha-former"
@@ -112,13 +113,19 @@ class FolderSteps(ImageSteps):
 
 
 class DeviceSteps:
-    """For a raw block device."""
+    """For a raw block device or volume; ``storage`` may make a lost one anew."""
 
-    def __init__(self, say: Say) -> None:
+    def __init__(self, say: Say, storage: VolumeStorage | None = None) -> None:
         self._say = say
+        self._storage = storage
+
+    def _lost(self, part: Part) -> Volume | None:
+        return self._storage.find_lost(part.path) if self._storage else None
 
     def check(self, part: Part) -> None:
         """Raise Refused if this node lacks the device, or it is in use."""
+        if self._lost(part):
+            return
         if not is_device(part.path):
             raise Refused(f"this node has no block device {part.path} now")
         _check_unused(part.path)
@@ -131,6 +138,8 @@ class DeviceSteps:
     def keep(self, part: Part) -> bool:
         """Copy its content to an image in the folder of copies."""
         Path(part.former).unlink(missing_ok=True)
+        if self._lost(part):
+            return False
         watch = Watch(f"keeping what {part.path} has", self._say)
         try:
             images.copy(part.path, RAW, part.former, watch)
@@ -141,21 +150,30 @@ class DeviceSteps:
 
     def put(self, part: Part) -> str:
         """Write the copy's disk to it."""
+        if self._storage and (lost := self._lost(part)):
+            self._storage.add(lost, volumes.size_bytes(part.new))
         volumes.write(part.new, part.path, self._say)
         return ""
 
     def take_back(self, part: Part) -> str:
         """Write its previous content to it, unless it was never written to."""
-        if part.step is not Step.OLD:
-            watch = Watch(f"writing {part.path}", self._say)
-            images.fill(part.former, part.path, watch)
+        if part.step is Step.OLD:
+            return ""
+        storage = self._storage
+        if storage and not part.has_former:  # it was lost, and is missing again
+            if volume := storage.find(part.path):
+                storage.prune(volume)
+            return ""
+        if storage and (lost := self._lost(part)):
+            storage.add(lost, images.size_bytes(part.former))
+        images.fill(part.former, part.path, Watch(f"writing {part.path}", self._say))
         return ""
 
 
 def is_device(path: str) -> bool:
-    """Return whether a path leads to a block device of this node."""
+    """Return whether a path leads to a block device of this node, or one of Ceph."""
     try:
-        return stat.S_ISBLK(os.stat(path).st_mode)
+        return images.is_on_network(path) or stat.S_ISBLK(os.stat(path).st_mode)
     except OSError:
         return False
 

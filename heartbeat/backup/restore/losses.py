@@ -90,7 +90,8 @@ def of_restore(nodes: Nodes, node: str, store: Store, copy: Copy) -> Losses:
         for target in differences.removed(copy, now):
             del paths[target]
         unrestored = list(differences.notes(store.guest, copy, now))
-        states = {NVRAM: firmware.nvram_path(now), TPM: firmware.tpm_path(now)}
+        tpm = firmware.tpm_volume(now) or firmware.tpm_path(now)
+        states = {NVRAM: firmware.nvram_path(now), TPM: tpm}
         shared = [path for name, path in states.items() if (place / name).exists()]
     replaced = [path for path in paths.values() if path]
     files = [AffectedFile(str(place), node, READ)]

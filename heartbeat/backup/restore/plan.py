@@ -20,7 +20,7 @@ from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.record import RecordStore
-from vmha.heartbeat.backup import verification
+from vmha.heartbeat.backup import tpm, verification
 from vmha.heartbeat.backup.restore import differences
 from vmha.heartbeat.backup.restore.exchange import (
     FORMER,
@@ -61,6 +61,7 @@ class Source(NamedTuple):
     file: Path
     image_format: str = ""
     options: str = ""
+    is_live: bool = False
 
 
 class RestorePlan(NamedTuple):
@@ -94,6 +95,7 @@ class Planner:
         self._work = work
         self._hosts = hosts
         self._needed_bytes = RECORD_BYTES
+        self.keeps_devices = True  # False: their present data need no room
         self._notes = [f"the backup lacks {copy.left_out}"] if copy.left_out else []
 
     def plan(self, other_disks: OtherDisks, is_forced: bool) -> RestorePlan:
@@ -106,6 +108,12 @@ class Planner:
         uri = parameters.get("hypervisor") or SYSTEM
         then = resolved(document.parse(text, str(self._place / DEFINITION)), uri)
         lost = self._lost_definition(then, uri)
+        copied = {disk.source for disk in self._copy.disks}
+        if lost and copied.intersection(self._store.former_paths):
+            raise Refused(
+                f"the guest's definition is lost, and that of {self._copy.name} names "
+                f"the storage that it has left: take a later backup, or {BESIDE}"
+            )
         now = then if lost else definition_of(self._store.guest, parameters)
         if self._copy.is_container:
             sources = self._folders(now, other_disks())
@@ -226,6 +234,8 @@ class Planner:
     def _has_moved(self, was: tuple[str, str], disk: SourceDisk) -> bool:
         if own_volume(self._volumes, disk.source):  # new ones may have other paths
             return False
+        if was[0] in self._store.former_paths:  # by vmha move, so it is the same disk
+            return False
         return was != (disk.source, disk.kind) and os.path.exists(disk.source)
 
     def _disk(self, copied: CopiedDisk, disk: SourceDisk, now: Document) -> Source:
@@ -246,13 +256,15 @@ class Planner:
                 f"disk {disk.target} ({disk.source or 'on the network'}) is no file or "
                 f"raw block device on this node and cannot be exchanged; {BESIDE} "
                 "--disks FOLDER, or write the backup into the disk with qemu-img (RBD: "
-                "docs/storage.md)"
+                "docs/ceph.md)"
             )
         return self._image(copied, disk)
 
     def _device(self, copied: CopiedDisk, device: str) -> Source:
         has_bytes = self._size_bytes(device)
-        if has_bytes < copied.size_bytes:
+        if self._is_lost_volume(device):
+            self._notes.append(f"{device} is lost: there is no previous disk")
+        elif has_bytes < copied.size_bytes:
             raise Refused(
                 f"{device} has {has_bytes} bytes, and the disk in the backup "
                 f"{copied.size_bytes}: grow the device first"
@@ -262,7 +274,7 @@ class Planner:
                 require_unmounted(device, node, said)
         free = shutil.disk_usage(self._store.folder).free
         self._needed_bytes += has_bytes + has_bytes // 100  # with qcow2's tables
-        if free < self._needed_bytes:
+        if self.keeps_devices and free < self._needed_bytes:
             raise Refused(
                 f"{self._store.folder} has {size(free)} free, and to keep what "
                 f"{device} has now may need {size(self._needed_bytes)}"
@@ -272,9 +284,14 @@ class Planner:
         part = Part(Kind.DEVICE, device, str(file_in_copy), str(former))
         return Source(part, file_in_copy)
 
+    def _is_lost_volume(self, device: str) -> bool:
+        return bool(self._volumes and self._volumes.find_lost(device))
+
     def _size_bytes(self, device: str) -> int:
         if self._volumes and (volume := own_volume(self._volumes, device)):
             return self._volumes.size_bytes(volume)
+        if images.is_on_network(device):
+            return images.virtual_bytes(device, RAW)
         with open(device, "rb") as file:
             return file.seek(0, os.SEEK_END)
 
@@ -310,7 +327,8 @@ class Planner:
     def _nvram_volume(self, device: str) -> Iterator[Source]:
         file = self._place / NVRAM
         has_bytes = self._size_bytes(device)
-        if file.exists() and file.stat().st_size == has_bytes:
+        is_lost = self._is_lost_volume(device)
+        if file.exists() and (is_lost or file.stat().st_size == has_bytes):
             copied = CopiedDisk(NVRAM, NVRAM, device, RAW, has_bytes)
             yield self._device(copied, device)
         else:
@@ -341,7 +359,11 @@ class Planner:
         """Yield the files of the TPM's state: a disk's key may be sealed there."""
         found = [one for one in (self._place / TPM).rglob("[!.]*") if one.is_file()]
         why = ""
-        if not firmware.keeps_tpm_state(firmware.with_kept_tpm(now)):
+        if device := firmware.tpm_volume(now):
+            why = tpm.why_unfit(self._place, now)
+            if not why:
+                yield self._device(tpm.as_disk(device), device)
+        elif not firmware.keeps_tpm_state(firmware.with_kept_tpm(now)):
             why = "the guest keeps none now" if found else ""
         elif not found:
             why = "the backup has none"
@@ -364,7 +386,7 @@ def own_volume(storage: VolumeStorage | None, path: str) -> Volume | None:
     """Return the guest's volume at a path; raises Refused for one that is not its."""
     if storage is None:
         return None
-    volume = storage.find(path)
+    volume = storage.find(path) or storage.find_lost(path)
     if volume is None and storage.is_volume(path):
         raise Refused(f"{path} is no longer a disk of {storage}: {BESIDE}")
     return volume

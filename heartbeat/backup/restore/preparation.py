@@ -22,8 +22,11 @@ def prepare(plan: RestorePlan, folder: Path, name: str, say: Say) -> None:
 
     Raises OSError or AgentError.
     """
-    with verification.checked(folder, name, say) as shown:
-        for part, file, image_format, options in plan.sources:
+    live = [source.file.name for source in plan.sources if source.is_live]
+    with verification.checked(folder, name, say, live) as shown:
+        for part, file, image_format, options, is_live in plan.sources:
+            if is_live:
+                continue
             if part.kind is Kind.DEVICE:
                 continue  # it can only be written while the guest is stopped
             watch = Watch(part.path, shown, os.path.dirname(part.path))

@@ -16,7 +16,7 @@ have run: then nothing is overwritten, and nothing is taken back by itself.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
 from vmha.agents.domainxml import firmware
@@ -25,15 +25,17 @@ from vmha.agents.protocol import durable
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.formats import Newer
+from vmha.agents.restore import overlay
 from vmha.heartbeat.backup import verification
 from vmha.heartbeat.backup.hold import held
-from vmha.heartbeat.backup.restore import abandon, anew, losses, version1
+from vmha.heartbeat.backup.restore import abandon, anew, live, losses, version1
 from vmha.heartbeat.backup.restore.exchange import (
     DeviceSteps,
     FolderSteps,
     ImageSteps,
     Steps,
 )
+from vmha.heartbeat.backup.restore.live import LiveOptions
 from vmha.heartbeat.backup.restore.obstacles import can_finish, obstacle
 from vmha.heartbeat.backup.restore.plan import BESIDE, Planner, RestorePlan, own_volume
 from vmha.heartbeat.backup.restore.preparation import prepare
@@ -67,7 +69,11 @@ _MIXED = "the guest stays stopped, because its disks are partly exchanged"
 
 
 class Restoring:
-    """The restores of one guest; the three actions return notes, and raise Refused."""
+    """The restores of one guest; the three actions return notes, and raise Refused.
+
+    ``on_exchange`` gets the paths of the images before the guest can start on them,
+    and at their confirmation. With ``live`` a new restore is a live one.
+    """
 
     def __init__(
         self,
@@ -77,7 +83,10 @@ class Restoring:
         hosts: Hosts,
         other_disks: OtherDisks,
         say: Say,
+        on_exchange: Callable[[list[str]], None] = lambda _: None,
     ) -> None:
+        self.live: LiveOptions | None = None
+        self._on_exchange = on_exchange
         self._store = store
         self._volumes = storage.volumes
         self._downtime = downtime
@@ -88,7 +97,7 @@ class Restoring:
         self._steps: dict[Kind, Steps] = {
             Kind.IMAGE: ImageSteps(),
             Kind.FOLDER: FolderSteps(),
-            Kind.DEVICE: DeviceSteps(say),
+            Kind.DEVICE: DeviceSteps(say, storage.volumes),
             Kind.FIRMWARE: FirmwareSteps(hosts),
         }
         self._now = Restore("", Phase.CLEANING, ())  # as last recorded
@@ -115,18 +124,18 @@ class Restoring:
         return self._now.phase is Phase.RESTORED and not self._now.has_former
 
     def is_stuck(self) -> bool:
-        """Return whether there is an open exchange, or a damaged record.
+        """Return whether there is an open exchange or copy, or a damaged record.
 
         Raises Newer: only a newer vmha can tell whether its restore is stuck.
         """
         try:
             restore = self.state()
             self._downtime.check_free("backup")
+            return restore is not None and (restore.is_open or _is_copying(restore))
         except Newer:
             raise
         except Refused:
             return True
-        return restore is not None and restore.is_open
 
     def plan(self, copy: Copy, is_forced: bool = False) -> RestorePlan:
         """Return what a new restore would do; nothing is changed."""
@@ -138,7 +147,8 @@ class Restoring:
             if volumes:
                 volumes.require_current(BESIDE)
             planner = Planner(store, copy, self._record.folder, self._hosts, volumes)
-            return planner.plan(self._other_disks, is_forced)
+            plan = planner.plan(self._other_disks, is_forced)
+            return live.planned(plan, store, self.live) if self.live else plan
 
     def restore(self, copy: Copy, is_forced: bool = False) -> tuple[str, ...]:
         """Give the guest the disks of a copy.
@@ -183,8 +193,15 @@ class Restoring:
                 raise Refused("there is no restore to confirm")
             if restore.is_open:
                 raise Refused(obstacle(self._store.guest, restore))
+            if _is_copying(restore):
+                raise Refused(
+                    "the restored disks still need the backup; to wait for their data: "
+                    f"vmha backup restore {self._store.guest} --live"
+                )
             losses.require_unused(self._store, restore.parts, self._other_disks())
             gone = [one.former for one in restore.parts if _has_lost_former(one)]
+            # Nobody else ends the mark of a live restore while the guest is stopped.
+            self._on_exchange(_images(restore))
             self._write(phase=Phase.CLEANING)
             self._clean()
             return tuple(f"this node did not find {path}" for path in gone)
@@ -266,6 +283,8 @@ class Restoring:
         self._now = self._record.write(restore._replace(was_mixed=was_mixed))
         with failing("the guest was not changed"):
             prepare(plan, self._store.folder, copy.name, self._say)
+            if self.live:
+                live.prepare(plan, self.live, self._say)
         with self._stopped(self._command_for(copy)):
             self._check_parts()
             if plan.lost:
@@ -314,6 +333,7 @@ class Restoring:
                 if part.step is Step.KEPT:
                     note = self._steps[part.kind].put(part)
                     self._done(at, part._replace(step=Step.NEW), note)
+            self._on_exchange(_images(self._now))
             self._write(phase=Phase.RESTORED)
         except (OSError, AgentError) as error:
             if self._now.may_have_run:
@@ -327,8 +347,11 @@ class Restoring:
         with failing(_MIXED):
             self._write(phase=Phase.REVERTING)
             for at, part in enumerate(self._now.parts):
+                if _has_new_image(part):
+                    live.forget(part.path, self._store.folder)
                 note = self._steps[part.kind].take_back(part)
                 self._done(at, part._replace(step=Step.OLD, has_former=False), note)
+            self._on_exchange(_images(self._now))
             self._write(phase=Phase.CLEANING)
 
     def _check_reversible(self, restore: Restore) -> None:
@@ -392,9 +415,10 @@ class Restoring:
 
     def _command_for(self, copy: Copy) -> str:
         """Return the command that also works while no exchange is recorded yet."""
-        if self._store.owner.owns(copy):
-            return self._command(copy.name)
-        return f"{self._command(copy.name)} --foreign"
+        command = self._command(copy.name)
+        if not self._store.owner.owns(copy):
+            command += " --foreign"
+        return f"{command} --live" if self.live else command
 
     def _is_whole(self) -> bool:
         """Return whether the guest's disks belong together, by the record."""
@@ -423,15 +447,37 @@ class Restoring:
                 self._downtime.take_over(f"backup restore {self._store.guest}")
             for part in self._now.parts:
                 if part.kind.is_renamed:
-                    trees.remove(part.new)
+                    self._delete(part.new)
                 # Without the image, the previous one is the last that there is.
                 if self._now.phase is Phase.CLEANING and os.path.exists(part.path):
-                    trees.remove(part.former)
+                    self._delete(part.former)
                 durable.sync_name(part.former)
             if self._now.converted:
                 version1.remove_links(self._store.folder)
         self._record.remove()
         self._now = self._now._replace(copy="")
+
+    def _delete(self, path: str) -> None:
+        live.forget(path, self._store.folder)
+        trees.remove(path)
+
+
+def _images(restore: Restore) -> list[str]:
+    return [part.path for part in restore.parts if part.kind is Kind.IMAGE]
+
+
+def _is_copying(restore: Restore) -> bool:
+    """Return whether it is a live one whose images still need the backup."""
+    if restore.phase is not Phase.RESTORED:
+        return False
+    with failing("it is unknown whether the restored disks have all data"):
+        return any(map(overlay.unfinished, _images(restore)))
+
+
+def _has_new_image(part: Part) -> bool:
+    """A killed revert may have put the previous one back, and not recorded that."""
+    is_put = part.step is not Step.OLD and not os.path.lexists(part.new)
+    return part.kind is Kind.IMAGE and is_put and not _has_lost_former(part)
 
 
 def _is_taken_back(restore: Restore) -> bool:

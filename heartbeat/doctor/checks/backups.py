@@ -16,7 +16,7 @@ from vmha.heartbeat.doctor.check import (
     check,
 )
 from vmha.heartbeat.doctor.evidence import Evidence, Reading
-from vmha.heartbeat.records import protection, trials
+from vmha.heartbeat.records import live_restores, protection, trials
 from vmha.heartbeat.records.protection import AGAIN_S, Newest, Notes, Place, Protection
 from vmha.heartbeat.render.backup import backed_up
 from vmha.heartbeat.text.durations import DAY, duration
@@ -165,6 +165,38 @@ def backup_frozen(evidence: Evidence) -> Iterator[Finding]:
     """Look at what the nodes report in their attributes."""
     for one in frozen.of(evidence.cib):
         yield Finding(f"guest {one.guest}", f"it may be frozen: {one.remedy}")
+
+
+@check(
+    "live-restore",
+    "Guest that still runs from its backup",
+    Severity.WARNING,
+    "Until a live restore has copied all data, the guest needs the storage of its "
+    "backup too. It gets no new backups meanwhile.",
+    "Keep that storage available, and let the guest run.",
+    (CIB,),
+)
+def live_restore(evidence: Evidence) -> Iterator[Finding]:
+    """Look at the marks of the guests."""
+    for guest, restore in live_restores.of(evidence.cib.configuration).items():
+        if not restore.problem:
+            yield Finding(f"guest {guest}", f"it depends on {restore.place}")
+
+
+@check(
+    "live-restore-waits",
+    "Live restore that cannot continue",
+    Severity.ERROR,
+    "The backup is damaged or cannot be read, or the guest's storage is full. The "
+    "guest keeps what it has written, but its disks are incomplete.",
+    "Fix the cause; vmha status says how. The copy then continues by itself.",
+    (CIB,),
+)
+def live_restore_waits(evidence: Evidence) -> Iterator[Finding]:
+    """Look at the problems in those marks."""
+    for guest, restore in live_restores.of(evidence.cib.configuration).items():
+        if restore.problem:
+            yield Finding(f"guest {guest}", restore.problem)
 
 
 @check(

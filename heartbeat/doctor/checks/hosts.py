@@ -159,6 +159,22 @@ def guest_firmware(evidence: Evidence) -> Iterator[CheckResult]:
 
 
 @check(
+    "guest-tpm",
+    "Running guest whose TPM is not saved to its volume",
+    Severity.ERROR,
+    "Its TPM has been switched off, or the guest was started without the cluster and "
+    "has an empty one. It cannot migrate live. The volume has the last saved state.",
+    "Run vmha restart GUEST. journalctl -t vmha-tpm on its node shows a failed write.",
+    (CIB, FACTS + "guests"),
+)
+def guest_tpm(evidence: Evidence) -> Iterator[CheckResult]:
+    """Report each node where such a guest runs without its saver."""
+    for guest, node, facts in evidence.hosted():
+        if facts.flag("tpm_unsaved"):
+            yield Finding(f"guest {guest}", f"on {node} its TPM is off or not saved")
+
+
+@check(
     "guest-immovable",
     "Guest that cannot migrate live",
     Severity.WARNING,

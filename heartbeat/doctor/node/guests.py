@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from vmha.agents.cib import guest_clusters
-from vmha.agents.domainxml import comparison, document, identity, needs, panic
+from vmha.agents.domainxml import comparison, document, identity, needs, panic, rbd
 from vmha.agents.domainxml.devices import disks, display_ports, vlans
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.features import Features
-from vmha.agents.domainxml.firmware import with_kept_tpm
+from vmha.agents.domainxml.firmware import tpm_volume, with_kept_tpm
 from vmha.agents.domainxml.needs import INTERFACES, Needs
 from vmha.agents.hypervisor import domains, hosting, suitability, tuning
 from vmha.agents.hypervisor.connection import Connection, connect
@@ -30,6 +30,7 @@ from vmha.agents.protocol.errors import (
     NotInstalled,
     Unreachable,
 )
+from vmha.agents.tpm.record import has_saver
 from vmha.agents.vm import firmware
 from vmha.agents.vm.migration import rehearsal
 from vmha.agents.vm.migration.options import MigrationOptions
@@ -133,6 +134,9 @@ def look(
         missing["firmware"], found["immovable"] = _firmware(
             guest, parsed, moving, deadline
         )
+        if device := tpm_volume(parsed):
+            found["tpm_volume"] = device
+            found["tpm_unsaved"] = _lacks_saver(parsed, libvirts.of(uri), deadline)
     except AgentError as silence:
         unanswered.append(f"firmware: {silence}")
     return {
@@ -159,6 +163,14 @@ def _firmware(
         firmware.migration_problem(found)
         or rehearsal.tie(parsed, MigrationOptions(moved), deadline),
     )
+
+
+def _lacks_saver(parsed: Document, connection: Connection, deadline: Deadline) -> bool:
+    """Return whether it runs here, and nothing writes its TPM's state to the volume."""
+    uuid = identity.declared_uuid(parsed)
+    if has_saver(uuid):
+        return False
+    return domains.look(connection, deadline, "", uuid).state.is_active
 
 
 def definition(
@@ -192,6 +204,7 @@ def _described(text: str, parsed: Document) -> dict[str, object]:
         "machine": needs.of(parsed).machine[2],
         "display_ports": [str(port) for port in display_ports(parsed)],
         "written_disks": coverage.written(parsed),
+        "ceph_images": [image.path for image in rbd.images(parsed)],
         "has_panic": panic.has_device(parsed),
         "panic_obstacle": panic.obstacle(parsed),
         "passes_errors": passing_errors(parsed),

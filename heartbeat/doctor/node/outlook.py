@@ -23,7 +23,13 @@ from vmha.agents.protocol.errors import (
 )
 from vmha.heartbeat.doctor import filling
 from vmha.heartbeat.doctor.cib import Cib
-from vmha.heartbeat.doctor.node import certificates, guests, passthrough, space
+from vmha.heartbeat.doctor.node import (
+    certificates,
+    guests,
+    passthrough,
+    space,
+    storages,
+)
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.records.outlook import (
     CERTIFICATES,
@@ -70,21 +76,27 @@ def of_storage(
 ) -> tuple[Outlook, set[str]]:
     """Return the spaces alone, and the guests whose storage this node has found."""
     thin, unmeasured = space.thin_pools(deadline.part(deadline.remaining_s() / 3))
+    limit = deadline.part(deadline.remaining_s() / 3)
+    own, silent = storages.on_own_disk(cib.configuration, limit)
     seen, located = _of_guests(cib, node, deadline)
-    unknown = {STORAGE: (*seen.unknown[STORAGE], *unmeasured)}
-    seen = Outlook(now_s, (*seen.spaces, *thin), unknown=unknown)
+    unknown = {STORAGE: (*seen.unknown[STORAGE], *unmeasured, *silent)}
+    seen = Outlook(now_s, (*seen.spaces, *thin, *own), unknown=unknown)
     return filling.judged(seen, before), located
 
 
 def _of_guests(cib: Cib, node: str, deadline: Deadline) -> tuple[Outlook, set[str]]:
-    """Look at the file systems and devices of the guests that may run here.
+    """Look at the named storages, and at what the guests that may run here use.
 
     The set has those whose definition is here, and also a file if they have any.
     """
     reading = deadline.part(deadline.remaining_s() * DEFINITIONS_SHARE)
-    definitions, unread = _definitions(cib, node, reading)
-    users, unresolved = _paths(cib, definitions, reading)
-    spaces, unmeasured = space.filesystems(users, deadline)
+    with ThreadPoolExecutor() as threads:
+        of_names = threads.submit(storages.measured, cib.configuration, node, deadline)
+        definitions, unread = _definitions(cib, node, reading)
+        users, unresolved = _paths(cib, definitions, reading)
+        spaces, unmeasured = space.filesystems(users, deadline)
+    named, silent = of_names.result()
+    unmeasured += [reason for reason in silent if reason not in unmeasured]
     assigned: list[HostDevice] = []
     invalid = []
     for guest, definition in definitions.items():
@@ -98,7 +110,9 @@ def _of_guests(cib: Cib, node: str, deadline: Deadline) -> tuple[Outlook, set[st
     }
     with_files = {guest for names in users.values() for guest in names}
     missing = with_files.difference(*(one.guests for one in spaces))
-    seen = Outlook(0.0, tuple(spaces), (), tuple(dict.fromkeys(assigned)), unknown)
+    seen = Outlook(
+        0.0, storages.joined(spaces, named), (), tuple(dict.fromkeys(assigned)), unknown
+    )
     return seen, set(definitions) - missing
 
 

@@ -66,7 +66,8 @@ def definition(machine: Machine, platform: Platform, files: Files) -> str:
         tpm = _add(devices, "tpm", model="tpm-crb")
         _add(tpm, "backend", type="emulator", version="2.0", persistent_state="yes")
     _add(devices, "panic", model="isa")  # hyperv would cut a dump of Windows short
-    _add(devices, "memballoon", model="virtio")
+    # Memory that Linux reports as free reads as zeros, which a migration skips.
+    _add(devices, "memballoon", model="virtio", freePageReporting="on")
     _add(
         _add(devices, "rng", model="virtio"), "backend", "/dev/urandom", model="random"
     )
@@ -109,8 +110,7 @@ def _firmware(
         secure = "yes" if machine.firmware == SECURE_BOOT else "no"
         _add(boot, "loader", code, readonly="yes", secure=secure, type="pflash")
         if files.devices:
-            variables = _add(boot, "nvram", type=files.form.type)
-            _add(variables, "source", **{files.form.key: files.nvram})
+            files.form.point(_add(boot, "nvram"), files.nvram)
         else:
             _add(boot, "nvram", files.nvram, template=template)
     if machine.system:
@@ -161,8 +161,7 @@ def _disks(devices: etree._Element, machine: Machine, files: Files) -> None:
     for number, disk in enumerate(machine.disks):
         order = booted.index(number) + 1 if number in booted else 0
         element = drive("disk", disk.bus, order, **driver)
-        element.set("type", form.type)
-        _add(element, "source", **{form.key: files.disk(number)})
+        form.point(element, files.disk(number))
         if (disk.bus, machine.scsi_model) == ("scsi", "vmpvscsi"):  # it has no LUN 1
             _add(element, "address", type="drive", target=number)
         if disk.serial:

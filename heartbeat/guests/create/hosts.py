@@ -95,7 +95,7 @@ def _networks(names: str, ports: str, vlans: str) -> Networks:
 
 
 def require_files(hosts: Hosts, own: str, machine: Machine, folder: str) -> None:
-    """Refuse a folder, an ISO or a TPM that not all nodes have."""
+    """Refuse a folder or an ISO that not all nodes have."""
     unshared = _OWN_DISK if len(hosts) > 1 else ("",)
     for node, host in hosts.items():
         if host.storage_mount in unshared:
@@ -109,12 +109,18 @@ def require_files(hosts: Hosts, own: str, machine: Machine, folder: str) -> None
                 f"{node} does not have the ISO {machine.iso}: copy it to {folder}, and "
                 "name that copy"
             )
-        if machine.has_tpm and not host.has_swtpm:
+
+
+def require_tpm(hosts: Hosts, needs_folder: bool) -> None:
+    """Refuse a TPM that not all nodes could give a guest."""
+    for node, host in hosts.items():
+        if not host.has_swtpm:
             raise Refused(f"{node} cannot emulate a TPM: install swtpm-tools there")
-        if machine.has_tpm and host.tpm_mount in _OWN_DISK:
+        if needs_folder and host.tpm_mount in _OWN_DISK:
             raise Refused(
                 f"a failover would empty the guest's TPM, because {TPM_FOLDER} on "
-                f"{node} is not shared: mount it as docs/firmware.md shows"
+                f"{node} is not shared: mount it as docs/firmware.md shows, or choose "
+                "a storage with block devices"
             )
 
 

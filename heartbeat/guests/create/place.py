@@ -8,15 +8,18 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from pathlib import Path
 
+from vmha.agents.domainxml.firmware import set_tpm_volume
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.domain import identity
 from vmha.heartbeat.guests.create import hosts, staging
 from vmha.heartbeat.guests.create.definition import Platform, definition
 from vmha.heartbeat.guests.create.machine import BIOS, Files, Machine
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.storage import images
+from vmha.heartbeat.storage import images, tpm
 from vmha.heartbeat.storage.allocation import Allocation
 from vmha.heartbeat.storage.interface import Storage, Volume, VolumeStorage
 from vmha.heartbeat.storage.progress import Watch
@@ -32,6 +35,11 @@ class Place:
         self.files = Files(storage.folder, name, form=storage.form)
         self.allocation = Allocation(storage, f"{staging.PREFIX}.{name}")
         self._lacking_iso: list[str] = []
+        self._tpm_volume = ""
+
+    def needs_tpm_folder(self, machine: Machine) -> bool:
+        """Return whether it has a TPM, for which its storage has no volume."""
+        return machine.has_tpm and not tpm.fits(self.storage.form)
 
     def require(self, asked: hosts.Hosts, machine: Machine) -> None:
         """Refuse a machine whose disks and files not all nodes could have."""
@@ -41,14 +49,12 @@ class Place:
             if host not in asked:
                 needed = listed(self._hosts())
                 raise Refused(f"{host} is not online: a new {noun} needs {needed}")
+        if machine.has_tpm:
+            own_hosts = {host: asked[host] for host in self._hosts() or asked}
+            hosts.require_tpm(own_hosts, self.needs_tpm_folder(machine))
         if self.storage.has_shared_files:
             hosts.require_files(asked, own, machine, self.files.folder)
             return
-        if machine.has_tpm:
-            raise Refused(
-                f"a failover would empty the guest's TPM, which is not on the {noun}: "
-                "give --tpm no, or shared storage with --storage"
-            )
         iso_size = asked[own].iso_size
         self._lacking_iso = [h for h in self._hosts() if asked[h].iso_size != iso_size]
         for host in self._lacking_iso:
@@ -58,7 +64,7 @@ class Place:
     def paths(self, machine: Machine) -> list[str]:
         """Return all files that the guest gets; volumes are none."""
         paths = self._in_folder(machine)
-        if machine.has_tpm:
+        if self.needs_tpm_folder(machine):
             paths.append(str(tpm_file(machine.uuid)))
         return paths
 
@@ -67,7 +73,7 @@ class Place:
     ) -> list[str]:
         """Refuse if its paths are taken or the room is short; return remarks."""
         if volumes := self.storage.volumes:
-            self._use(volumes.planned(_volume_sizes(machine, platform.uefi[1])))
+            self._use(machine, volumes.planned(self._sizes(machine, platform.uefi[1])))
         paths = self.paths(machine)
         self.allocation.require_free(paths)
         free_bytes = staging.room(self.files, needed_bytes)
@@ -100,8 +106,12 @@ class Place:
             self._context.progress(f"copying {machine.iso} to {others}")
             self.storage.spread(machine.iso)
         xml = definition(machine, platform, self.files)
+        if self._tpm_volume:
+            root = identity.parsed(xml)
+            set_tpm_volume(root, self._tpm_volume)
+            xml = identity.written(root)
         write_atomically(staged.definition, xml, 0o644)
-        tpm_uuid = machine.uuid if machine.has_tpm else ""
+        tpm_uuid = machine.uuid if self.needs_tpm_folder(machine) else ""
         self.allocation.publish(self._in_folder(machine), tpm_uuid)
 
     def _fill(
@@ -112,7 +122,7 @@ class Place:
         platform: Platform,
     ) -> None:
         variables = staged.nvram if os.path.exists(staged.nvram) else platform.uefi[1]
-        self._use(volumes.make(_volume_sizes(machine, variables)))
+        self._use(machine, volumes.make(self._sizes(machine, variables)))
         with volumes.opened():
             for number in range(len(machine.disks)):
                 image = staged.disk(number)
@@ -122,9 +132,25 @@ class Place:
                     images.fill(image, device, watch, is_zeroed=True)
             if machine.firmware != BIOS:  # libvirt copies its template only to a file
                 images.fill_with_bytes(variables, self.files.nvram)
+            if self._tpm_volume:
+                tpm.fill(self._tpm_volume, machine.uuid, _tpm_state(staged, machine))
 
-    def _use(self, volumes: Sequence[Volume]) -> None:
-        self.files = self.files._replace(devices=tuple(v.path for v in volumes))
+    def _sizes(self, machine: Machine, variables: str) -> list[int]:
+        sizes = [disk.size_bytes for disk in machine.disks]
+        if machine.firmware != BIOS:
+            sizes.append(os.path.getsize(variables))
+        if self._has_tpm_volume(machine):
+            sizes.append(tpm.SIZE_BYTES)
+        return sizes
+
+    def _use(self, machine: Machine, volumes: Sequence[Volume]) -> None:
+        paths = [volume.path for volume in volumes]
+        if self._has_tpm_volume(machine):
+            self._tpm_volume = paths.pop()
+        self.files = self.files._replace(devices=tuple(paths))
+
+    def _has_tpm_volume(self, machine: Machine) -> bool:
+        return machine.has_tpm and tpm.fits(self.storage.form)
 
     def _in_folder(self, machine: Machine) -> list[str]:
         files = self.files
@@ -135,8 +161,8 @@ class Place:
         return volumes.hosts if volumes else []
 
 
-def _volume_sizes(machine: Machine, variables: str) -> list[int]:
-    sizes = [disk.size_bytes for disk in machine.disks]
-    if machine.firmware != BIOS:
-        sizes.append(os.path.getsize(variables))
-    return sizes
+def _tpm_state(staged: Files, machine: Machine) -> bytes:
+    """Return the state that a foreign guest has brought, else that of a new TPM."""
+    if os.path.exists(staged.tpm_state):
+        return Path(staged.tpm_state).read_bytes()
+    return tpm.manufactured(machine.name, machine.uuid)

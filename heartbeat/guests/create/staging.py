@@ -29,7 +29,8 @@ def earlier(files: Files) -> list[Staging]:
 
 def room(files: Files, needed_bytes: int) -> int:
     """Return the free bytes without earlier attempts; raises Refused for too few."""
-    free = shutil.disk_usage(files.folder).free
+    folder = Path(files.folder)  # that of a named storage comes with its first guest
+    free = shutil.disk_usage(next(filter(Path.exists, (folder, *folder.parents)))).free
     free += sum(attempt.used_bytes() for attempt in earlier(files))
     if free < needed_bytes + SPARE_BYTES:
         raise Refused(

@@ -20,6 +20,7 @@ from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.domain.inventory import KnownDefinition
 from vmha.heartbeat.guests import deletion, node_files
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.records.renames import Move, Renaming
 from vmha.heartbeat.render import guest_nodes, replica
 from vmha.heartbeat.storage import staging
@@ -30,6 +31,8 @@ def obstacle(cib: Configuration, name: str) -> str:
     guest = Guest.of(cib, name)
     meta = cib.meta(name)
     if sentence := guest.obstacle(Feature.RENAME):
+        return sentence
+    if sentence := storage_moves.why_open(meta):
         return sentence
     if name not in cib.guests("vmha", "VirtualMachine"):
         return f"{name} has another agent than vmha's: first run vmha switch {name}"

@@ -11,6 +11,7 @@ import contextlib
 import errno
 import os
 
+from vmha.agents import copied
 from vmha.agents.hypervisor import definitions, domains, inventory
 from vmha.agents.hypervisor.connection import connect
 from vmha.agents.protocol import files, process
@@ -66,6 +67,7 @@ class LocalGuest:
     def __init__(self, source: str, uri: str, deadline: Deadline) -> None:
         self._source = source
         self._deadline = deadline
+        copied.require_current(source, os.environ, deadline)
         self._connection = connect(uri, deadline)
         self._identity = identities.of_source(source, uri, deadline)
 

@@ -60,7 +60,10 @@ from vmha.heartbeat.guests.resize.journal import CLUSTER_S, NODE_S, Change, Resi
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.render import guest_nodes
+from vmha.heartbeat.render.marks import why_restoring
+from vmha.heartbeat.storage.images import is_on_network
 from vmha.heartbeat.text.sizes import of_mib
 
 TYPE_CHECKING = False
@@ -124,6 +127,10 @@ def place(guest: str, view: ClusterView, may_be_stopped: bool = False) -> Place:
     ownership.require_own_disks(view.cib, guest)
     known = Guest.of(view.cib, guest)
     known.require(Feature.RESIZE)
+    if why := why_restoring(view.cib.meta(guest)):
+        raise Refused(f"{guest}: {why}")
+    if why := storage_moves.why_copying(view.cib.meta(guest)):
+        raise Refused(why)
     is_stopped = guest in view.guests and view.state.where(guest) is None
     node = "" if is_stopped and may_be_stopped else view.node_of(guest)
     if is_stopped and (why := why_held(view.cib, guest)):
@@ -282,6 +289,10 @@ def _device_edits(
 
     def user_of(path: str) -> str:
         own = storage.volumes
+        if is_on_network(path) and not (own and own.is_volume(path)):
+            return "another storage"
+        if own and own.find_lost(path):
+            raise Refused(f"{path} no longer exists")
         if own and own.is_volume(path) and own.find(path) is None:
             return f"another {own.noun}"
         return disks_of_others(cib, guest).get(os.path.realpath(path), "")

@@ -26,7 +26,7 @@ PROCESSOR = "grep -m 3 -E '^(model name|microcode|flags)' /proc/cpuinfo"
 
 UNFIT, JOB, CHANGES = "unfit", "job", "changes"
 TEXTS = {
-    JOB: "it is being backed up or migrated, or does not answer",
+    JOB: "it is being backed up, copied or migrated, or does not answer",
     CHANGES: "it changes its memory too fast for a live migration",
 }
 

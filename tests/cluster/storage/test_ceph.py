@@ -1,4 +1,4 @@
-"""The recipe for Ceph RBD in docs/storage.md, typed as it stands, with a real Ceph.
+"""docs/ceph.md and the recipe in docs/storage.md, typed out, with a real Ceph.
 
 node3 serves Ceph and runs no guest. The other nodes have only what the page gives them.
 Of the page's three monitors, the first one exists; the others refuse connections.
@@ -22,7 +22,7 @@ from lab import Lab, Progress
 from lab.checkout import guide
 from lab.embedded import files, sweep
 from lab.embedded.doctor import punctual
-from lab.images import initramfs
+from lab.images import initramfs, numbered
 from lab.images.cache import CACHE, RUN
 from lab.images.guest import Guest, Image
 from lab.storage import ceph
@@ -256,4 +256,50 @@ def test_a_guest_on_rbd_migrates_survives_its_node_and_is_restored(served, figur
         connect(lab)
         migrate(lab, watch, first, second)  # its secret has survived the boot
         restore_beside(lab, second, count)
+    assert watch.most_copies(GUEST) == 1, watch.evidence(GUEST)
+
+
+def blocks_written(node):
+    """Return up to which block the disk of the guest on the named storage is whole."""
+    image = f"rbd:guests/vmha-{GUEST}-disk0:id=libvirt"
+    node.run(["qemu-img", "convert", "-f", "raw", image, "/tmp/read.raw"], STEP_S)
+    return numbered.reach(node.path("/tmp/read.raw").read_bytes())
+
+
+def goes_on(lab, node):
+    """Wait until the guest writes on a node; return its last block."""
+    until(STEP_S, lambda: GUEST in node.guests(), f"it does not run on {node.name}")
+    before = blocks_written(node)
+    until(STEP_S, lambda: blocks_written(node) > before, "it does not write")
+    lab.wait_idle(STEP_S)
+    return blocks_written(node)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(TEST_S)
+def test_a_named_pool_needs_only_its_entry_and_the_keyring(served):
+    lab, (first, second, server) = served, served.nodes
+    set_up, entry = (body for _, _, body in guide.blocks("ceph.md"))
+
+    def shell(node, line):
+        return node.run(["sh", "-euc", f"cd /tmp; {line}"], STEP_S).stdout
+
+    follow(lab, set_up)
+    shell(server, "until ceph df | grep -q guests; do sleep 1; done")
+    imported = shell(first, "vmha import --capacity 4,4G")
+    first.path("/tmp/vmha.yaml").write_text(imported + entry)
+    shell(first, "vmha apply vmha.yaml --adopt --yes --force")
+    disk = numbered.program(disks=1).ljust(numbered.USED_MIB << 20, b"\0")
+    first.path("/tmp/disk").write_bytes(disk)
+    small = f"--cpu 1 --memory 32M --network none --node {first.name} --yes --force"
+    with lab.watch() as watch:
+        shell(first, f"vmha create {GUEST} --image disk --storage ceph {small}")
+        goes_on(lab, first)
+        assert shell(second, "virsh -q secret-list").strip() == ""
+        shell(first, f"vmha move {GUEST} {second.name} --yes --force")
+        assert "migrated" in shell(second, f"virsh domstate --reason {GUEST}")
+        confirmed = goes_on(lab, second)
+        second.cut()
+        second.power_off()
+        assert goes_on(lab, first) > confirmed
     assert watch.most_copies(GUEST) == 1, watch.evidence(GUEST)

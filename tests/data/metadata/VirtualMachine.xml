@@ -48,6 +48,20 @@ Name of the mirror that has the guest's disks. A start makes it primary, and is 
 <shortdesc lang="en">Name of the guest's DRBD mirror</shortdesc>
 <content type="string"/>
 </parameter>
+<parameter name="lvm" required="0" reloadable="1">
+<longdesc lang="en">
+STORAGE/OWNER: a storage with the key lvm in the cluster file, and the name under which the guest's disks were made there. vmha create sets it, and vmha move --storage changes it.
+</longdesc>
+<shortdesc lang="en">The guest's volumes on shared LVM</shortdesc>
+<content type="string"/>
+</parameter>
+<parameter name="rbd" required="0" reloadable="1">
+<longdesc lang="en">
+STORAGE/OWNER: a storage with the key rbd in the cluster file, and the name under which the guest's disks were made there. vmha create sets it, and vmha move --storage changes it.
+</longdesc>
+<shortdesc lang="en">The guest's images in Ceph</shortdesc>
+<content type="string"/>
+</parameter>
 <parameter name="force_stop" required="0" reloadable="1">
 <longdesc lang="en">
 Stops the guest by cutting its power at once, without a shutdown. Its file systems have to recover at the next start.
@@ -324,6 +338,13 @@ Number of connections over which the guest's memory is sent in parallel. 0: a si
 </longdesc>
 <shortdesc lang="en">Number of parallel connections of a migration</shortdesc>
 <content type="integer" default="0"/>
+</parameter>
+<parameter name="migration_auto_parallel" required="0" reloadable="1">
+<longdesc lang="en">
+Unless migration_parallel is given, a link of more than 10 Gbit/s gets one connection for each 10 Gbit/s, and at most 8. Not with TLS, compression, post-copy or a tunnel, nor between different releases of QEMU.
+</longdesc>
+<shortdesc lang="en">Use parallel connections on a fast link</shortdesc>
+<content type="boolean" default="true"/>
 </parameter>
 <parameter name="migration_postcopy" required="0" reloadable="1">
 <longdesc lang="en">

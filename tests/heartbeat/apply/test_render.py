@@ -120,6 +120,18 @@ def test_pcs_and_crm_make_the_same_rules_for_mirrors(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_pcs_and_crm_make_the_same_storages(tmp_path: Path) -> None:
+    text = (
+        "cluster: {name: c}\nnodes: {n1: {}, n2: {}}\nstorages:\n"
+        "  nas: {folder: /srv/a b, default: true}\n"
+        "  san: {lvm: guests}\n  ceph: {rbd: guests, user: libvirt}\n"
+        "guests: {web: {config: /w.xml, cpu: 1, memory_mib: 512, lvm: san/web}}\n"
+    )
+    _compare_pcs(tmp_path, text)
+    test_crm_makes_the_same_configuration(text, tmp_path)
+
+
+@pytest.mark.long
 def test_pcs_and_crm_make_the_same_lockstep(tmp_path: Path) -> None:
     text = (
         "cluster: {name: c}\nnodes: {n1: {}, n2: {}}\n"

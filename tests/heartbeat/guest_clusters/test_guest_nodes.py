@@ -140,7 +140,7 @@ def test_no_flag_lets_a_snapshot_pause_a_node_for_long(monkeypatch):
     images = {"vda": SimpleNamespace(tags={}, size_bytes=300 * 2**30)}
     guest = "web1", None, SimpleNamespace(uri=""), None
     monkeypatch.setattr(RunningGuest, "_images", lambda *_: images)
-    monkeypatch.setattr(RunningGuest, "_check_idle", lambda _: None)
+    monkeypatch.setattr(RunningGuest, "check_idle", lambda _: None)
     assert RunningGuest(*guest).check("a", {}, is_patient=True)
     with pytest.raises(Refused, match="guest node"):
         RunningGuest(*guest, True).check("a", {}, is_patient=True)

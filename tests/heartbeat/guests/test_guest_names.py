@@ -60,7 +60,9 @@ def test_snapshots_are_offered_unless_the_shell_would_expand_them(monkeypatch):
         for name in ("before", "$(id)", "a b", "*")
     ]
     own.append(SimpleNamespace(name="partial", problem="one disk lacks it"))
-    monkeypatch.setattr("vmha.heartbeat.snapshot.listing.of_guest", lambda *_: own)
+    catalog = "vmha.heartbeat.snapshot.catalog.GuestCatalog"
+    monkeypatch.setattr(f"{catalog}.__init__", lambda *_: None)
+    monkeypatch.setattr(f"{catalog}.snapshots", lambda _: own)
     said = Cluster().context.vmha("--complete", "snapshot", "revert", "web1", "")
     assert said == (0, "before\n", "")
 

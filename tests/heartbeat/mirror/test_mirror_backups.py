@@ -56,7 +56,6 @@ def test_a_killed_restore_is_finished_by_the_other_node_and_can_be_reverted(site
 
 
 def test_stale_data_and_devices_of_other_mirrors_are_never_written(site):
-    assert "vmha backup create db1" in refused(site, "snapshot", "create", "db1")
     site.set_meta("target-role", "Stopped")
     assert site.vmha("snapshot", "list").code == 0
     site.change(stale=["n2"])

@@ -64,7 +64,7 @@ def test_a_restore_waits_while_its_device_zeroes(zeroes, end, tmp_path, monkeypa
 
 def test_a_guest_that_is_restored_to_a_mirror_discards_nothing():
     disk = "<disk><driver discard='unmap'/><target dev='vda'/></disk>"
-    copy = SimpleNamespace(disks=[SimpleNamespace(target="vda")])
+    copy = SimpleNamespace(name="last", disks=[SimpleNamespace(target="vda")])
     xml = f"<domain><devices>{disk}</devices></domain>"
     text = restored.defined(xml, copy, MirrorStorage.form, [volume_of("web/0/0")])
     assert "/dev/drbd0" in text

@@ -1,17 +1,22 @@
 """A mirror is made, grown and deleted on both nodes, wherever a command ends."""
 
+import struct
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from lab.clusters.context import Killed
 from lab.clusters.halves import EQUAL, Halves
+from lab.images import foreign
 from lab.operations.create import Site, domain
 
 from vmha.agents.domainxml.document import parse
+from vmha.agents.domainxml.firmware import tpm_volume
+from vmha.agents.mirror import coverage
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.forecast.state import in_sync
-from vmha.heartbeat.storage import images, local_mirror, volumes
+from vmha.heartbeat.storage import images, local_mirror, tpm, volumes
 from vmha.heartbeat.storage.kinds import of_definition
 from vmha.heartbeat.storage.pair import Pair
 
@@ -168,12 +173,50 @@ def test_a_killed_deletion_of_a_mirrored_guest_is_repeated(site, halves, monkeyp
     assert (code, remains(halves)) == (0, []), problem
 
 
-@pytest.mark.parametrize(
-    ("words", "reason"), [("--tpm yes", "TPM"), ("--disk 1G", "1 GiB free")]
-)
-def test_what_a_mirror_cannot_hold_is_refused(site, halves, words, reason):
-    assert reason in str(create(site, *words.split()))
+def test_what_a_mirror_cannot_hold_is_refused(site, halves):
+    assert "1 GiB free" in str(create(site, "--disk", "1G"))
     assert remains(halves) == []
+
+
+@pytest.fixture
+def tpms(monkeypatch):
+    """What is written to the volumes of TPMs."""
+    written = []
+    monkeypatch.setattr(tpm, "manufactured", lambda *_: b"new")
+    monkeypatch.setattr(tpm, "fill", lambda *arguments: written.append(arguments))
+    return written
+
+
+def test_a_tpm_gets_a_volume_that_goes_with_the_guest(site, halves, tpms):
+    code, _, problem = create(site, "--tpm", "yes")
+    assert code == 0, problem
+    text = Path(local_mirror.files("db")[0]).read_text()
+    xml = parse(text, "db.xml")
+    assert tpms == [(tpm_volume(xml), xml.text_at("uuid"), b"new")]
+    assert sizes(halves.pair())[1][1] == tpm.SIZE_BYTES
+    assert coverage.gap(xml, "db", Deadline(60)) == ""
+    elsewhere = parse(text.replace("/dev/drbd201", "/dev/sdz"), "db.xml")
+    assert "/dev/sdz" in coverage.gap(elsewhere, "db", Deadline(60))
+    assert "swtpm" in coverage.gap(xml.without("metadata"), "db", Deadline(60))
+    code, _, problem = site.context.vmha("remove", "db", "--yes", "--delete-disks")
+    assert (code, remains(halves)) == (0, []), problem
+
+
+def test_a_guest_of_proxmox_keeps_its_tpm(site, tpms):
+    line = "tpmstate0: lvm:vm-100-disk-1,version=v2.0\n"
+    path = foreign.proxmox(site.image, site.folder, foreign.PROXMOX + line)
+    header = struct.pack("<8sB3xII", b"nilmptws", 1, 192, 4)
+    (site.folder / "vm-100-disk-1").write_bytes(header.ljust(192) + b"keys")
+    code, _, problem = site.context.vmha("create", "db", "--from", str(path), "--yes")
+    assert code == 0, problem
+    assert tpms == [("/dev/drbd201", foreign.PROXMOX_UUID, b"keys")]
+
+
+def test_a_node_that_would_ignore_the_tpms_volume_gets_no_guest(site, halves, tpms):
+    facts = '{"missing": {}, "unanswered": [], "tpm_volume": "/dev/drbd201"}'
+    (site.folder / "n1/facts").write_text(facts)
+    assert "upgrade vmha" in str(create(site, "--tpm", "yes"))
+    assert remains(halves) == site.guests() == []
 
 
 def test_a_late_failure_takes_the_mirror_back(site, halves):

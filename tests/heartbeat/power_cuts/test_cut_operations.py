@@ -11,11 +11,12 @@ from lab.backups.power import cuts
 from lab.backups.site import blocks, run
 from lab.clusters import copied
 from lab.clusters.context import Killed
-from lab.operations import backup, create, moves, pairing, rename
+from lab.operations import backup, create, moves, pairing, rename, storage_move
 from lab.storage import SURVIVING, mounted
 from lxml import etree
 
 CASES = {**backup.CASES, **create.CASES, **moves.CASES, **pairing.CASES, **rename.CASES}
+CASES |= storage_move.CASES
 
 
 def check_created(case, folder):
@@ -48,7 +49,13 @@ def check_paired(case, folder):
         assert [*folder.glob("there/*/*" if name == "south" else "here/*/*")]
 
 
+def check_moved(case, folder):
+    """The copy on which the guest would start has all its data."""
+    assert case.context.cluster.disk()
+
+
 CHECKS = {
+    **dict.fromkeys(storage_move.CASES, check_moved),
     "Create": check_created,
     "Clone": check_cloned,
     "RevertSnapshot": check_reverted,

@@ -8,6 +8,7 @@ from lab.receiving import KIB, MIB, NEW, OLD, UUID, South, noise
 
 from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.records import protection, replicas
 from vmha.heartbeat.site import blocks, departure, store, survey
 from vmha.heartbeat.site import connection as lines
@@ -106,6 +107,21 @@ def test_a_disk_is_read_and_written_by_its_path_only_if_the_guest_sees_the_same(
         is_read = True
     is_written = bool(departure.as_replica(south.south, "db1", own, None).images)
     assert (is_read, is_written) == (is_opened, is_opened)
+
+
+def test_the_incomplete_image_of_a_live_restore_becomes_no_replica(south):
+    """Its backup is served only for a guest that runs."""
+    path = f"{south.folder}/home.qcow2"
+    subprocess.run(["qemu-img", "create", "-qfqcow2", path, "1M"], check=True)
+    image = overlay.mark(path)
+    image.record(overlay.Needs(f"{south.folder}/A", (overlay.Layer("", "", 0, ""),)))
+    own = document.parse(DOMAIN.format(f"<source file='{path}'/>"), "db1")
+    assert not departure.as_replica(south.south, "db1", own, None).images
+    sent = StoppedGuest(own, lambda: None).moment("")
+    with pytest.raises(Refused, match="live restore"), sent:
+        pass
+    image.complete()
+    assert departure.as_replica(south.south, "db1", own, None).images
 
 
 PROMOTES = """

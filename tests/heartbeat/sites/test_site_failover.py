@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import subprocess
 from hashlib import sha256
 from types import SimpleNamespace
 
@@ -10,12 +11,17 @@ import pytest
 from lab.operations.moves import Sites, image, read, running, set_meta, vmha, write
 from lxml import etree
 
+from vmha.agents import copied
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
+from vmha.agents.restore import overlay
 from vmha.heartbeat.cluster.ownership import Holding
+from vmha.heartbeat.records.replicas import Image
 from vmha.heartbeat.site import arrival, assignment, departure, store, survey
 from vmha.heartbeat.site.receiver import Receiver
 from vmha.heartbeat.site.wire import Cycle
+from vmha.heartbeat.storage import guest_files, host_files, kinds
 
 FAILOVER = ("failover", "--all", "--yes", "--json", "--confirm-off")
 
@@ -248,3 +254,48 @@ def test_the_images_of_a_guest_that_was_removed_at_home_take_no_changes(sites):
     assert vmha(north, "forget", "db1", "--yes")[0] == 0
     assert (sites.folder / "db1.raw").exists()
     offer()
+
+
+def test_a_host_that_misses_a_failback_does_not_keep_the_former_disks(
+    sites, monkeypatch
+):
+    north, config = sites.north, sites.folder / "db1.xml"
+    volume = str(image(north))
+    monkeypatch.setattr(kinds, "is_volume", lambda path: path == volume)
+    monkeypatch.setattr(copied, "RECORDS", str(sites.folder / "records"))
+    monkeypatch.setattr(copied, "require_current", lambda *_: None)
+    monkeypatch.setattr(host_files, "LOCKS", str(sites.folder / "locks"))
+    monkeypatch.setattr(guest_files, "online", lambda context, _: [context.nodes.own])
+    guest_files.commit(north.context, str(config))
+    of_absent_host = copied.received(str(config))
+    fail_over(sites.south)
+    come_back(sites)
+    write(sites.south, "newest")
+    assert vmha(north, "send", "--due")[0] == 0
+    (home,) = departure.stored(north.paired)[0].values()
+    place = north.paired.place(home.uuid)
+    new = Image("vda", str(place / "vda.raw"), "raw", 512)
+    store.save(place, home._replace(images=(new,)))
+    code, out, _ = vmha(sites.south, "failback", "--all", "--yes")
+    assert (code, read(north), str(image(north))) == (0, "newest", new.path), out
+    current = copied.revisions(Configuration(north.cib))[str(config)]
+    assert of_absent_host != current == copied.received(str(config))
+
+
+def test_a_failover_during_a_live_restore_leaves_a_way_home(sites):
+    north, config = sites.north, sites.folder / "db1.xml"
+    home = image(north)
+    definition = etree.parse(config)
+    etree.strip_elements(definition, "driver")
+    etree.SubElement(definition.find(".//disk"), "driver", type="qcow2")
+    definition.write(config)
+    subprocess.run(["qemu-img", "create", "-qfqcow2", home, "1M"], check=True)
+    begun = overlay.mark(str(home))
+    begun.attach(Deadline(60))
+    begun.record(overlay.Needs(f"{sites.folder}/A", (overlay.Layer("", "", 0, ""),)))
+    before = home.read_bytes()
+    fail_over(sites.south)
+    come_back(sites)
+    assert departure.turn_round(north.context, north.paired, "db1")
+    assert departure.stored(north.paired)[0]["db1"].images == ()
+    assert home.read_bytes() == before

@@ -19,6 +19,7 @@ import uuid
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
+from xml.sax.saxutils import quoteattr
 
 from lxml import etree
 
@@ -139,8 +140,10 @@ class Site:
     def cib(self):
         """Return the CIB."""
         now = self.state()
-        pair = '<nvpair id="db1-{0}" name="{0}" value="{1}"/>'
-        meta = "".join(pair.format(*one) for one in now["meta"].items())
+        pair = '<nvpair id="db1-{0}" name="{0}" value={1}/>'
+        meta = "".join(
+            pair.format(n, quoteattr(str(v))) for n, v in now["meta"].items()
+        )
         others = "".join(RESOURCE.format(name, "") for name in now["others"])
         document = live(2, self.RESOURCE.format(self.GUEST, meta) + others)
         return etree.tostring(probed(document), encoding="unicode")

@@ -11,6 +11,7 @@ import os
 import random
 import statistics
 import sys
+import time
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -18,8 +19,8 @@ from typing import NamedTuple
 from lab.benchmarks import meter
 from lab.benchmarks.meter import Command
 from lab.checkout import ocf_root
-from lab.hosts import guests
-from lab.hosts.backups import DEVICE, STORE, configure
+from lab.hosts import guests, restores
+from lab.hosts.backups import DEVICE, STORE, back_up, configure
 from lab.hosts.command import CIB, words
 from lab.hosts.host import PATH, Host
 from lab.images.guest import Guest
@@ -28,6 +29,7 @@ OURS, THEIRS = "vmha", "virtnbdbackup"
 PROMISED = {"full": 1.0, "incremental": 1.0, "restore": 0.6}
 HEADING = ("", "vmha s", "CPU s", f"{THEIRS} s", "CPU s", "ratio", "promised", "")
 MIB, PIECE = 1024**2, 64 * 1024
+LIVE_OF_THEIRS, LIVE_GROWTH, LIVE_SMALLER = 0.2, 1.5, 8
 OUT, FAR, DATA = "/run/restored", "/run/theirs", "/run/guests/data"
 RESTORE = f"""
 import sys
@@ -95,10 +97,96 @@ def compared(host: Host, folder: Path, size_mib: int, rounds: int) -> list[Row]:
             for tool in (THEIRS, OURS) if number % 2 else (OURS, THEIRS):
                 cost = _measured(host, both[tool], step)
                 costs.setdefault((step, tool), []).append(cost)
+    for guest in both.values():  # the live restore needs their memory
+        guests.crash(host, guest)
+        host.run("rm", "-rf", guest.disk, STORE, FAR)
     return [
         Row(step, *_medians(costs[step, OURS]), *_medians(costs[step, THEIRS]))
         for step in PROMISED
     ]
+
+
+class LiveFigures(NamedTuple):
+    """Seconds from the order until the guest executes, and of the peer's restore."""
+
+    small_s: float
+    large_s: float
+    theirs_s: float
+
+    def ratios(self) -> list[tuple[str, float, float]]:
+        """Return what the large restore is compared with, the ratio, and its limit."""
+        theirs = f"{THEIRS}'s restore ({self.theirs_s:.2f} s)"
+        own = f"its own with an eighth of the disk ({self.small_s:.2f} s)"
+        return [
+            (theirs, self.large_s / self.theirs_s, LIVE_OF_THEIRS),
+            (own, self.large_s / self.small_s, LIVE_GROWTH),
+        ]
+
+
+def live(host: Host, folder: Path, size_mib: int, rounds: int) -> LiveFigures:
+    """Measure on the disk of ``folder``, which needs room for the guest four times.
+
+    The time includes the command's plan, and the agent's forced stop and start. It does
+    not include Pacemaker. The peer only writes the image, and starts nothing.
+    """
+    agent = ocf_root.build(folder / "ocf") / "resource.d/vmha/VirtualMachine"
+    small_s = _live_restores(host, agent, folder, size_mib // LIVE_SMALLER, rounds)
+    large_s = _live_restores(host, agent, folder, size_mib, rounds)
+    far, out = folder / "theirs", folder / "restored"
+    limit = {"timeout_s": meter.LIMIT_S, "environ": {"HOME": str(folder)}}
+    host.run(THEIRS, "-n", "-d", "live", "-l", "full", "-o", str(far), **limit)
+    theirs_s = []
+    for _ in range(rounds):
+        os.sync()
+        began_s = time.monotonic()
+        host.run("virtnbdrestore", "-n", "-i", str(far), "-o", str(out), **limit)
+        theirs_s.append(time.monotonic() - began_s)
+        host.run("rm", "-r", str(out), **limit)
+    return LiveFigures(small_s, large_s, statistics.median(theirs_s))
+
+
+def _live_restores(
+    host: Host, agent: Path, folder: Path, size_mib: int, rounds: int
+) -> float:
+    disk, data, backups = (str(folder / name) for name in ("live.qcow2", "data", "b"))
+    guest = replace(guests.define("live"), disk=disk)
+    guests.put_config(host, guest, guest.xml().replace("type='raw'", "type='qcow2'"))
+    resource = guests.resource(agent, guest, force_stop="1")
+    assert resource.call(host, "stop").code == 0
+    folder.chmod(0o711)
+    _write_data(Path(data), size_mib)
+    limit = {"timeout_s": meter.LIMIT_S}
+    host.run("qemu-img", "convert", "-fraw", "-Oqcow2", data, disk, **limit)
+    assert resource.call(host, "start").code == 0
+    configure(host, guest)
+    # No backup is written to the root file system, so it is moved there afterwards.
+    host.run("mkdir", "-p", STORE, backups)
+    host.run("mount", "-t", "tmpfs", f"-osize={2 * size_mib + 64}m", "backups", STORE)
+    back_up(host, guest)
+    host.run("mv", f"{STORE}/live", backups, **limit)
+    host.run("umount", STORE)
+    host.run("mount", "--bind", backups, STORE)
+    times_s = []
+    for _ in range(rounds):
+        os.sync()
+        began_s = time.monotonic()
+        for action in (["restore", "--live"], ["confirm"]):
+            command = restores.begin(
+                host, agent, "live", "backup", *action, "live", "--yes"
+            )
+            said = command.communicate(timeout=meter.LIMIT_S)
+            assert command.returncode == 0, said
+        times_s.append(float(host.path(restores.STARTED).read_text()) - began_s)
+        whole_s = time.monotonic() - began_s
+        print(
+            f"{size_mib} MiB: runs after {times_s[-1]:.1f} s of {whole_s:.1f} s",
+            file=sys.stderr,
+        )
+        host.run("qemu-img", "compare", "-U", "-fraw", data, disk, **limit)
+    host.virsh("suspend", "live")
+    host.run("umount", "--lazy", STORE)
+    host.run("rm", "-r", backups, data, **limit)
+    return statistics.median(times_s)
 
 
 def _medians(costs: list[meter.Cost]) -> tuple[float, float]:
@@ -128,11 +216,7 @@ def _measured(host: Host, guest: Guest, step: str) -> meter.Cost:
 def _started(host: Host, folder: Path, size_mib: int) -> dict[str, Guest]:
     """Start both guests, and pause them: they take no processor time."""
     agent = ocf_root.build(folder / "ocf") / "resource.d/vmha/VirtualMachine"
-    text = b"".join(map(Path.read_bytes, sorted(ocf_root.CHECKOUT.glob("docs/*.md"))))
-    text = (text * (1 + MIB // len(text)))[:MIB]
-    with host.path(DATA).open("wb") as file:
-        for number in range(size_mib):
-            file.write(text if number % 2 else os.urandom(MIB))
+    _write_data(host.path(DATA), size_mib)
     both = {}
     for tool in STEPS:
         disk = f"/run/guests/{tool}.qcow2"
@@ -146,6 +230,14 @@ def _started(host: Host, folder: Path, size_mib: int) -> dict[str, Guest]:
         host.virsh("suspend", tool)
     configure(host, both[OURS])
     return both
+
+
+def _write_data(path: Path, size_mib: int) -> None:
+    text = b"".join(map(Path.read_bytes, sorted(ocf_root.CHECKOUT.glob("docs/*.md"))))
+    text = (text * (1 + MIB // len(text)))[:MIB]
+    with path.open("wb") as file:
+        for number in range(size_mib):
+            file.write(text if number % 2 else os.urandom(MIB))
 
 
 def _change(host: Host, size_mib: int) -> None:

@@ -58,8 +58,14 @@ def _arguments() -> argparse.Namespace:
         "backup", help="copies and a restore; needs virtnbdbackup"
     )
     copies.add_argument("--mib", type=int, default=2048, help="the size of the disk")
+    copies.add_argument(
+        "--live-mib", type=int, default=8192, help="that of the live restore"
+    )
     copies.add_argument("--runs", type=int, metavar="N", help="so many runs of each")
     _failover_arguments(which.add_parser("failover", help="a full node is lost"))
+    moves = which.add_parser("move", help="a live move of disks, and virsh blockcopy")
+    moves.add_argument("--mib", type=int, default=16384, help="the data on the disk")
+    moves.add_argument("--runs", type=int, default=3, help="so many runs of each")
     which.add_parser("recovery", help="a guest crashes, hangs or lacks its disk")
     which.add_parser("forecast", help="vmha plan on large clusters")
     scale = which.add_parser("scale", help="large clusters: commands and failover")
@@ -92,7 +98,10 @@ def _failover_arguments(parser: argparse.ArgumentParser) -> None:
             raise argparse.ArgumentTypeError(f"choose from {', '.join(SCENARIOS)}")
         return name
 
-    text = f"{', '.join(USUAL)} (default: all of these), or no-answer"
+    text = (
+        f"{', '.join(USUAL)} (default: all of these), or no-answer; "
+        "freed and freed-1gbit need 2 GiB of memory for each guest"
+    )
     parser.add_argument("only", nargs="*", type=scenario, metavar="SCENARIO", help=text)
     for flag, least, default in (("--rounds", 1, 3), ("--guests", 2, 25)):
         parser.add_argument(
@@ -109,6 +118,12 @@ def _failover(options: argparse.Namespace) -> int:
     from lab.benchmarks.failover.shown import run
 
     return run(options.only or USUAL, options.rounds, options.guests, options.json)
+
+
+def _move(options: argparse.Namespace) -> int:
+    from lab.benchmarks import move
+
+    return move.run(options.mib, options.runs, options.json)
 
 
 def _recovery(options: argparse.Namespace) -> int:
@@ -307,14 +322,21 @@ def _backup(options: argparse.Namespace) -> int:
             host.start_libvirtd()
             rounds = options.runs or (LONG_BACKUPS if options.long else BACKUPS)
             rows = backup.compared(host, Path(folder), options.mib, rounds)
+            live = backup.live(host, Path(folder), options.live_mib, rounds)
         finally:
             host.end()
     for line in table.lines([backup.HEADING, *(row.cells() for row in rows)], 1):
         print(line)
+    is_kept = all(row.is_kept for row in rows)
+    print(f"live restore of {options.live_mib} MiB: it runs after {live.large_s:.2f} s")
+    for what, ratio, promised in live.ratios():
+        is_kept &= ratio <= promised
+        print(f"  {ratio:.2f} of {what}; promised: {promised}")
     if options.json:
         told = [row._asdict() for row in rows]
+        told.append({"step": "live restore", **live._asdict()})
         options.json.write_text(json.dumps(told, indent=2) + "\n")
-    return int(not all(row.is_kept for row in rows))
+    return int(not is_kept)
 
 
 def _speed(options: argparse.Namespace) -> int:
@@ -331,6 +353,7 @@ COMMANDS = {
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
+    "move": _move,
     "recovery": _recovery,
     "scale": _scale,
     "speed": _speed,

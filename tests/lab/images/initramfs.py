@@ -168,6 +168,16 @@ while :; do
     read -r -t 0.5 nothing <&3
 done &
 """
+# Linux reports a sixteenth of its free memory each two seconds (mm/page_reporting.c).
+FREES = r"""
+mount -t tmpfs -o size=90% used /mnt
+dd if=/dev/urandom of=/noise bs=1M count=1 2>/dev/null
+noise() { while cat /noise /noise /noise /noise; do :; done; } 2>/dev/null
+noise | dd of=/mnt/freed bs=1M count="$freed_mib" iflag=fullblock 2>/dev/null
+noise > /mnt/kept
+rm /mnt/freed
+read -r -t 40 nothing <&3
+"""
 POWER_BUTTON = r"""#!/bin/sh
 echo power button
 read -r arguments < /proc/cmdline
@@ -242,6 +252,16 @@ def ballooned() -> Recipe:
         (*APPLETS, "sleep"),
         {**PLACES, "/init": INIT.replace(begins, REAL_AGENT + begins)},
         copies=("/usr/sbin/qemu-ga",),
+    )
+
+
+def half_freed() -> Recipe:
+    """The guest that fills its memory, frees ``freed_mib`` of it, and then counts."""
+    begins = "\nn=0\n"
+    return Recipe(
+        (*MODULES, *DISK_MODULES, "virtio_balloon"),
+        (*APPLETS, "cat", "rm"),
+        {**PLACES, "/init": INIT.replace(begins, FREES + begins)},
     )
 
 

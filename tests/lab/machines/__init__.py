@@ -8,5 +8,7 @@ room       the network, the BMCs and the machines; all of it ends with the test 
 machine    one machine: its hardware, its power switch (the script ``power``), its shell
 usermode   a machine that needs no emulation, has no KVM, and keeps real time
 cluster    Corosync and Pacemaker on machines, and the documentation typed into them
+array      a LUN over iSCSI, with two paths
+storages   a user-mode pair with shared LVM, mirrors and a shared folder
 guest      the guest ``web`` there, and what every storage must do for it
 """

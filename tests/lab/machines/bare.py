@@ -24,6 +24,14 @@ from .room import Room, bmc_address, opened
 
 SETUP_S = 3000
 SPARE = "192M"
+# What a guest says on its serial port goes to a file of the host.
+CONSOLE_HOOK = """\
+#!/bin/sh
+[ "$2" = started ] || exit 0
+pty=$(grep -om1 '/dev/pts/[0-9]*' | head -n 1)
+[ -n "$pty" ] || exit 0
+setsid cat "$pty" </dev/null >>"/mnt/$1.console" 2>/dev/null &
+"""
 STRIP = r"""
 cp -a --sparse=always "$1"/. "$2"
 cd "$2"
@@ -43,14 +51,7 @@ echo "127.0.1.1 $(uname -n)" >>/etc/hosts
 ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
 sync
 END
-# What a guest says on its serial port goes to a file of the host.
-cat >etc/libvirt/hooks/qemu <<'END'
-#!/bin/sh
-[ "$2" = started ] || exit 0
-pty=$(grep -om1 '/dev/pts/[0-9]*' | head -n 1)
-[ -n "$pty" ] || exit 0
-setsid cat "$pty" </dev/null >>"/mnt/$1.console" 2>/dev/null &
-END
+printf %s "$3" >etc/libvirt/hooks/qemu
 chmod +x usr/local/sbin/first-boot etc/libvirt/hooks/qemu
 for unit in lib/systemd/system/vmha-*.timer lib/systemd/system/vmha-alerts.*; do
     ln -sf /dev/null "etc/systemd/system/${unit##*/}"
@@ -113,7 +114,7 @@ def opened_bare(system: Path, progress: Progress) -> Iterator[Room]:
     """An empty room with a desk, whose machines boot from a bare copy of a disk."""
     with scratch(CACHE) as copy:
         words = ["unshare", "-m", "sh", "-euc", STRIP, "sh", str(system), str(copy)]
-        run(words, disk.BUILD_S)
+        run([*words, CONSOLE_HOOK], disk.BUILD_S)
         with opened(copy, progress) as room:
             config = room.folder / "ssh_config"
             config.write_text(ANY_HOST_KEY + config.read_text())

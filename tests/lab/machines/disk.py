@@ -43,6 +43,7 @@ KERNEL_SUITE = "trixie"
 USER_MODE = [
     *("bridge-utils", "corosync-qdevice", "corosync-qnetd"),
     *("ipmitool", "iputils-ping", "nftables", "ovmf", "systemd-timesyncd", "xorriso"),
+    *("ceph-common", "qemu-block-extra", "swtpm", "swtpm-tools"),
 ]
 # One disk serves as every kind of machine: a test starts what its machine is for.
 STARTED_BY_TESTS = (

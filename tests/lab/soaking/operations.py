@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 # {host} is the step's host. {place} are the shape's options for a new guest.
+# {folder} is a new one on the guests' storage.
 COMMANDS = {
     "create": "vmha create spare --cpu 1 --memory 64M --network none {place} --yes",
     "remove": "vmha remove spare --delete-disks --yes",
@@ -21,7 +22,11 @@ COMMANDS = {
     "snapshot": "vmha snapshot create {guest} soak",
     "clone": "vmha clone {guest} twin --force --yes",
     "rename": "vmha rename before after --yes",
+    "storage-move": "vmha move {guest} --storage {folder} --yes",
+    "live-restore": "vmha backup restore {guest} --live --yes",
 }
+# The judge holds these to the same rules.
+JUDGED_AS = {"live-restore": "restore"}
 # Before and after a round with a rename; both must succeed.
 MAKE_RENAMED = COMMANDS["create"].replace("spare", "before --no-start")
 USE_RENAMED = "vmha start after --yes && vmha remove after --delete-disks --yes"
@@ -31,6 +36,7 @@ START = "vmha start {guest} --yes"
 PREPARATIONS = {
     "apply": "vmha edit --print | grep -v guest_overhead_mib | "
     "sed 's/^policy:/&\\n  guest_overhead_mib: {new}/' >/var/tmp/changed.yaml",
+    "storage-move": "mkdir -p {folder}",
 }
 # After the verdict, so that no unfinished work makes the next round's commands refuse.
 END_MAINTENANCE = "vmha maintain --undo --yes"
@@ -39,6 +45,8 @@ TIDYING = {
     "restore": "vmha backup confirm {guest} --yes",
     "snapshot": "vmha snapshot delete {guest} soak",
     "clone": "vmha remove twin --delete-disks --yes",
+    "storage-move": "vmha move {guest} --confirm --yes || "
+    "vmha move {guest} --abort --yes",
 }
 # Each needs what the other leaves, so that one is typed before the round if necessary.
 OPPOSITES = {"create": "remove", "remove": "create"}

@@ -14,7 +14,7 @@ from . import disks, faults, judge, operations
 from .consoles import LOOK_S, Consoles, repeated
 from .faults import FAULTS
 from .judge import BROKEN, DOWN, UNTRUE, Violation
-from .node import UNREACHED
+from .node import MOUNT, UNREACHED
 from .schedule import Step
 from .timeline import Status
 
@@ -96,12 +96,12 @@ class Soak:
 
         Among faults any command may fail, so one that never works would go unnoticed.
         """
-        guest = self._guests[0]
+        guest, judged = self._guests[0], operations.JUDGED_AS.get(kind, kind)
         ends_s = time.monotonic() + HEALS_S * self._slowness
         while True:
             if violations := self.play([Step(0, kind, guest, guest)]):
                 return violations
-            typed = [event for event in self._timeline.events if event.kind == kind]
+            typed = [event for event in self._timeline.events if event.kind == judged]
             if typed[-1].outcome == "done":
                 return list(judge.idle_command(typed[-1], self._timeline.writes[guest]))
             if time.monotonic() > ends_s:
@@ -199,10 +199,13 @@ class Soak:
         values = {"guest": step.guest, "host": host.name, "place": self._cluster.place}
         if not host.is_member:
             host = self._member(host.site)
+        number = len(self._timeline.events)
+        values["folder"] = f"{MOUNT}/moved{number}"
         if preparation := operations.PREPARATIONS.get(step.kind):
-            host.shell(preparation.format(new=len(self._timeline.events) % 50))
+            host.shell(preparation.format(new=number % 50, **values))
         line = operations.COMMANDS[step.kind].format(**values)
-        self._type(step.kind, host, step.guest, line, step.for_s)
+        kind = operations.JUDGED_AS.get(step.kind, step.kind)
+        self._type(kind, host, step.guest, line, step.for_s)
 
     def _type(self, kind, host, guest, line, killed_s=0):
         event = self._timeline.begin(kind, host, guest)

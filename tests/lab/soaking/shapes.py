@@ -32,6 +32,7 @@ def _but(kinds, *left_out):
 
 _FAULTS = _but(FAULTS, "line", "absent-disk")
 _COMMANDS = _but(COMMANDS, "site-move")
+_WITH_BACKUPS = ("backup", "restore", "live-restore", "snapshot", "clone")
 _THREE = ("node1", "node2", "node3")
 SHAPES = {
     "three": Shape(partial(embedded.one_site, 3, 0), _THREE, _FAULTS, _COMMANDS),
@@ -57,7 +58,7 @@ SHAPES = {
         mirrored.pair,
         _THREE[:2],
         _but(_FAULTS, "full-storage"),
-        _but(_COMMANDS, "backup", "restore", "snapshot", "clone", "rename"),
+        _but(_COMMANDS, *_WITH_BACKUPS, "rename", "storage-move"),
         GUESTS[:1],
         slowness=4,
     ),

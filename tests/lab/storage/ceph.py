@@ -1,7 +1,7 @@
 """A real Ceph on one node of a lab: a monitor, and one OSD with BlueStore on a file.
 
 Clients need a key (cephx). The daemons end with the node. Source of the steps: Ceph's
-"Manual Deployment". There is no manager, so ``ceph status`` knows no placement groups.
+"Manual Deployment". The manager only counts the free space: it has no modules.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from lab.embedded.node import Node
 
-PACKAGES = ("ceph-mon", "ceph-osd")
+PACKAGES = ("ceph-mgr", "ceph-mon", "ceph-osd")
 STARTS_S = 600.0
 # What differs from Ceph's defaults: one copy of the data, on a small disk.
 CONF = """\
@@ -22,6 +22,8 @@ mon_host = {address}
 public_addr = {address}
 osd_pool_default_size = 1
 osd_pool_default_pg_num = 8
+mgr_module_path = /var/lib/ceph/mgr/ceph-a
+mgr_initial_modules =
 [osd]
 bluestore_block_size = 2G
 """
@@ -35,6 +37,11 @@ monmaptool --create --fsid {fsid} --addv a '[v2:{address}:3300,v1:{address}:6789
     /tmp/monmap
 ceph-mon --id a --mkfs --monmap /tmp/monmap --keyring /tmp/mon.keyring
 ceph-mon --id a
+
+mkdir -p /var/lib/ceph/mgr/ceph-a
+ceph auth get-or-create mgr.a mon 'profile mgr' osd 'allow *' \
+    >/var/lib/ceph/mgr/ceph-a/keyring
+ceph-mgr --id a
 
 mkdir /var/lib/ceph/osd/ceph-0
 ceph osd new {osd}

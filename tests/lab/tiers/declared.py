@@ -53,6 +53,9 @@ CLONES = ("debootstrap", "e2fsprogs", "xorriso")
 # Single files from a backup.
 GUESTFS = ("libguestfs-xfs", "python3-guestfs")
 
+# lab.storage.small_ceph
+CEPH = ("ceph-mgr", "ceph-mon", "ceph-osd", "qemu-block-extra")
+
 # A disk that UEFI boots from.
 DISKS = ("e2fsprogs", "fdisk", "mtools")
 
@@ -137,6 +140,7 @@ TIERS = (
             "virt-v2v",
             *DISKS,
             *GUESTFS,
+            *CEPH,
         ),
     ),
     Tier(
@@ -233,6 +237,7 @@ TIERS = (
         7,
         (*BUILD, *LAB, *QEMU, COMPILER, "e2fsprogs", "libc6-dev", "openssh-client"),
         verbose=True,
+        long_packages=CEPH,
     ),
 )
 

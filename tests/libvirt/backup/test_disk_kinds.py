@@ -216,12 +216,11 @@ def test_it_has_snapshots_and_is_reverted(alpha, started, kind):
 @pytest.mark.parametrize(
     ("kind", "reason"),
     [
-        long("device", "is raw"),
         long("qcow2_on_device", "block device"),
         long("network", "not a file"),
         long("qcow2_on_network", "not a file"),
         long("moved_chain", "cannot be opened"),
-        long("luks", "is raw"),
+        long("luks", "encrypts"),
         long("luks_in_qcow2", "encrypted"),
     ],
 )

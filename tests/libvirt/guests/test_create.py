@@ -63,6 +63,9 @@ def test_libvirt_runs_the_definition(alpha, beta, tmp_path, kind):
             target = f"qemu+tcp://{beta.name}/system"
             alpha.virsh("migrate", "--live", "--unsafe", machine.uuid, target)
             assert beta.virsh("domname", machine.uuid) == machine.name
+            reports = "qom-get balloon0 free-page-reporting"
+            said = beta.virsh("qemu-monitor-command", machine.uuid, "--hmp", reports)
+            assert said == "true"
     finally:
         for host in (alpha, beta):
             host.virsh("destroy", machine.uuid, check=False)

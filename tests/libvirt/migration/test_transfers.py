@@ -94,7 +94,8 @@ def look(source: Host, guest: Guest) -> Seen:
 
 def cross(source: Host, target: Host, resource: Resource, guest: Guest) -> Seen:
     """Bring a guest over as Pacemaker does, and return what was seen on the way."""
-    migrating = resource.but(migration_speed="1").migrate_to(source, target)
+    source.virsh("migrate-setspeed", guest.name, "1")
+    migrating = resource.migrate_to(source, target)
     active = {"status": "active"}.items()
     until(
         15,
@@ -134,6 +135,22 @@ def untouched(alpha: Host, beta: Host, guest: Guest, answer: Answer) -> bool:
     alone = len(alpha.emulators(guest.uuid)) == 1 and not beta.emulators(guest.uuid)
     whole = unbroken(alpha, beta, guest) and not guests.ticks(beta, guest)
     return answer.code == 1 and not answer.killed and said and alone and whole
+
+
+def test_a_fast_link_gets_parallel_connections_unasked(alpha, beta, running):
+    resource, guest = running(**TCP)
+    # The speed of a veth cannot be set.
+    alpha.run("mount", "-t", "tmpfs", "cards", "/sys/class/net")
+    try:
+        alpha.path("/sys/class/net/eth0").mkdir()
+        alpha.path("/sys/class/net/eth0/speed").write_text("20000\n")
+        assert len(cross(alpha, beta, resource, guest).data) == 3
+        cross(beta, alpha, resource, guest)
+        alpha.path("/sys/class/net/eth0/speed").write_text("10000\n")
+        assert len(cross(alpha, beta, resource, guest).data) == 1
+    finally:
+        alpha.run("umount", "/sys/class/net")
+    assert unbroken(alpha, beta, guest)
 
 
 def test_a_guest_crosses_over_parallel_connections_and_back_compressed(

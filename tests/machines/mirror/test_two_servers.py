@@ -152,14 +152,13 @@ def test_a_running_guest_gets_a_larger_disk_and_a_new_one(nodes):
     assert "/dev/drbd201" in on_both(nodes, f"cat {FOLDER}/db1.xml")
 
 
-def test_a_backup_is_made_and_a_snapshot_refused(nodes):
+def test_a_backup_and_a_snapshot_are_made(nodes):
     node = home(nodes)
     on_both(nodes, "mkdir -p /srv/backup; mount -t tmpfs -o size=8G x /srv/backup")
     node.run("crm_resource -r db1 --meta -p vmha-backup-folder -v /srv/backup")
     node.run("vmha backup create db1; vmha backup verify db1")
-    refused = node.call("vmha snapshot create db1")
-    assert refused.code == 2
-    assert "vmha backup create" in refused.stderr
+    assert "copy" in node.run("vmha snapshot create db1 update")
+    node.run("vmha snapshot delete db1 update")
 
 
 def test_the_timer_finds_a_difference(nodes):

@@ -12,6 +12,8 @@ ROWS: dict[str, tuple[str | None, bool, list[str], list[str]]] = {
         ["qemu", "ftp://x/", "/run/libvirt", "qemu+tcpp:///system"],
     ),
     "mirror": (None, False, ["db1", "web_2.a-b"], ["../db1", "a b", "a:b"]),
+    "lvm": (None, True, ["san/db1"], ["db1", "san/", "san/a b"]),
+    "rbd": (None, True, ["ceph/db1"], ["db1", "/db1", "ceph/a:b"]),
     "force_stop": ("false", True, ["1", "no", "TRUE", "off"], ["2", "perhaps"]),
     "shutdown_mode": (
         None,
@@ -76,6 +78,7 @@ ROWS: dict[str, tuple[str | None, bool, list[str], list[str]]] = {
     "migration_auto_converge": ("true", True, ["yes", "0"], ["maybe"]),
     "migration_compression": ("none", True, ["none", "xbzrle", "mt"], ["sometimes"]),
     "migration_parallel": ("0", True, ["0", "255"], ["-1", "256", "fast"]),
+    "migration_auto_parallel": ("true", True, ["yes", "0"], ["maybe"]),
     "migration_postcopy": ("false", True, ["yes", "0"], ["maybe"]),
     "migration_mode": ("direct", True, ["direct", "p2p", "tunnelled"], ["sometimes"]),
     "migration_tls": ("false", True, ["yes", "0"], ["maybe"]),

@@ -74,3 +74,11 @@ def test_a_mirror_is_followed_down_to_its_disks(sysfs: Sysfs) -> None:
     sysfs.add("dm-5", 5, "dm-3", "dm-4", uuid=f"LVM-{OTHER}{VOLUME}", name="m-a")
     expected = {"sdc": False, "sdd": True}
     assert blockdevices.physical_volumes("m", sysfs.path) == (OTHER, expected)
+
+
+def test_the_active_volumes_of_a_group_have_their_names_and_sizes(sysfs: Sysfs) -> None:
+    sysfs.add("dm-3", 3, uuid=f"LVM-{OTHER}{VOLUME}", name="guest-vmha--disk0--a----b")
+    Path(sysfs.path, "block/dm-3/dev").write_text("253:3\n")
+    Path(sysfs.path, "block/dm-3/size").write_text("1056\n")
+    active = blockdevices.logical_volumes("guest", sysfs.path)
+    assert active == {"disks": ("", 0), "vmha-disk0-a--b": ("253:3", 528 * 1024)}

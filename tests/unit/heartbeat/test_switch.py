@@ -5,12 +5,12 @@ from __future__ import annotations
 import runpy
 import sys
 from pathlib import Path
-from xml.etree.ElementTree import Element, SubElement
+from xml.etree.ElementTree import Element, SubElement, fromstring
 
 import pytest
 
 from vmha.heartbeat.command import main
-from vmha.heartbeat.switch import agents
+from vmha.heartbeat.switch import agents, plan
 
 
 @pytest.mark.parametrize(
@@ -42,3 +42,17 @@ def test_the_former_program_can_be_the_process_of_its_task(
     monkeypatch.setattr(main, "main", lambda: " ".join(sys.argv[1:]))
     with pytest.raises(SystemExit, match=f"^{executed}$"):
         runpy.run_path(program)
+
+
+def test_a_guest_keeps_the_agent_that_serves_its_backup(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(plan, "described", lambda _: {"config"})
+    cib = fromstring(  # noqa: S314
+        """<cib><configuration><resources><primitive id="web" class="ocf"
+        provider="vmha" type="VirtualMachine"><meta_attributes>
+        <nvpair name="vmha-live-restore" value="{}"/>
+        </meta_attributes></primitive></resources></configuration></cib>"""
+    )
+    with pytest.raises(agents.Unfit, match="live restore"):
+        plan.planned(cib, ["web"], back=True)

@@ -20,6 +20,7 @@ from vmha.heartbeat.guests.resize.edits import edit as kinds
 from vmha.heartbeat.guests.resize.edits.edit import Devices, Edit, EditReply
 from vmha.heartbeat.guests.resize.edits.plan import distinct
 from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.storage.images import is_on_network
 from vmha.heartbeat.text.record import SAME_VERSION
 
 HOT_BUSES = ("virtio", "scsi", "usb", "xen")  # QEMU unplugs neither IDE nor SATA
@@ -241,7 +242,7 @@ class DevicePlanner:
             self._refuse_different(name, sources)
             return
         (source,) = sources
-        if not source.startswith("/"):
+        if not (source.startswith("/") or is_on_network(source)):
             text = f"vmha cannot check that {source} exists and that no guest uses it"
             self._refuse("disk-unknown", text, "--force")
         elif user := user_of(source):

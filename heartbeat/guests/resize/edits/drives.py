@@ -39,7 +39,7 @@ def of(element: etree._Element) -> Drive:
         disk.driver("type") or "raw",
         disk.device == "disk" and disk.is_written,
         any(disk.source(name) for name in sources),
-        disk.source("dev"),
+        disk.location if disk.kind == "network" else disk.source("dev"),
     )
 
 
@@ -58,7 +58,7 @@ def made(
     """Return a new disk; by its serial it is /dev/disk/by-id/virtio-NAME in Linux."""
     disk = etree.Element("disk", type=form.type, device="disk")
     etree.SubElement(disk, "driver", {"name": "qemu", **form.driver, **_ERRORS})
-    etree.SubElement(disk, "source", {form.key: path})
+    form.point(disk, path)
     etree.SubElement(disk, "target", dev=name, bus="virtio")
     etree.SubElement(disk, "serial").text = name
     if limits:

@@ -48,7 +48,10 @@ class Edit(NamedTuple):
 
 
 class Drive(NamedTuple):
-    """A disk or CD drive; ``path`` is "" unless it holds a file."""
+    """A disk or CD drive; ``path`` is "" unless it holds a file.
+
+    ``block_device`` is the path of any volume, also of one on the network.
+    """
 
     device: str
     path: str

@@ -123,7 +123,7 @@ class Editor:
         """Return why the guest could not start here with a removed disk, or ""."""
         if source.startswith("/") and not self._exists(source):
             return f"{source} no longer exists"
-        if source and root.xpath(".//source[@file=$p or @dev=$p]", p=source):
+        if source in Definition(root).locations:
             return f"the guest uses {source} under another name now"
         return ""
 

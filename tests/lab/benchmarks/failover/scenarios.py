@@ -54,6 +54,16 @@ SCENARIOS = {
     "empty": Scenario(
         Setting(is_standby=True), (Limit("last guest", PEERS, 1.0),), is_repeated=True
     ),
+    "freed": Scenario(
+        Setting(is_standby=True, has_freed_half=True),
+        (Limit("last guest", PEERS, 0.6),),
+        is_repeated=True,
+    ),
+    "freed-1gbit": Scenario(
+        Setting(is_standby=True, has_freed_half=True, link="1gbit"),
+        (Limit("last guest", PEERS, 0.6),),
+        is_repeated=True,
+    ),
     "start-cost": Scenario(
         Setting(has_monitors=False),
         (
@@ -65,7 +75,8 @@ SCENARIOS = {
     "by-hand": Scenario(Setting(is_by_hand=True)),
     "no-answer": Scenario(Setting(has_sshd=False)),
 }
-USUAL = [name for name in SCENARIOS if name != "no-answer"]
+ON_REQUEST = ("no-answer", "freed", "freed-1gbit")
+USUAL = [name for name in SCENARIOS if name not in ON_REQUEST]
 
 
 def faults(scenario: Scenario, trials: Sequence[Trial]) -> list[str]:

@@ -18,7 +18,7 @@ from pathlib import Path
 from lxml import etree
 
 from lab import Lab, LabError, Progress
-from lab.benchmarks.failover import gauges, kits
+from lab.benchmarks.failover import gauges, kits, linux
 from lab.benchmarks.failover.gauges import AGENTS, ALL, FENCING, Consoles
 from lab.embedded import events, readme
 from lab.embedded.node import Node
@@ -29,6 +29,7 @@ TOKEN_MS = 1000  # with Corosync's consensus, a loss is detected after 2.2 s
 STAYS_OFF_S = 3600.0  # a node that boots would take the processors from the others
 LIMIT_S, STALLED_S, LOOK_S = 600.0, 10.0, 0.02
 LOOPS_PER_PROCESSOR = 4
+BUCKET = ("burst", "2mb", "latency", "10ms")
 STARTER = """
 import libvirt, sys, threading
 connection = libvirt.open("qemu:///system")
@@ -52,6 +53,8 @@ class Setting:
     is_busy: bool = False
     is_by_hand: bool = False
     is_standby: bool = False
+    has_freed_half: bool = False
+    link: str = ""  # the rate at which the full node sends, for tc
 
 
 @dataclass(frozen=True)
@@ -129,6 +132,11 @@ class Stage:
             for node in () if setting.has_sshd else self.others:
                 node.service("stop", "sshd")
                 stack.callback(node.service, "start", "sshd")
+            if setting.link:
+                queue = ["root", "tbf", "rate", setting.link, *BUCKET]
+                self.full.run(["tc", "qdisc", "add", "dev", "eth0", *queue])
+                unshaped = ["tc", "qdisc", "del", "dev", "eth0", "root"]
+                stack.callback(self.full.run, unshaped)
             if setting.is_busy:
                 stack.enter_context(_busy())
             halves = zip(self.others, (self.guests[::2], self.guests[1::2]))
@@ -166,6 +174,10 @@ class Stage:
 
     def _fill(self, kit: str, setting: Setting) -> None:
         """Configure a kit, and wait until all guests count on the full node."""
+        for guest in self.guests:
+            defined = self.lab.guest(guest)
+            if setting.has_freed_half:
+                linux.define(self.lab, defined, kit)
         password = self.full.bmc.password
         made = kits.configuration(self._applied, kit, password, setting.parameters)
         if not setting.has_monitors:
@@ -181,6 +193,12 @@ class Stage:
         with ExitStack() as stack:
             if kit == kits.FLOOR:
                 _go(stack.enter_context(self._starter(self.full, self.guests)))
+            if setting.has_freed_half:  # the cluster is idle long before they count
+                until(
+                    LIMIT_S,
+                    lambda: all(map(consoles.boots, self.guests)),
+                    "a guest has not freed its memory",
+                )
             counting = self._first_ticks(consoles)
         self.lab.wait_idle(LIMIT_S)
         if len(counting) < len(self.guests) or self.cluster.dc() == self.full.name:

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor import health as witnesses
 from vmha.agents.protocol import parameters
 from vmha.agents.protocol.agent import PREFIX, Operation
@@ -20,6 +21,7 @@ from vmha.agents.vm.storage import Condition, Guarded
 
 FILE = "<disk type='file'><source file='/srv/disk'/></disk>"
 RBD = "<disk type='network'><source protocol='rbd' name='disk'/></disk>"
+SERVED = "<backingStore><source protocol='nbd' name='vmha-live-1f-0'/></backingStore>"
 ENVIRON = {f"{PREFIX}hang_policy": "fail", "HA_LOGFACILITY": "none"}
 SEEN = SimpleNamespace(
     identity="web",
@@ -53,9 +55,29 @@ def test_only_an_emulator_without_excuse_fails(
     monkeypatch.setattr(threads, "executed_ns", lambda _: 7)
     monkeypatch.setattr(threads, "is_stopped", lambda _: state == "T")
     monkeypatch.setattr(threads, "waits_for_io", lambda _: state == "D")
+    assert checked(tmp_path) == code
+
+
+@pytest.mark.parametrize(("below", "asks"), [("", 1), (SERVED, 0)], ids=["own", "live"])
+def test_no_statistics_are_asked_of_a_guest_in_a_live_restore(
+    tmp_path, monkeypatch, below, asks
+) -> None:
+    disk = FILE.replace("</disk>", f"{below}<target dev='vda'/></disk>")
+    xml = f"<domain><devices>{disk}</devices></domain>"
+    asked = []
+    monkeypatch.setattr(witnesses, "definition", lambda *_: xml)
+    monkeypatch.setattr(witnesses, "occupied_s", lambda *_: 0.0)
+    monkeypatch.setattr(witnesses, "job", lambda *_: "")
+    monkeypatch.setattr(witnesses, "counters", lambda *given: asked.append(given))
+    monkeypatch.setattr(domains, "disk_errors", lambda *_: {})
+    monkeypatch.setattr(storage, "guarded", lambda *_: [])
+    assert (checked(tmp_path), len(asked)) == (0, asks)
+
+
+def checked(tmp_path) -> int:
     deadline = Deadline(30, lambda: 0.0, lambda _: None)
     values = parameters.read(PARAMETERS, ENVIRON, PREFIX)
     watchdog = Watchdog(deadline, lambda _: None)
     log = Log("test", ENVIRON)
     operation = Operation("monitor", values, deadline, log, watchdog, ENVIRON)
-    assert worst(check_up(operation, SEEN, RecordStore(str(tmp_path)))) == code
+    return worst(check_up(operation, SEEN, RecordStore(str(tmp_path))))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from typing import TYPE_CHECKING
 
@@ -43,6 +44,11 @@ def old_and_failing(ill: Patient) -> None:
     copies(ill, at_s=time.time() - 72 * HOUR_S)
     failed = {"at_s": time.time(), "reason": "no space left", "times": 3}
     ill.tell("n2", "copies", "failed", "db1", value=failed)
+
+
+def restoring(ill: Patient, problem: str = "") -> None:
+    mark = {"place": f"{FOLDER}/db1/A", "images": [DISK], "problem": problem}
+    ill.meta("db1", "vmha-live-restore", json.dumps(mark))
 
 
 def unmounted(ill: Patient) -> None:
@@ -92,6 +98,11 @@ BACKUPS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     ],
     "backup-damaged": [(lambda ill: copies(ill, damaged=2), "2 backups are damaged")],
     "backup-frozen": [(not_thawed, "on n2 run virsh domfsthaw 1234")],
+    "live-restore": [(restoring, "depends on /srv/backup/db1/A")],
+    "live-restore-waits": [
+        (lambda ill: restoring(ill, "no room"), "no room"),
+        (lambda ill: ill.meta("db1", "vmha-live-restore", "{"), "is damaged"),
+    ],
     "backup-settings": [
         (lambda ill: setting(ill, "keep-monthly", "12m"), "keep-monthly=12m is not"),
         (lambda ill: setting(ill, "keep-montly", "12"), "keep-montly=12 is not"),

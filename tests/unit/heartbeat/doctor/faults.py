@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from lab.clusters.patient import NODES, UUIDS, Patient
 from lxml import etree
 from unit.heartbeat.doctor.backup_faults import BACKUPS
+from unit.heartbeat.doctor.ceph_faults import CEPH
 from unit.heartbeat.doctor.corosync_faults import COROSYNC
 from unit.heartbeat.doctor.fencing_faults import FENCING
 from unit.heartbeat.doctor.health_faults import HEALTH
@@ -182,6 +183,7 @@ def _default(ill: Patient, name: str, value: str) -> None:
 FAULTS: Mapping[str, list[tuple[Callable[[Patient], object], str]]] = {
     **FENCING,
     **SHUTDOWN,
+    **CEPH,
     **MIRRORS,
     **REPLICAS,
     "no-quorum-policy": [(lambda p: p.option("no-quorum-policy", "ignore"), "ignore")],

@@ -38,6 +38,14 @@ MOVING = {
         (lambda ill: grown(ill, 4, 4096), "4 processors, but the cluster counts 2"),
     ],
     "guest-firmware": [(local_variables, "guest web1: on n1, n2, n3: its UEFI")],
+    "guest-tpm": [
+        (
+            lambda ill: ill.tell(
+                "n1", "guests", "guests", "web1", "tpm_unsaved", value=True
+            ),
+            "guest web1: on n1 its TPM is off",
+        )
+    ],
     "guest-immovable": [
         (
             lambda ill: ill.tell(

@@ -16,8 +16,8 @@ def ruled_out(guest):
     ("guest", "features"),
     [
         (Guest("db", {}), set()),
-        (Guest("db", LXC), {Feature.BACKUP_DRILL}),
-        (Guest("db", {"mirror": "db"}), {Feature.SNAPSHOT}),
+        (Guest("db", LXC), {Feature.BACKUP_DRILL, Feature.MOVE_DISKS}),
+        (Guest("db", {"mirror": "db"}), set()),
         (Guest("db", {}, is_lockstep=True), {*Feature}),
     ],
 )

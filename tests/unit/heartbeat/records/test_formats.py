@@ -30,6 +30,11 @@ RECORDS = {
     if isinstance(record, Record) and name not in ("alert news", "result of a command")
 }
 STAMPED = (
+    "storage move",
+    "former paths",
+    "files of a snapshot",
+    "files request",
+    "files answer",
     "backup",
     "events answer",
     "files of a new guest",

@@ -151,7 +151,7 @@ def test_an_unreadable_undo_journal_is_not_used_or_pruned(tmp_path: Path, bad: s
 def test_a_newer_configuration_is_not_changed() -> None:
     cib = etree.fromstring(
         "<cib><configuration><crm_config><cluster_property_set>"
-        '<nvpair name="vmha-format" value="3"/>'
+        '<nvpair name="vmha-format" value="4"/>'
         "</cluster_property_set></crm_config></configuration></cib>"
     )
     with pytest.raises(Newer):
