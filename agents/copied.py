@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.protocol.files import name_for
+from vmha.agents.protocol.files import name_for, write_atomically
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,9 +23,11 @@ FOLDER = "/var/lib/libvirt/images/vmha-guests"
 """It has a folder for each storage."""
 RECORDS = "/var/lib/vmha/definitions"
 RECEIVED = "received"
+SAVED = "saved"
 PROPERTY = "vmha-definition-"
 """With a digest of the definition's path. The value is REVISION:PATH."""
 FETCH = ("vmha", "node-files", "--fetch")
+SEND = ("vmha", "node-files", "--saved")
 _OF_COMMAND = ("CIB_file", "SSH_AUTH_SOCK")
 
 
@@ -47,8 +49,27 @@ def records_of(config: str) -> str:
 
 def received(config: str) -> str:
     """Return the revision that this host has, "" if that is unknown."""
+    return _recorded(config, RECEIVED)
+
+
+def saved_on(config: str) -> str:
+    """Return the last revision that ``save_config_on_stop`` has changed, or ""."""
+    return _recorded(config, SAVED)
+
+
+def mark_saved(config: str) -> None:
+    """Have the recovery timer make a revision of this host's file; raises OSError."""
+    write_atomically(f"{records_of(config)}/{SAVED}", received(config), 0o644)
+
+
+def send_saved(config: str, environ: Mapping[str, str], deadline: Deadline) -> None:
+    """Give the online hosts this host's file; raises AgentError."""
+    _run([*SEND, config], environ, deadline)
+
+
+def _recorded(config: str, name: str) -> str:
     try:
-        with open(f"{records_of(config)}/{RECEIVED}", "rb") as file:
+        with open(f"{records_of(config)}/{name}", "rb") as file:
             return file.read().decode(errors="replace")
     except OSError:
         return ""
@@ -57,19 +78,30 @@ def received(config: str) -> str:
 def require_current(
     config: str, environ: Mapping[str, str], deadline: Deadline
 ) -> None:
-    """Fetch the definition if this host has missed a change; raises Refused.
+    """Fetch the definition if this host has lost it or missed a change; raises Refused.
 
     For a definition that is not copied, nobody is asked.
     """
     if not (is_inside(config) or (config and os.path.isdir(records_of(config)))):
         return
+    from contextlib import suppress
+
     from vmha.agents import pacemaker
 
-    passed = {name: environ[name] for name in _OF_COMMAND if name in environ}
     try:
         # The whole CIB is too much for the probe of each guest.
         current = revisions(pacemaker.Cluster(environ).read_options(deadline))
         if current.get(config) not in (None, received(config)):
-            pacemaker.answer([*FETCH, config], deadline, passed)
+            _run([*FETCH, config], environ, deadline)
+        elif config in current and not os.path.exists(config):
+            with suppress(AgentError):  # the caller finds it missing; a restore goes on
+                _run([*FETCH, config], environ, deadline)
     except AgentError as error:
         raise Refused(f"{config} may be outdated on this host: {error}") from error
+
+
+def _run(argv: list[str], environ: Mapping[str, str], deadline: Deadline) -> None:
+    from vmha.agents import pacemaker
+
+    passed = {name: environ[name] for name in _OF_COMMAND if name in environ}
+    pacemaker.answer(argv, deadline, passed)

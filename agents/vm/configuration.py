@@ -78,6 +78,7 @@ def wanted(operation: Operation) -> bool:
 
 
 def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
+    from vmha.agents import copied
     from vmha.agents.domainxml import comparison, document, identity, secrets
     from vmha.agents.restore import overlay
 
@@ -104,8 +105,11 @@ def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
         raise Refused(f"{path} now belongs to another guest")
     withheld = OTHERS if secrets.has_secret(document.parse(xml, path)) else 0
     narrowed: list[str] = []
+    is_copied = bool(copied.received(path))
 
     def replace() -> None:
+        if is_copied:  # first, so that a kill leaves no change that only this host has
+            copied.mark_saved(path)
         if write(path, xml, withheld):
             narrowed.append(path)
 
@@ -119,7 +123,19 @@ def _save(operation: Operation, seen: Observation, store: RecordStore) -> None:
     operation.log.info(
         f"{seen.identity} had changed: its definition was written to {path}"
     )
-    if operation.values.flag("sync_config_on_stop"):
+    _pass_on(operation, path, is_copied)
+
+
+def _pass_on(operation: Operation, path: str, is_copied: bool) -> None:
+    from vmha.agents import copied
+
+    if is_copied:
+        bound = _part(operation, SYNCS_S, SYNC_SHARE)
+        try:
+            copied.send_saved(path, operation.environ, bound)
+        except AgentError as error:
+            operation.log.warning(f"not all hosts have the saved {path}: {error}")
+    elif operation.values.flag("sync_config_on_stop"):
         _sync(operation, path)
 
 

@@ -23,6 +23,15 @@ def fetch(context: Context, config: str) -> None:
     host_files.fetch(context, config)
 
 
+def send_saved(context: Context, config: str) -> None:
+    """Give the online hosts a definition that ``save_config_on_stop`` has written."""
+    _admit(context)
+    try:
+        guest_files.send_saved(context, config)
+    except OSError as error:
+        raise Refused(f"{error.filename or config}: {error.strerror}") from error
+
+
 def publish(context: Context, path: str) -> None:
     """Give all hosts a definition that a person has edited on this one."""
     _admit(context)

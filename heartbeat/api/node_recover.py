@@ -35,7 +35,20 @@ def node_recover(context: Context) -> list[str]:
     if _is_dc(context, cib):
         for guest in live_restores.of(cib):
             problems += _follow_restore(context, guest)
+    if copied.revisions(cib):
+        problems += _commit_saved(context, cib)
     return problems
+
+
+def _commit_saved(context: Context, cib: Configuration) -> list[str]:
+    from vmha.heartbeat.storage import guest_files, host_files
+
+    for config in host_files.unpublished(cib):
+        try:
+            guest_files.commit_saved(context, config)
+        except (AgentError, OSError) as error:  # a silent host would delay each one
+            return [f"not all hosts have the saved {config}: {error}"]
+    return []
 
 
 def _follow_restore(context: Context, guest: str) -> list[str]:

@@ -27,17 +27,24 @@ def add(parser: argparse.ArgumentParser) -> None:
         metavar="FILE.xml",
         help="take no request, but bring this definition up to date",
     )
+    instead.add_argument(
+        "--saved",
+        metavar="FILE.xml",
+        help="take no request, but pass on what save_config_on_stop has written",
+    )
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Do it."""
-    from vmha.heartbeat.api.node_files import fetch, node_files, publish
+    from vmha.heartbeat.api.node_files import fetch, node_files, publish, send_saved
 
     context = terminal.context(arguments, streams)
     if arguments.fetch:
         fetch(context, arguments.fetch)
     elif arguments.publish:
         publish(context, arguments.publish)
+    elif arguments.saved:
+        send_saved(context, arguments.saved)
     else:
         streams.json(node_files(context, sys.stdin.read()))
     return 0

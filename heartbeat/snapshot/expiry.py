@@ -83,11 +83,11 @@ def _expired(catalog: Catalog, own: GuestCatalog) -> Iterator[str]:
 def _places(
     catalog: Catalog, own: GuestCatalog, kept: shelf.Shelf
 ) -> list[shelf.Place]:
-    """A guest in qcow2 files does not need its backups' folder for snapshots."""
+    """Without the backups' folder it only warns: the guest may have nothing there."""
     try:
         return own.places(kept)
     except AgentError as error:
-        if own.why_copied or kept == own.memory_shelf:
+        if kept != own.copies_shelf:
             raise
         text = f"warning: any copies of {own.guest.name} expire later: {error}"
         catalog.context.notice(text)

@@ -68,6 +68,30 @@ def commit(
             context.notice(f"warning: {host} gets the new {config} later: {reply}")
 
 
+def send_saved(context: Context, config: str) -> None:
+    """Give the online hosts what the agent has saved, before the guest starts there.
+
+    A change of the CIB would abort a migration, so the revision is left to the timer.
+    """
+    cib = _cib(context)
+    revision = copied.received(config)
+    if copied.revisions(cib).get(config) != revision:
+        raise Refused(f"this host did not have the current revision of {config}")
+    request = Request(host_files.SAVE, config, revision, host_files.packed(config))
+    on_hosts(context, online(context, cib), request)
+
+
+def commit_saved(context: Context, config: str) -> None:
+    """Make that revision, unless Pacemaker or a command is at work."""
+    if context.holder() or not context.cluster.is_idle(context.deadline()):
+        return
+    try:
+        commit(context, config)
+    except Refused:
+        if config in host_files.unpublished(_cib(context)):  # no other timer was faster
+            raise
+
+
 def catch_up(context: Context, hosts: Sequence[str], config: str) -> None:
     """Let these hosts fetch a definition that they have missed."""
     on_hosts(context, hosts, Request(host_files.FETCH, config))

@@ -26,6 +26,7 @@ from vmha.agents.protocol.files import TextFile, name_for, write_atomically
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.operation.node_call import NodeCall
+from vmha.heartbeat.render import marks
 from vmha.heartbeat.text.record import Record
 
 TYPE_CHECKING = False
@@ -41,6 +42,7 @@ LOOK, PUT, STAGE, FETCH, GIVE, DELETE = (
     "give",
     "delete",
 )
+SAVE = "save"
 SEED = "-seed.iso"
 STEP_S = 60.0
 ONE_HOST_S = 15.0
@@ -128,6 +130,8 @@ def _step(context: Context, request: Request, deadline: Deadline) -> Reply:
         write_atomically(str(staged), REQUEST.text(request))
     elif request.step == FETCH:
         _fetch(context, config, request.revision, deadline)
+    elif request.step == SAVE:
+        _save(request, deadline)
     elif request.step == DELETE:
         make_folder(Path(config).parent)  # this step precedes each new guest
         with suppress(FileNotFoundError):
@@ -161,10 +165,30 @@ def fetch(context: Context, config: str) -> None:
 
 
 def outdated(cib: Configuration) -> list[str]:
-    """Return the guests' definitions of which this host has missed a change."""
+    """Return the guests' definitions of which this host lacks the current revision."""
     revisions = copied.revisions(cib)
-    missed = {path for path in revisions if copied.received(path) != revisions[path]}
+    missed = {path for path in revisions if _lacks(cib, path, revisions[path])}
     return sorted(missed & in_use(cib)) if missed else []
+
+
+def _lacks(cib: Configuration, config: str, revision: str) -> bool:
+    """A file is not lost if a command has taken it away: a rename, move or removal."""
+    if copied.received(config) != revision:
+        return True
+    return not os.path.exists(config) and config in _at_rest(cib)
+
+
+def unpublished(cib: Configuration) -> list[str]:
+    """Return the definitions that a stop has changed since their current revision."""
+    revisions = copied.revisions(cib)
+    saved = {path for path in revisions if copied.saved_on(path) == revisions[path]}
+    return sorted(saved & _at_rest(cib)) if saved else []
+
+
+def _at_rest(cib: Configuration) -> set[str]:
+    """Return the definitions of the guests that no command holds."""
+    guests = [g for g in cib.of_agents(GUEST_AGENTS) if not marks.is_held(cib.meta(g))]
+    return {path for guest in guests for path in cib.every_value(guest, "config")}
 
 
 def in_use(cib: Configuration) -> set[str]:
@@ -185,6 +209,20 @@ def _is_busy(config: str) -> bool:
     return True
 
 
+def _writing(config: str, deadline: Deadline) -> AbstractContextManager[int]:
+    busy = f"another process is still fetching {config}"
+    return locked(f"{LOCKS}/{name_for(config)}.fetch", busy, deadline=deadline)
+
+
+def _save(request: Request, deadline: Deadline) -> None:
+    """Take an edit of a revision. A host that is behind gets it with the revision."""
+    with _writing(request.config, deadline):
+        if copied.received(request.config) == request.revision:
+            for file in request.files:
+                file.write()
+            copied.mark_saved(request.config)
+
+
 def _fetch(context: Context, config: str, expected: str, deadline: Deadline) -> None:
     def cib() -> Configuration:
         return Configuration(context.cluster.read(deadline))
@@ -194,11 +232,10 @@ def _fetch(context: Context, config: str, expected: str, deadline: Deadline) -> 
 
     if expected:
         deadline.part(SPREADS_S).until(has_arrived, POLL_S)
-    busy = f"another process is still fetching {config}"
-    with locked(f"{LOCKS}/{name_for(config)}.fetch", busy, deadline=deadline):
+    with _writing(config, deadline):
         now = cib()  # under the lock, so that no older revision follows a newer one
         revision = copied.revisions(now).get(config, "")
-        if revision in ("", copied.received(config)):
+        if not (revision and _lacks(now, config, revision)):
             return
         request = Request(GIVE, config, revision)
         files = _own(config, revision) or _of_others(context, now, request, deadline)
@@ -215,7 +252,7 @@ def _fetch(context: Context, config: str, expected: str, deadline: Deadline) -> 
 
 def _own(config: str, revision: str) -> tuple[PackedFile, ...]:
     """Return a revision's files with all later edits, or none if it is not here."""
-    if copied.received(config) == revision:
+    if copied.received(config) == revision and os.path.exists(config):
         return packed(config)
     staged = _staged(config, revision)
     with suppress(FileNotFoundError, Refused):  # another host has a whole one

@@ -6,6 +6,7 @@ all members (docs/decisions/0064). A volume's name has its owner.
 
 from __future__ import annotations
 
+import secrets
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -29,6 +30,8 @@ from vmha.heartbeat.text.sizes import MIB, size
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.operation.context import Context
+
+_GAPS = range(1000, 1_000_000)  # above the numbers that ``make`` gives
 
 
 class LvmStorage(SharedStorage):
@@ -267,7 +270,11 @@ class _Space(Space):
         return [self._storage.volume(number) for number in self._sizes]
 
     def unused(self, count: int) -> list[Volume]:
-        first = max(self._sizes, default=-1) + 1
+        """The random gap keeps them from the path of a lost or deleted disk.
+
+        The definition or a backup may still name that path.
+        """
+        first = max(self._sizes, default=0) + secrets.choice(_GAPS)
         return [self._storage.volume(number) for number in range(first, first + count)]
 
     def take(self, volume: Volume, size_bytes: int) -> None:

@@ -152,16 +152,16 @@ def test_a_mirror_gets_all_volumes_back_also_after_a_kill(tmp_path, monkeypatch)
         assert (site.volumes(), site.state()["primary"]) == (now, False)
 
 
-def test_the_timer_needs_the_backups_only_for_disks_that_get_copies(site, monkeypatch):
+def test_the_timer_only_warns_without_the_folder_of_backups(site, monkeypatch):
     def require_mounted(folder):
         if "backup" in folder:
             raise Refused(f"{folder} is not mounted")
 
     monkeypatch.setattr(protection, "check_declared_mounts", require_mounted)
-    assert site.vmha(*EXPIRE).code == 1
+    of_raw = site.vmha(*EXPIRE)
     site.edit("raw", "qcow2")
-    answer = site.vmha(*EXPIRE)
-    assert (answer.code, "not mounted" in answer.said) == (0, True), answer.said
+    for answer in (of_raw, site.vmha(*EXPIRE)):
+        assert (answer.code, "not mounted" in answer.said) == (0, True), answer.said
 
 
 @pytest.mark.long

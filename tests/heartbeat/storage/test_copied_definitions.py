@@ -1,6 +1,7 @@
 """Each host has a copy of a definition, and none uses an outdated one."""
 
 import copy
+import shutil
 import subprocess
 import sys
 from itertools import count
@@ -17,6 +18,8 @@ from lxml import etree
 from vmha.agents import copied
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.domain.meta import with_meta
+from vmha.heartbeat.render import marks
 from vmha.heartbeat.storage import guest_files, host_files
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -31,6 +34,8 @@ GUEST = """<primitive id="web" class="ocf" provider="vmha" type="VirtualMachine"
 
 class Three(FakeContext):
     """Only n1 has the files of web so far."""
+
+    is_migrating = False
 
     def __init__(self, folder, monkeypatch):
         super().__init__(self, SimpleNamespace(own="n1"))
@@ -49,6 +54,9 @@ class Three(FakeContext):
     def amend(self, make, _):
         self.effect("patch")
         self.cib = make(self.cib)
+
+    def is_idle(self, _):
+        return not self.is_migrating
 
     def xml(self, disk):
         return XML.format(disk=disk, seed=self.seed)
@@ -186,3 +194,64 @@ def test_the_revision_follows_a_rename(tmp_path, monkeypatch):
     assert [*copied.revisions(Configuration(site.cib))] == [f"{config.parent}/crm.xml"]
     assert [*disks.files("n2")] == ["crm.xml"]
     assert b"crm.raw" in disks.files("n2")["crm.xml"]
+
+
+def test_hosts_that_have_lost_their_copies_get_them_again(three):
+    three.commit("old")
+    for host in ("n2", "n3"):
+        with three.disks.on(host):
+            shutil.rmtree(copied.FOLDER)
+    with three.disks.on("n2"):
+        assert three.vmha("node-recover")[0] == 0
+    assert (three.fetch("n3"), three.having("old")) == (0, HOSTS)
+
+
+def test_a_reader_fetches_a_lost_copy_or_finds_it_missing(three, tmp_path, monkeypatch):
+    three.commit("old")
+    Path(three.config).unlink()
+    (saved := tmp_path / "cib.xml").write_bytes(etree.tostring(three.cib))
+    for program, is_back in (("false", False), ("touch", True)):
+        monkeypatch.setattr(copied, "FETCH", (program,))
+        copied.require_current(three.config, {"CIB_file": str(saved)}, deadline())
+        assert Path(three.config).exists() == is_back
+
+
+def test_a_definition_that_a_rename_has_taken_away_does_not_return(three):
+    three.commit("old")
+    three.cib = with_meta(three.cib, "web", {marks.EXCHANGE: "rename web shop"})
+    Path(three.config).unlink()
+    assert (three.fetch("n1"), three.having("old")) == (0, ("n2", "n3"))
+
+
+def save(three, disk):
+    """Do what the agent does with save_config_on_stop."""
+    copied.mark_saved(three.config)
+    Path(three.config).write_text(three.xml(disk))
+    return three.vmha(*copied.SEND[1:], three.config)[0]
+
+
+def test_a_saved_definition_reaches_all_hosts_and_disturbs_no_migration(three):
+    three.commit("old")
+    three.online("n1", "n2")
+    three.effects.clear()
+    assert (save(three, "saved"), three.having("saved")) == (0, ("n1", "n2"))
+    three.online("n2")
+    with three.disks.on("n2"):
+        rounds = ((True, "", 0), (False, "resize", 0), (False, "", 1), (False, "", 1))
+        for is_migrating, rival, patches in rounds:
+            three.is_migrating, three.rival = is_migrating, rival
+            assert three.vmha("node-recover")[0] == 0
+            assert three.effects.count("patch") == patches
+    three.online("n2", "n3")
+    assert (three.fetch("n3"), three.having("saved")) == (0, HOSTS)
+
+
+def test_a_definition_saved_on_an_outdated_host_replaces_no_newer_one(three):
+    three.commit("old")
+    three.online("n1", "n2")
+    three.commit("new")
+    three.online(*HOSTS)
+    with three.disks.on("n3"):
+        assert save(three, "saved") != 0
+        assert three.vmha("node-recover")[0] == 0
+    assert three.having("new") == HOSTS

@@ -201,6 +201,14 @@ def test_an_interrupted_new_disk_is_repeated_or_undone(
     assert sizes(group) == [MIB, 2 * MIB]
 
 
+def test_a_new_disk_does_not_take_the_path_of_a_lost_one(storage):
+    _, lost = finished(storage, MIB, MIB)
+    storage.prune(lost)
+    (new,) = storage.space().unused(1)
+    storage.add(new, MIB)
+    assert (storage.find(new.path), storage.find_lost(lost.path)) == (new, lost)
+
+
 def test_partly_finished_volumes_are_never_cleared_away(context, group, storage):
     storage.make([MIB, MIB])
     killed(context, 1, storage.keep_volumes)
