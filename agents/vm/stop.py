@@ -13,7 +13,7 @@ import time
 
 from vmha.agents.hypervisor import domains, health
 from vmha.agents.hypervisor.state import State
-from vmha.agents.protocol import exitcodes
+from vmha.agents.protocol import exitcodes, parameters
 from vmha.agents.protocol.agent import Operation, Outcome
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import (
@@ -25,6 +25,7 @@ from vmha.agents.protocol.errors import (
 from vmha.agents.vm import attributes, configuration, leftovers, storage
 from vmha.agents.vm.escalation import DESTROYS_S, Plan
 from vmha.agents.vm.monitor import unclaimed
+from vmha.agents.vm.parameters import PARAMETERS
 from vmha.agents.vm.policies import HANG_POLICY, chosen
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence import identity as identities
@@ -62,14 +63,17 @@ def stop(
     table: ProcessTable,
 ) -> Outcome:
     """Stop every guest that this resource may have here, with proof."""
-    values, instance = operation.values, operation.instance
+    instance = operation.instance
     while store.is_held(instance, STARTS):  # see record.hold
         if operation.deadline.expired():
             return Outcome(exitcodes.GENERIC, "a start of the guest has not ended yet")
         operation.deadline.sleep(POLL_S)
     refuse_if_lost(store.read(instance), table)
     ours = claims.of(operation, store)
-    known = ours.resolve(values, operation.deadline)
+    known = ours.resolve(operation.values, operation.deadline)
+    if current := _current_values(operation, ours, known):
+        operation.values = current  # also for the release of its mirror
+        known = ours.resolve(current, operation.deadline)
     if not known.identities and known.problem is not None:
         return _stop_unknown(operation, observer, ours, known)
     sentences = [f"not stopped: {known.whose}"] if known.taken else []
@@ -89,6 +93,31 @@ def stop(
     attributes.withdraw(operation, store)
     forget(operation, store)
     return Outcome(exitcodes.OK, "; ".join(sentences))
+
+
+def _current_values(
+    operation: Operation, ours: Claims, known: Known
+) -> parameters.Values | None:
+    """Return the CIB's parameters if those of this stop name a former definition.
+
+    Pacemaker gives a stop the parameters of the node's last probe, start or reload, but
+    not of a migrate_from (update_history_cache() in controld_execd.c). So the target of
+    a migration gets ``config`` and ``mirror`` from before ``vmha move --storage``.
+    """
+    given = identities.source_if_any(operation.values)
+    record = ours.store.read(ours.instance)
+    is_plausible = record.source == given if record else known.problem is None
+    if is_plausible or not operation.values.given("config"):
+        return None
+    try:
+        configured = ours.configuration().parameters(ours.resource) or {}
+    except AgentError as error:
+        operation.log.warning(f"the parameters of this stop may be outdated: {error}")
+        return None
+    config = configured.get("config")
+    if not config or config == given or (record and record.source != config):
+        return None
+    return parameters.read(PARAMETERS, configured)
 
 
 def refuse_if_lost(record: Record | None, table: ProcessTable) -> None:

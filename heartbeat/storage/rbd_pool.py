@@ -178,7 +178,13 @@ class Pool:
         self._run(["rbd", "snap", "create", f"{image}@{snapshot}"])
 
     def roll_back(self, image: str, snapshot: str, watch: Watch) -> None:
-        """Write a snapshot's data and size to its image."""
+        """Write a snapshot's data and size to its image, also after a killed attempt.
+
+        Ceph rolls the object map back first, and skips objects that neither map has
+        (librbd's SnapshotRollbackRequest). A repeat would keep those with newer data.
+        """
+        if "object-map" in self._ask("rbd", "info", image)["features"]:
+            self._work(["rbd", "object-map", "rebuild", image], watch)
         self._work(["rbd", "snap", "rollback", f"{image}@{snapshot}"], watch)
 
     def remove_snapshot(self, image: str, snapshot: str) -> None:

@@ -153,6 +153,25 @@ def test_a_snapshot_is_whole_or_cannot_be_used(storage, paths, ceph):
     assert "vmha" not in ceph.shell("rados --pool guests ls")
 
 
+@pytest.mark.parametrize(
+    "features", ["exclusive-lock,object-map,fast-diff", "layering"]
+)
+def test_a_revert_that_was_killed_inside_ceph_is_finished(storage, ceph, features):
+    image = "guests/vmha-web-disk0"
+    ceph.shell(f"rbd create -s 8M --object-size 4K --image-feature {features} {image}")
+    (path,) = storage.volume_paths()
+    storage.snapshots.take("a", [path], {})
+    write(path, 1, length="8M")
+    ceph.shell(f"""
+        : >progress
+        rbd snap rollback --rbd-concurrent-management-ops 1 {image}@vmha-a 2>progress &
+        until grep -q complete progress; do sleep 0.01; done; kill -KILL $!""")
+    objects = "rados --pool guests stat $(rados --pool guests ls | grep '0007ff$')"
+    assert "size 4096" in ceph.shell(objects)
+    storage.snapshots.roll_back("a")
+    run(["qemu-io", "-r", "-f", "raw", "-c", "read -P 0 0 8M", path], STEP_S)
+
+
 def test_a_living_client_is_refused_and_a_dead_one_awaited(storage, paths, monkeypatch):
     storage.snapshots.take("a", paths, {})
     write(paths[0], 1)
