@@ -40,9 +40,9 @@ def online(cib: Configuration) -> list[str]:
         state = known.get(name)
         if state is None or state.get("in_ccm") is None or state.get("crmd") is None:
             return []
-        if _has_controller(state):
+        if has_controller(state):
             found.append(name)
-    if any(_has_controller(known[name]) for name in known.keys() - cib.hosts.keys()):
+    if any(has_controller(known[name]) for name in known.keys() - cib.hosts.keys()):
         return []  # a new member, which the configuration does not have yet
     inside = attached(cib)
     for name in cib.remote_hosts:
@@ -68,12 +68,12 @@ def is_lost(state: Element) -> bool:
     """Return whether Pacemaker waits for a member's fencing."""
     if state.get("in_ccm") is None:
         return True
-    return not _has_controller(state) and state.get("expected", "down") != "down"
+    return not has_controller(state) and state.get("expected", "down") != "down"
 
 
 def is_down(state: Element) -> bool:
     """Return whether a member that is not lost was fenced, or has stopped in order."""
-    if _has_controller(state):
+    if has_controller(state):
         return False
     return is_false(state.get("in_ccm")) or state.find("lrm/*/*") is not None
 
@@ -139,7 +139,8 @@ def has_left(cib: Configuration, host: str) -> bool:
     return state.find("lrm/*/*/lrm_rsc_op[@operation='stop']") is not None
 
 
-def _has_controller(state: Element) -> bool:
+def has_controller(state: Element) -> bool:
+    """Return whether a member is in the cluster, and Pacemaker runs there."""
     return not is_false(state.get("in_ccm")) and state.get("crmd", "0") not in _OFFLINE
 
 

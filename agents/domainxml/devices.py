@@ -6,6 +6,8 @@ type='volume'`` and ``disk`` in general.
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from vmha.agents.domainxml.document import Document
 from vmha.agents.network import vlan
 
@@ -126,3 +128,13 @@ def disks(document: Document) -> list[Disk]:
     """Return all disks that have a source."""
     found = [e for e in document.parts("devices/disk") if e.has("source")]
     return [Disk(element) for element in found]
+
+
+def newest_paths(running: Document, disks: Collection[str]) -> list[str]:
+    """Return the paths of these disks; during a block copy, that of its target."""
+    paths: list[str] = []
+    for disk in running.parts("devices/disk"):
+        if disk.attributes("target", "dev")[0] in disks:
+            source = "mirror/source" if disk.has("mirror") else "source"
+            paths += disk.attributes(source, "file") or disk.attributes(source, "dev")
+    return paths

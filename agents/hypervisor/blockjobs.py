@@ -8,6 +8,7 @@ and virDomainBlockJobAbort in libvirt, and QEMU's block/mirror.c.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -109,17 +110,13 @@ class BlockJobs:
         disks = definition.attributes("devices/disk[source]/target", "dev")
         return [disk for disk in disks if disk in copied or self.progress(disk)]
 
-    def await_end(self, deadline: Deadline) -> None:
-        """Wait until no disk has a job."""
-        if not deadline.until(lambda: not self.running(), POLL_S):
-            raise Unreachable("a block job does not end: check its storage")
-
-    def end_all(self, deadline: Deadline) -> None:
-        """Abort all jobs, and wait for their end."""
-        if disks := self.running():
-            for disk in disks:
+    def end(self, disks: Collection[str], deadline: Deadline) -> None:
+        """Abort the jobs of these disks, and wait for their end."""
+        for disk in self.running():
+            if disk in disks:
                 self.abort(disk)
-            self.await_end(deadline)
+        if not deadline.until(lambda: {*disks}.isdisjoint(self.running()), POLL_S):
+            raise Unreachable("a block job does not end: check its storage")
 
     def _end(self, disk: str, flags: int) -> None:
         flags |= libvirt.VIR_DOMAIN_BLOCK_JOB_ABORT_ASYNC

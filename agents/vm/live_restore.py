@@ -71,7 +71,7 @@ def hand_over(
 
     if not is_rehearsal:
         jobs = BlockJobs(seen.connection, seen.sight.domain, operation.deadline)
-        jobs.end_all(operation.deadline.part(JOB_ENDS_S))
+        jobs.end(served, operation.deadline.part(JOB_ENDS_S))
         served = overlay.served(jobs.definition())  # one may have completed
     for path in served.values():
         if obstacle := _ask_target(operation, seen.sight.name, path, is_rehearsal):

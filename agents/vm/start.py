@@ -97,6 +97,7 @@ def start(operation: Operation, observer: Observer, ours: Claims) -> Outcome:
     outside = () if is_shared else ours.unconcerned()  # a sharer may have any group
     peers = Peers(operation, store, guest, seen.sight.uuid, outside)
     forgotten.require_proof(operation, ours, peers)
+    storage_move.before_start(operation, ours)
     unknown = peers.refuse_second_copy(is_shared, ours.online())
     validate.refuse_clone(operation)
     scripts.refuse_missing(operation)
@@ -199,7 +200,6 @@ def _refuse_anothers(operation: Operation, ours: Claims, guest: Identity) -> boo
         return False
     ownership.require(ours.configuration(), ours.resource, guest.uuid)
     _refuse_exchange(ours, guest)
-    storage_move.before_start(operation, ours)
     if guest_clusters.hold(ours.configuration(), ours.resource):
         # Pacemaker has ordered this start before the fencing.
         raise Refused(f"{guest} is not started: its guest cluster has fenced it")

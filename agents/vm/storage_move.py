@@ -6,11 +6,11 @@ have other disks than its resource. It must then neither execute nor leave this 
 
 from __future__ import annotations
 
-from vmha.agents.cib.storage_moves import STORAGE_MOVE, may_switch
-from vmha.agents.hypervisor.uri import QEMU
-from vmha.agents.pacemaker import Cluster
-from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.agents.vm.presence.record import SWITCHES, RecordStore
+from vmha.agents.cib import Configuration, parse
+from vmha.agents.cib.storage_moves import STORAGE_MOVE, is_unsettled, why_held
+from vmha.agents.protocol.errors import AgentError, BadConfiguration, Refused
+from vmha.agents.vm import ownership
+from vmha.agents.vm.presence.record import COPIED, SWITCHES, RecordStore
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -24,16 +24,44 @@ def before_start(operation: Operation, ours: Claims) -> None:
 
     A lost node may have stored a switch that no other node has received. When it
     returns, Pacemaker takes the CIB with the higher version, which must be this one.
+    And a switch that the members have only in memory would not survive a power cut.
     """
-    cib = ours.configuration()
-    meta = cib.meta(ours.resource)
-    if not meta.get(STORAGE_MOVE):
+    guest = ours.resource
+    # A remote host has no CIB on disk, and does not get here without having read one.
+    if not ours.has_read() and not _is_unsettled_on_disk(guest):
         return
+    cib = ours.configuration()
+    if not cib.meta(guest).get(STORAGE_MOVE):
+        return
+    _require_current(operation, cib, guest)
+    if not is_unsettled(cib.meta(guest)):
+        return
+    from vmha.agents.vm import outranking
+
+    try:
+        cib = outranking.outrank(operation)
+    except AgentError as error:
+        raise Refused(
+            f"a power cut could give {guest} its other disks ({error}): repair that, "
+            f"or run vmha move {guest} --abort"
+        ) from error
+    _require_current(operation, cib, guest)  # the lost node may have been faster
+
+
+def _is_unsettled_on_disk(guest: str) -> bool:
+    try:
+        with open(ownership.STORED_CIB, encoding="utf-8", errors="replace") as file:
+            return is_unsettled(parse(file.read()).meta(guest))
+    except (OSError, AgentError):  # no move switches unless each member has this file
+        return False
+
+
+def _require_current(operation: Operation, cib: Configuration, guest: str) -> None:
+    if why := why_held(cib.meta(guest), guest):
+        raise BadConfiguration(why)  # Pacemaker is not to try the other nodes
     config = operation.values.text("config")
-    if config not in cib.every_value(ours.resource, "config"):
-        raise Refused(f"{config} is outdated: the disks of {ours.resource} have moved")
-    if may_switch(meta):
-        Cluster(operation.environ).raise_admin_epoch(operation.deadline)
+    if config not in cib.every_value(guest, "config"):
+        raise Refused(f"{config} is outdated: the disks of {guest} have moved")
 
 
 def require_no_switch(operation: Operation, store: RecordStore) -> None:
@@ -42,14 +70,15 @@ def require_no_switch(operation: Operation, store: RecordStore) -> None:
         raise Refused("vmha move was killed while it switched the guest's disks")
 
 
-def end_block_jobs(operation: Operation, seen: Observation) -> None:
-    """End a move's copy or a live restore's: libvirt would refuse the migration."""
-    if seen.connection is None or seen.identity.driver != QEMU:
+def end_copies(operation: Operation, store: RecordStore, seen: Observation) -> None:
+    """End a move's jobs, for which libvirt would refuse the migration; no others."""
+    if seen.connection is None or not store.is_marked(operation.instance, COPIED):
         return
     from vmha.agents.hypervisor.blockjobs import BlockJobs  # a start does not need it
 
     limit = operation.deadline.part(operation.deadline.remaining_s() / 4)
     try:
-        BlockJobs(seen.connection, seen.sight.domain, limit).end_all(limit)
+        jobs = BlockJobs(seen.connection, seen.sight.domain, limit)
+        jobs.end(jobs.copies(), limit)
     except AgentError as error:  # the migration shows whether one is in its way
         operation.log.warning(f"{seen.identity}: {error}")

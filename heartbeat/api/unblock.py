@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.guests.moving import journal
 from vmha.heartbeat.nodes.unblock import Blocked, execute, look, refusals
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
@@ -59,6 +60,9 @@ class Unblock(Operation[Blocked, str]):
 
     def execute(self, context: Context, plan: Plan[Blocked]) -> str:
         """Act on the latest answers of the devices."""
+        if not self.blocked.has_quorum:
+            for sentence in journal.hold(context):
+                context.notice(f"warning: {sentence}")
         if execute(context, self.blocked):
             self.blocked = self.blocked._replace(stranded=redundancy.stranded(context))
             return ""

@@ -55,6 +55,7 @@ class Urgent(Enum):
     GUEST_FENCING = "a guest cluster stands still until its member is held off"
     BATTERY = "the battery may be empty before the migration ends"
     PAUSED = "a guest stands still until the cluster knows of its new disks"
+    UNBLOCK = "all guests are down, and a lost node never ends its migration"
 
 
 _urgent: ContextVar[Urgent | None] = ContextVar("urgent", default=None)

@@ -135,6 +135,8 @@ def _result(report: MoveReport, arguments: argparse.Namespace) -> str:
         )
     if arguments.confirm:
         return f"The move of {guest} is confirmed."
+    if arguments.abort and arguments.force:  # also one that vmha unblock has held
+        return f"The move has ended: {guest} keeps its present disks."
     if arguments.abort:
         return f"The move is taken back: {guest} has its old disks."
     return f"{guest} is on {report.storage} already."

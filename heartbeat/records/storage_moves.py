@@ -10,17 +10,17 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from vmha.agents.cib.storage_moves import BEFORE_SWITCH, FORMER_PATHS, STORAGE_MOVE
+from vmha.agents.cib.storage_moves import FORMER_PATHS, SETTLED, STORAGE_MOVE
 from vmha.heartbeat.text.record import Record
 
 
 class Phase(str, Enum):
     """In the first two the old copy is current, and in the others the new one."""
 
-    COPYING = BEFORE_SWITCH
+    COPYING = "copying"
     ABANDONED = "abandoned"  # the new copy is being deleted
     SWITCHED = "switched"  # the guest may still be paused
-    UNCONFIRMED = "unconfirmed"  # only the old copy is left to delete
+    UNCONFIRMED = SETTLED  # only the old copy is left to delete
 
 
 class Side(NamedTuple):
@@ -45,7 +45,9 @@ class StorageMove(NamedTuple):
 
     ``disks`` has the old location of each disk that moves. ``checksum`` is that of the
     old definition. ``helpers`` are the resources that only the new storage needs.
-    ``stamp`` is another one after each write.
+    ``stamp`` is another one after each write. ``may_switch`` is on the disk of every
+    member before the switch. ``is_held``: ``vmha unblock`` has since let members go on
+    that may have missed the switch, or that are alone in having it.
     """
 
     guest: str
@@ -58,6 +60,8 @@ class StorageMove(NamedTuple):
     helpers: tuple[str, ...] = ()
     phase: Phase = Phase.COPYING
     stamp: str = ""
+    may_switch: bool = False
+    is_held: bool = False
 
     @property
     def has_switched(self) -> bool:

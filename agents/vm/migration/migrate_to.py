@@ -147,7 +147,7 @@ class _Migration:
             if self._has_arrived_before(seen):
                 return self._outcome(Verdict.ARRIVED)
             self._check_source(seen)
-            storage_move.end_block_jobs(self.operation, seen)
+            storage_move.end_copies(self.operation, self.store, seen)
             verdict = self._attempt(seen)
             if verdict is not Verdict.STAYED:
                 return self._outcome(verdict)

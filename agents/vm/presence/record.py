@@ -30,6 +30,7 @@ DAMAGED = "damaged"  # a record that could not be read, and was made again
 GUEST, HEALTH = "guest", "health"  # its identity; the history of its health checks
 NOTE = "definition"  # the definition with which it was started
 LEFT = "left"  # a migration to another node was begun, and the guest may have left
+COPIED = "copied"  # the block copies of its disks are those of vmha move
 SWITCHES = "switches"  # vmha move has paused it, and it may have other disks by now
 SWITCHES_S = 600.0  # after which that command and its guard count as killed
 UNNAMED = "unnamed"  # an unknown guest may have arrived by migration
@@ -159,6 +160,7 @@ class RecordStore:
             HEALTH,
             NOTE,
             *marks,
+            COPIED,
             SWITCHES,
             SHUTS_DOWN,
             SUSPENDED,

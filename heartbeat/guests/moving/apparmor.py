@@ -10,9 +10,10 @@ the call by which libvirt had added them (security_apparmor.c, load_profile).
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from pathlib import Path
 
+from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.document import Document
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
@@ -35,17 +36,10 @@ class Profile:
 
     def allow(self, running: Document, disks: Collection[str], limit: Deadline) -> None:
         """Add the disks' new images if it lacks them; raises AgentError or OSError."""
-        for path in _newest_paths(running, disks):
+        for path in devices.newest_paths(running, disks):
             if os.fsencode(f'"{os.path.realpath(path)}" r') in self._rules.read_bytes():
                 continue
             argv = [HELPER, "-r", "-u", self._name, "-F", path]
             result = process.run(argv, limit, stdin=running.text)
             if result.exit_code:
                 raise Refused(f"{path}: {' '.join(result.stderr.split())}")
-
-
-def _newest_paths(running: Document, disks: Collection[str]) -> Iterator[str]:
-    for disk in running.parts("devices/disk"):
-        if disk.attributes("target", "dev")[0] in disks:
-            source = "mirror/source" if disk.has("mirror") else "source"
-            yield from disk.attributes(source, "file") or disk.attributes(source, "dev")

@@ -7,17 +7,18 @@ node has abandoned it, and the other way round.
 from __future__ import annotations
 
 import os
-import shlex
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration
-from vmha.agents.cib.storage_moves import STORAGE_MOVE
+from vmha.agents.cib import Configuration, stored
+from vmha.agents.cib.storage_moves import STORAGE_MOVE, is_unsettled, why_held
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import shutdown
+from vmha.agents.protocol.formats import BadRecord
+from vmha.heartbeat.cluster import shutdown, transition
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.operation.context import Context
@@ -28,18 +29,6 @@ CHANGES_S = 60.0
 STORES_S = 90.0  # a member that is lost meanwhile must be fenced
 ANSWERS_S = 15.0
 AGAIN_S = 0.5
-# Pacemaker answers a change before it writes it. It flushes the new file and then its
-# digest, and renames them in that order (cib_file_write_with_digest).
-_AWAIT = """\
-for _ in $(seq 250); do
-    if grep -qF {stamp} {cib} && [ ! {cib} -nt {cib}.sig ]; then
-        exec sync {cib} "$(dirname {cib})"
-    fi
-    sleep 0.02
-done
-echo "Pacemaker has not written "{cib} >&2
-exit 1
-"""
 
 Edit = Callable[[etree._Element], etree._Element]
 
@@ -71,8 +60,21 @@ def advance(
     return advanced
 
 
-def abandon(context: Context, move: StorageMove) -> StorageMove:
-    """Rule out a switch, also one that only a lost node has stored.
+def announce(context: Context, move: StorageMove) -> StorageMove:
+    """Have every member store that a switch may follow; none may be absent."""
+    announced = move._replace(may_switch=True, stamp=os.urandom(12).hex())
+    _replace(context, move.guest, move, announced, None)
+    members = configuration(context).members
+    if absent := members.keys() - await_stored(context, announced):
+        raise Refused(
+            f"{min(absent)} must learn where {move.guest} has its disks: bring it back "
+            "online"
+        )
+    return announced
+
+
+def outrank(context: Context, move: StorageMove, phase: Phase) -> StorageMove:
+    """Record a phase that holds, whatever a lost node has stored of the switch.
 
     When that node returns, Pacemaker takes the CIB with the higher version.
     """
@@ -82,8 +84,43 @@ def abandon(context: Context, move: StorageMove) -> StorageMove:
         after.set("admin_epoch", str(int(live.get("admin_epoch", "0")) + 1))
         return after
 
-    is_own = move.node == context.nodes.own
-    return advance(context, move, Phase.ABANDONED, None if is_own else outranking)
+    if not move.may_switch:
+        return advance(context, move, phase)
+    move = advance(context, move, phase, outranking)
+    await_stored(context, move)
+    return move
+
+
+def unsettled(cib: Configuration) -> list[str]:
+    """Return the guests of whose current copy an absent member may know better."""
+    return [guest for guest in cib.primitives if is_unsettled(cib.meta(guest))]
+
+
+def hold(context: Context) -> list[str]:
+    """Forbid their starts, before a minority gets quorum; return a sentence for each.
+
+    If the CIB of the absent members wins at their return, the hold goes with this one.
+    """
+
+    def held(live: etree._Element) -> etree._Element:
+        cib = Configuration(live)
+        for guest in unsettled(cib):
+            with suppress(BadRecord):  # it must not keep all other guests down
+                if move := storage_moves.read(cib.meta(guest)):
+                    text = JOURNAL.text(move._replace(is_held=True))
+                    live = with_meta(live, guest, {STORAGE_MOVE: text})
+        return live
+
+    if not unsettled(configuration(context)):
+        return []
+    with transition.at_once(transition.Urgent.UNBLOCK):
+        context.cluster.amend(held, context.deadline(CHANGES_S))
+    cib = configuration(context)
+    return [
+        why_held(cib.meta(guest), guest)
+        or f"{guest} may start on outdated disks: the record of its move is unreadable"
+        for guest in unsettled(cib)
+    ]
 
 
 def end(context: Context, move: StorageMove, edit: Edit | None = None) -> None:
@@ -91,41 +128,41 @@ def end(context: Context, move: StorageMove, edit: Edit | None = None) -> None:
     _replace(context, move.guest, move, None, edit)
 
 
-def await_stored(context: Context, move: StorageMove) -> None:
+def await_stored(context: Context, move: StorageMove) -> set[str]:
     """Wait until each member that is not proven off has this journal on its disk.
 
-    These have quorum. So after a power cut no nodes get quorum without one of them.
+    Returns them. They have quorum, so no nodes get quorum without one of them.
     """
     deadline = context.deadline(STORES_S)
-    stored: set[str] = set()
-    while problem := _why_unstored(context, move, stored, deadline):
+    members: set[str] = set()
+    while problem := _why_unstored(context, move, members, deadline):
         if deadline.remaining_s() < ANSWERS_S:
             raise Refused(f"the move would not survive a power cut: {problem}")
         context.show_wait("each member has stored the configuration", deadline)
         deadline.sleep(AGAIN_S)
+    return members
 
 
 def _why_unstored(
-    context: Context, move: StorageMove, stored: set[str], deadline: Deadline
+    context: Context, move: StorageMove, members: set[str], deadline: Deadline
 ) -> str:
     limit = deadline.part(ANSWERS_S)
     state = context.state(limit)
     if not state.has_quorum:
         return "the cluster has no quorum"
-    words = {"stamp": move.stamp, "cib": shutdown.STORED_CIB}
-    script = _AWAIT.format(**{key: shlex.quote(word) for key, word in words.items()})
+    script = stored.awaiting_text(shutdown.STORED_CIB, move.stamp)
     questions = {
         name: partial(context.nodes.run, name, script, limit)
         for name, node in state.nodes.items()
         if (node.is_online or node.is_unclean) and not node.is_remote
-        if name not in stored
+        if name not in members
     }
     problem = ""
     for name, answer in together(questions, limit).items():
         if isinstance(answer, AgentError):
             problem = f"{name}: {answer}"
         else:
-            stored.add(name)
+            members.add(name)
     return problem
 
 

@@ -21,6 +21,7 @@ from vmha.agents.hypervisor.connection import connect
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.presence.record import (
+    COPIED,
     LEFT,
     MOVES,
     STOPS,
@@ -96,6 +97,8 @@ class RunningGuest:
         total_bytes = sum(part.size_bytes for part in plan.parts)
         with self.locked():
             self._require_undisturbed(plan)
+            self.require_no_block_job()
+            self._store.mark(self._name, COPIED)
             for part in plan.parts:
                 target = etree.Element("disk")
                 form = part.form(plan.target)
@@ -177,6 +180,7 @@ class RunningGuest:
             self._pivot_one(part.name)
             if part.name not in self.pivoted(plan.move.disks):
                 raise _failed(part)
+        self._store.forget(self._name, COPIED)
         self._keep_access(plan.move.disks)
 
     def _keep_access(self, names: Collection[str]) -> None:
@@ -239,10 +243,10 @@ class RunningGuest:
 
     def end_jobs(self, old: Mapping[str, str]) -> None:
         """End the copies of these disks; one that is pivoting completes."""
-        if own := [disk for disk in self._jobs.copies() if disk in old]:
-            for disk in own:
-                self._jobs.abort(disk)
-            self._jobs.await_end(self._context.deadline(ENDS_S))
+        if self._store.is_marked(self._name, COPIED):  # else they are somebody else's
+            own = [disk for disk in self._jobs.copies() if disk in old]
+            self._jobs.end(own, self._context.deadline(ENDS_S))
+            self._store.forget(self._name, COPIED)
 
     def pivoted(self, old: Mapping[str, str]) -> list[str]:
         """Return the disks that have left these locations."""

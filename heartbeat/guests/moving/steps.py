@@ -18,6 +18,7 @@ from functools import partial
 from lxml import etree
 
 from vmha.agents.cib import Configuration
+from vmha.agents.cib.storage_moves import why_held
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, read_text
 from vmha.heartbeat.cluster import arming, precedence, remote, transition
@@ -110,6 +111,7 @@ def _move_running(
         switch.made(context.cluster.read(context.deadline()))  # while QEMU copies
         guest.follow(plan)
         check()
+        move = journal.announce(context, move)
         context.await_migrations()
         _await_harmless(context, switch)
         _unchanged(context, move, context.cluster.read(context.deadline()))
@@ -133,6 +135,7 @@ def _move_stopped(context: Context, plan: MovePlan, check: Callable[[], None]) -
     stopped.copy(context, plan, proof)
     copies.keep(plan)
     check()
+    move = journal.announce(context, move)
     switch = Switch(context, move, plan.text, plan.definition(), is_live=False)
 
     def switched(live: etree._Element) -> etree._Element:
@@ -236,11 +239,12 @@ def conclude(
         with guest.locked():
             _end_pause(context, move, guest)
         move = journal.read(context, move.guest) or move
+    if move.is_held:
+        _release(context, move, is_forced)
+        return None
     if move.phase is Phase.SWITCHED:
-        journal.await_stored(context, move)
-        return _retire(context, move)
-    if move.phase is Phase.COPYING:
-        move = journal.abandon(context, move)
+        return _retire(context, journal.outrank(context, move, Phase.SWITCHED))
+    move = journal.outrank(context, move, Phase.ABANDONED)
     context.progress(f"deleting the unfinished copy of {move.guest}")
     with _excused(context, is_forced):
         if guest := RunningGuest.find(context, move.guest):
@@ -249,6 +253,21 @@ def conclude(
         copies.delete_new(context, move)
     journal.end(context, move, partial(resource.without_helpers, helpers=move.helpers))
     return None
+
+
+def _release(context: Context, move: StorageMove, is_forced: bool) -> None:
+    """Take a person's word for the copy in the resource. The other one stays."""
+    name = move.guest
+    if not is_forced:
+        raise Refused(why_held(journal.configuration(context).meta(name), name))
+    if guest := RunningGuest.find(context, name):
+        guest.end_jobs(move.disks)
+    journal.end(context, journal.outrank(context, move, move.phase))
+    other = move.old if move.has_switched else move.new
+    context.notice(
+        f"warning: {other.config} and its disks stay, and vmha forgets them; if {name} "
+        f"is down, run vmha start {name}"
+    )
 
 
 def _require_old_disks(guest: RunningGuest, move: StorageMove) -> None:

@@ -19,6 +19,7 @@ from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.guests.moving import journal, resource
+from vmha.heartbeat.nodes.unblock import Absent, Blocked
 from vmha.heartbeat.records.revisions import Revisions, named
 from vmha.heartbeat.records.storage_moves import Side, StorageMove
 from vmha.heartbeat.storage import images, kinds, local_mirror, staging
@@ -270,7 +271,14 @@ def test_it_gives_way_and_leaves_nothing(site, monkeypatch, change):
 @pytest.mark.long
 def test_the_old_definition_stays_until_each_member_has_the_switch(site, monkeypatch):
     monkeypatch.setattr(journal, "STORES_S", journal.ANSWERS_S - 1)
-    during_the_copy(monkeypatch, lambda: site.unwritten.add("n2"))
+    real = journal.announce
+
+    def announce(*arguments):
+        announced = real(*arguments)
+        site.unwritten.add("n2")
+        return announced
+
+    monkeypatch.setattr(journal, "announce", announce)
     assert (
         "power cut" in json.loads(site.context.vmha(*site.move, "--json")[1])["problem"]
     )
@@ -289,6 +297,39 @@ def test_another_node_abandons_it_so_that_the_lost_one_cannot_win(site):
     site.cib.find("status/*[@uname='n1']").set("crmd", "offline")
     done(site, *ABORT)
     assert (site.cib.get("admin_epoch"), site.new_files()) == ("1", [])
+
+
+@pytest.mark.long
+def test_the_new_copy_stays_until_each_member_has_the_abort(site, monkeypatch):
+    site.kill_before_switch()
+    monkeypatch.setattr(journal, "STORES_S", journal.ANSWERS_S - 1)
+    site.unwritten.add("n2")
+    assert "power cut" in site.context.vmha(*ABORT, "--force")[2]
+    assert (site.phase, len(site.new_files())) == ("abandoned", 2)
+
+
+@pytest.mark.long
+def test_nothing_switches_unless_every_member_knows_that_it_may(site, monkeypatch):
+    real = journal.announce
+    monkeypatch.setattr(journal, "announce", lambda *a: site.down.add("n2") or real(*a))
+    assert "n2 must learn" in site.context.vmha(*site.move)[2]
+    assert (site.has_moved(), site.phase, site.new_files()) == (False, None, [])
+
+
+def test_an_unblocked_member_keeps_both_copies_for_a_person(site, monkeypatch):
+    site.kill_before_switch()
+    blocked = Blocked(False, True, ("n1",), (Absent("n2", "off"),))
+    held = []  # at the moment of its quorum
+    monkeypatch.setattr("vmha.heartbeat.api.unblock.look", lambda _: blocked)
+    monkeypatch.setattr(
+        "vmha.heartbeat.api.unblock.execute",
+        lambda context, _: held.append(journal.read(context, "app").is_held),
+    )
+    assert "app may have run" in site.context.vmha("unblock", "--yes")[2]
+    assert held == [True]
+    assert "--abort --force" in refusal(site, *ABORT)
+    done(site, *ABORT, "--force")
+    assert (site.has_moved(), site.phase, len(site.new_files())) == (False, None, 2)
 
 
 @pytest.mark.long

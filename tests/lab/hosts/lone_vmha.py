@@ -3,13 +3,14 @@
 Pacemaker's tools and scheduler, libvirt and the guard of a move are real. With
 DIES=METHOD:N it is killed before its Nth call of a tool or of libvirt, counted from
 that method of ``RunningGuest``. It runs the script BEFORE_DEATH first, and lives on if
-that fails.
+that fails. With TIMES=FILE it notes there when the steps of a move begin.
 """
 
 import os
 import signal
 import subprocess
 import sys
+import time
 from contextlib import nullcontext
 
 from vmha.agents import pacemaker
@@ -59,6 +60,28 @@ def arm(method, count):
     process.run = counted(process.run)
 
 
+def note_times(path):
+    from vmha.heartbeat.api import move_storage
+    from vmha.heartbeat.guests.moving import steps
+
+    def noted(function, step):
+        def wrapper(*arguments):
+            with open(path, "a") as file:
+                print(step, time.monotonic(), file=file)
+            return function(*arguments)
+
+        return wrapper
+
+    for step, owner, name in (
+        ("plan", move_storage, "move"),
+        ("preparation", steps, "carry_out"),
+        ("copy", steps.RunningGuest, "begin"),
+        ("pause", steps.RunningGuest, "pivot"),
+        ("end", steps.RunningGuest, "resume"),
+    ):
+        setattr(owner, name, noted(getattr(owner, name), step))
+
+
 if __name__ == "__main__":
     context.Context = LoneContext
     pacemaker.Cluster.node_name = lambda *_: "alpha"
@@ -70,4 +93,6 @@ if __name__ == "__main__":
     arming.PATH = f"PATH={process.PATH}; export PATH"
     if "DIES" in os.environ:
         arm(*os.environ["DIES"].split(":"))
+    if "TIMES" in os.environ:
+        note_times(os.environ["TIMES"])
     raise SystemExit(main())

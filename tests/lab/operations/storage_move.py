@@ -99,7 +99,7 @@ class Site(rename.Site):
         return True
 
     def kill_before_switch(self):
-        self.context.dies_after = len(self.context.effects) + 1
+        self.context.dies_after = len(self.context.effects) + 2
         with suppress(Killed):
             self.context.vmha(*self.move)
         self.context.dies_after = None

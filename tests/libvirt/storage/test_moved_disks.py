@@ -14,6 +14,7 @@ from lab.storage import Storage
 from lab.waiting import until
 from lxml import etree
 
+from vmha.agents.cib import Configuration
 from vmha.agents.hypervisor import virsh
 from vmha.heartbeat.nodes.balance import fitness
 from vmha.heartbeat.storage import images
@@ -104,9 +105,12 @@ def test_no_confirmed_write_is_lost_with_its_host(mover, seed, figures):
         guests.crash(mover.host, mover.guest)
         phases.append(mover.phase)
         version = int(mover.cib.get("admin_epoch"))
+        journal = Configuration(mover.cib).meta("mover")["vmha-storage-move"]
         mover.stop()
         mover.start()
-        assert int(mover.cib.get("admin_epoch")) == version + (mover.phase == "copying")
+        has_risen = int(mover.cib.get("admin_epoch")) > version
+        assert has_risen == json.loads(journal)["may_switch"]
+        assert has_risen or method == "begin"
         mover.move("--abort" if mover.phase == "copying" else "--confirm")
         assert not (files(mover.old) and files(mover.new))
     assert {*phases} == {"copying", "switched"}
@@ -142,6 +146,16 @@ def test_it_gives_way_to_a_migration_and_keeps_backups_out(mover, beta):
     assert "stopped or moved" in json.loads(command.communicate()[0])["problem"]
     guests.await_tick(beta, mover.guest)
     assert (mover.phase, files(mover.new)) == (None, [])
+
+
+@pytest.mark.long
+def test_a_migration_does_not_end_an_administrators_copy(mover, beta):
+    mover.move("--storage", mover.new)
+    mover.host.virsh("blockcopy", "mover", "vda", f"{mover.old}/own.qcow2", "--wait")
+    resource = mover.resource.but(migration_transport="tcp", migrate_options="--unsafe")
+    resource.cib = None
+    assert "block job" in resource.migrate_to(mover.host, beta).answer().reason
+    assert "<mirror" in mover.host.virsh("dumpxml", "mover")
 
 
 @pytest.mark.long
