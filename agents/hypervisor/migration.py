@@ -25,6 +25,8 @@ from vmha.agents.protocol.errors import AgentError, Refused
 DIRECT, P2P, TUNNELLED = "direct", "p2p", "tunnelled"
 MIGRATION_OUT = "migration"
 BACKUP = "a backup"
+_QUERY = '{"execute": "query-migrate"}'
+_YANK = '{"execute": "yank", "arguments": {"instances": [{"type": "migration"}]}}'
 
 _MODES = {
     DIRECT: 0,
@@ -124,11 +126,16 @@ class Transfer:
 class Job:
     """A running migration, started by this process or by an earlier one."""
 
-    __slots__ = ("_connection", "_domain", "_pending")
+    __slots__ = ("_connection", "_domain", "_is_parallel", "_pending")
 
     def __init__(
-        self, source: Connection, domain: Any, pending: Pending | None = None
+        self,
+        source: Connection,
+        domain: Any,
+        pending: Pending | None = None,
+        is_parallel: bool = False,
     ) -> None:
+        self._is_parallel = is_parallel
         self._connection = source
         self._domain = domain
         self._pending = pending
@@ -181,6 +188,25 @@ class Job:
         """Abort the job; the guest stays on the source unless it has switched."""
         self._connection.call("abort the migration", limit, self._domain.abortJob)
 
+    def close_streams(self, limit: Deadline) -> None:
+        """Close the parallel connections of an aborted job that has not ended.
+
+        QEMU closes only the main one (migration_cancel() in migration.c). The others
+        wait for a dead target until TCP gives up, and libvirt cannot ask the guest to
+        shut down meanwhile.
+        """
+        if not self._is_parallel:
+            return
+        import json
+
+        import libvirt_qemu
+
+        send = libvirt_qemu.qemuMonitorCommand
+        what = "close the migration's parallel connections"
+        reply = self._connection.call(what, limit, send, self._domain, _QUERY, 0)
+        if json.loads(reply).get("return", {}).get("status") == "cancelling":
+            self._connection.call(what, limit, send, self._domain, _YANK, 0)
+
     def _try(self, what: str, limit: Deadline, function: Any, *args: Any) -> bool:
         try:
             self._connection.call(what, limit, function, *args)
@@ -199,7 +225,7 @@ def begin(
         pending = Pending(domain.migrate3, (target.handle, parameters, flags))
     else:
         pending = Pending(domain.migrateToURI3, (target.uri, parameters, flags))
-    return Job(source, domain, pending)
+    return Job(source, domain, pending, bool(transfer.parallel))
 
 
 def job_under_way(connection: Connection, limit: Deadline, domain: Any) -> str:

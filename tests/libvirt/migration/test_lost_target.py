@@ -137,6 +137,23 @@ def test_a_target_that_pacemaker_has_lost_ends_the_migration_at_once(
     guests.await_tick(alpha, guest)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("mode", ["direct", "p2p"])
+def test_parallel_connections_to_a_lost_target_do_not_prevent_a_shutdown(
+    alpha: Host, beta: Host, writing: Writing, faults: Faults, ended: Ended, mode: str
+) -> None:
+    resource, guest = writing(**ENDLESS, migration_parallel="2", migration_mode=mode)
+    migrating = sending(resource, guest, alpha, beta)
+
+    faults["cut"]()
+
+    ended(migrating, SILENT_S)
+    await_status(alpha, guest, "cancelled")
+    guests.await_tick(alpha, guest)
+    alpha.virsh("shutdown", guest.name)
+    until(BEGINS_S, lambda: not alpha.emulators(guest.uuid), "it does not shut down")
+
+
 def test_an_interruption_of_some_seconds_costs_no_migration(
     alpha: Host, beta: Host, writing: Writing, faults: Faults
 ) -> None:
