@@ -55,13 +55,15 @@ def pytest_runtest_makereport(item):
 def room(request, tmp_path_factory, pytestconfig):
     """Its machines are emulated, unless the test's module has ``USER_MODE = True``.
 
-    With ``BARE = True`` they are freshly installed.
+    With ``BARE = True`` they are freshly installed. Emulated ones also get the module's
+    ``MORE_PACKAGES``.
     """
     progress = pytestconfig.stash[PROGRESS]
     debs = list(built_once(tmp_path_factory.getbasetemp()).values())
     is_user_mode = getattr(request.module, "USER_MODE", False)
     suite = pytestconfig.getoption("--suite") if is_user_mode else disk.SUITE
-    system = disk.cached(debs, progress, is_user_mode, suite)
+    more = getattr(request.module, "MORE_PACKAGES", ())
+    system = disk.cached(debs, progress, is_user_mode, suite, more)
     opening = opened_bare if getattr(request.module, "BARE", False) else opened
     with progress.step("machines"), opening(system, progress) as empty:
         yield empty

@@ -110,7 +110,11 @@ def mac(name: str) -> str:
 
 
 def cached(
-    debs: Sequence[Path], progress: Progress, is_user_mode: bool, suite: str = SUITE
+    debs: Sequence[Path],
+    progress: Progress,
+    is_user_mode: bool,
+    suite: str = SUITE,
+    more: Sequence[str] = (),
 ) -> Path:
     """The folder with system.raw, the kernels, initrd, id_ed25519 and known_hosts."""
     base = [root.base(suite, progress, wanted=PACKAGES)]
@@ -118,6 +122,8 @@ def cached(
     if is_user_mode:
         kernel = str(root.base(KERNEL_SUITE, progress, wanted=["user-mode-linux"]))
         base.insert(0, root.extra_layer("tools", USER_MODE, base[0], progress))
+    elif more:
+        base.insert(0, root.extra_layer("tools", list(more), base[0], progress))
     layer = root.layer(base, debs, progress)
     recipe = layer.name.encode() + Path(__file__).read_bytes()
     place = CACHE / f"machine-{hashlib.sha256(recipe).hexdigest()[:12]}"

@@ -11,6 +11,9 @@ from vmha.agents.tpm import volume
 from vmha.heartbeat.storage import tpm
 
 pytestmark = pytest.mark.long
+MORE_PACKAGES = ("swtpm", "swtpm-tools")
+# libvirt's stock profile denies this to every swtpm, which works without it.
+OPENSSL = 'name="/etc/ssl/openssl.cnf"'
 UUID = "6f1dbd4b-3f0a-4a53-9a0e-766d68610000"
 DISK = "/var/lib/libvirt/images/win.raw"
 XML = f"""<domain type='qemu'>
@@ -61,4 +64,4 @@ def test_a_confined_swtpm_waits_for_its_saver_and_ends_with_it(room, tmp_path):
     node.run(f"{AGENT} stop")
     start()
     assert counts().found in (confirmed, confirmed + 1)
-    assert node.denials() == []
+    assert [line for line in node.denials() if OPENSSL not in line] == []
