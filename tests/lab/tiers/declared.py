@@ -237,7 +237,7 @@ TIERS = (
         7,
         (*BUILD, *LAB, *QEMU, COMPILER, "e2fsprogs", "libc6-dev", "openssh-client"),
         verbose=True,
-        long_packages=CEPH,
+        long_packages=(*CEPH, *TPM),
     ),
 )
 

@@ -88,7 +88,7 @@ MINUTES = {
     "machines/lockstep": 20,
     "machines/mirror/bare_pair": 30,
     "machines/mirror/mirror_faults": 60,
-    "machines/mirror/tpm": 60,
+    "machines/mirror/tpm": 45,
     "machines/mirror/two_servers": 40,
     "machines/networks/kernel": 15,
     "machines/networks/vlans": 20,
