@@ -16,6 +16,7 @@
         .set PM_CONTROL, 0x604
         .set POWER_BUTTON, 1 << 8
         .set SLEEP, 1 << 13
+        .set WRITE_PROTECT, 1 << 16
 
         .globl _start
 _start: cli
@@ -56,6 +57,11 @@ second: mov $18, %cx                    /* the BIOS's timer has 18.2 Hz */
         in %dx, %ax
         test $POWER_BUTTON, %ax
         jnz off
+#ifdef BLOCKS
+        mov %cr0, %eax                  /* empty the TLB: see bootsector.py */
+        xor $WRITE_PROTECT, %eax
+        mov %eax, %cr0
+#endif
         incl COUNT
 #ifdef BLOCKS
         mov COUNT, %eax

@@ -12,6 +12,10 @@ Under a KVM that QEMU emulates, an injected interrupt can be delivered a second 
 inside its own handler: ``helper_vmrun`` leaves ``exception_index`` set. SeaBIOS's
 handlers share one stack and do not survive that. So the guest has a timer handler of
 its own and calls the BIOS without interrupts. It wants no SMM (``<smm state='off'/>``).
+
+Without KVM, QEMU 7.2 does not migrate writes to pages that are in the TLB (see
+``emulator``), so a count would come twice. The guest that keeps blocks empties the TLB
+before each count.
 """
 
 from __future__ import annotations

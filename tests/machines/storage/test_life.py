@@ -16,6 +16,7 @@ from machines.storage.test_san import MIB, PROXMOX, SETTLE, await_group
 
 pytestmark = pytest.mark.long
 USER_MODE = True
+TINY = SMALL.replace("--memory 128", "--memory 32M")  # migrations are slow here
 # How the source of a disk on each storage begins. A guest moves on to the next one.
 SOURCES = {
     "files": f"{FOLDER}/",
@@ -84,7 +85,7 @@ class Life:
         return has_all and len(counts) == len(set(counts))
 
     def create(self):
-        options = f"--image {IMAGE} --disk 24M --storage {self.storage} {SMALL}"
+        options = f"--image {IMAGE} --disk 24M --storage {self.storage} {TINY}"
         self.pair.nodes[0].run(f"vmha create {self.name} {options}")
         self.type(f"crm_resource -r {{}} --meta -p vmha-backup-folder -v {BACKUPS}")
         assert self.is_intact()
