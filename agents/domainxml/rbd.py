@@ -87,3 +87,13 @@ def images(document: Document) -> list[Image]:
     """Return all images of a definition, also below an overlay or as a job's target."""
     found = map(of, document.parts(".//source[@protocol='rbd']/.."))
     return list(dict.fromkeys(image for image in found if image))
+
+
+def of_status(status: bytes) -> list[Image]:
+    """Return the images in libvirt's <domstatus>; none if that is damaged."""
+    try:
+        root = etree.fromstring(status, etree.XMLParser(resolve_entities=False))
+    except etree.XMLSyntaxError:
+        return []
+    domain = root.find("domain")
+    return [] if domain is None else images(Document(domain, "", "a running guest"))

@@ -85,7 +85,8 @@ class _Checkup:
     def findings(self, clock: Callable[[], float]) -> list[Finding]:
         """Check the guest, and keep the result for the next monitor and for a stop."""
         instance = self.operation.instance
-        if storage.failing(storage.of_paths(self._disks())):
+        disks = devices.disks(self.definition) if self.definition else []
+        if storage.failing(storage.of_paths([disk.location for disk in disks])):
             # A restart would not help, and each question could block a thread of
             # libvirt. The guest gets the whole hang_timeout again afterwards.
             self.store.forget(instance, HEALTH)

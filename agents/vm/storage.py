@@ -38,6 +38,8 @@ PROBER, GUARD = "prober", "guard"  # the folders with their locks
 SLOW_S = 1.5  # a probe that takes longer counts as a hang
 POLL_S = 0.5
 YES = "yes"
+CEPH = "rbd:"  # what the path of an image and the place of a pool begin with
+LIBVIRTS_RECORDS = "/run/libvirt/qemu"
 
 
 class Condition(enum.Enum):
@@ -143,8 +145,8 @@ def read_probe(notes: Notes) -> Probe:
 class Guarded:
     """The storage of one StorageGuard, as it is now.
 
-    ``place`` is the mount point, or the UUID of the volume group. ``is_lost``: other
-    nodes have confirmed that the storage works there.
+    ``place`` is the mount point, the UUID of the volume group, or a ``pool_place``.
+    ``is_lost``: other nodes have confirmed that the storage works there.
     """
 
     __slots__ = ("condition", "is_lost", "name", "place")
@@ -190,15 +192,42 @@ def guarded(runtime: str = RUNTIME) -> list[Guarded]:
         notes = notes_of(name, runtime)
         probe = read_probe(notes)
         said = notes.read(VERDICT) or {}
-        place = said.get("directory") or probe.storage
+        place = said.get("directory") or said.get("pool") or probe.storage
         condition = probe.seen(time.monotonic())
         is_lost = said.get("lost") == YES
         found.append(Guarded(name, place, condition, is_lost))
     return found
 
 
+def pool_place(pool: str, conf: str) -> str:
+    """Return what stands for a pool of the Ceph cluster that ``conf`` describes."""
+    return f"{CEPH}{pool}:{conf}"
+
+
+def _pool_of(path: str) -> str:
+    from vmha.agents.domainxml import rbd
+
+    image = rbd.at(path)
+    return pool_place(image.pool, image.login.conf) if image else path
+
+
+def _images_of(pid: int, table: ProcessTable) -> list[str]:
+    """Return an emulator's images in Ceph, which are no open files.
+
+    libvirt may hang with the guest, and QEMU's command line does not follow a new disk
+    or a move. libvirt's record of the running guest does.
+    """
+    from vmha.agents.domainxml import rbd
+
+    try:
+        with open(f"{LIBVIRTS_RECORDS}/{table.name_of(pid)}.xml", "rb") as file:
+            return [image.path for image in rbd.of_status(file.read())]
+    except OSError:  # it has ended, or is a container
+        return []
+
+
 def places(paths: Iterable[str]) -> list[str]:
-    """Return these files; for a logical volume the UUID of its volume group instead.
+    """Return these files; for a volume the place of its group or pool instead.
 
     ``paths`` may be open files of a process, /proc/PID/fd/NUMBER. No path outside of
     /dev is followed, because that may hang.
@@ -212,7 +241,7 @@ def places(paths: Iterable[str]) -> list[str]:
             continue
         if status and stat.S_ISBLK(status.st_mode):
             name = blockdevices.volume_group_of(status.st_rdev) or name
-        found.append(name)
+        found.append(_pool_of(name) if name.startswith(CEPH) else name)
     return found
 
 
@@ -230,9 +259,11 @@ def of_guest(
 
 
 def of_process(pid: int, table: ProcessTable, runtime: str = RUNTIME) -> list[Guarded]:
-    """Return the guarded storage on which a process has open files."""
+    """Return the guarded storage on which a process has open files or images."""
     every = guarded(runtime)
     used = places(table.files(pid)) if every else []
+    if any(one.place.startswith(CEPH) for one in every):
+        used += places(_images_of(pid, table))
     return [one for one in every if one.has(used)]
 
 

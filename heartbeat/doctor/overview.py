@@ -22,6 +22,7 @@ from vmha.heartbeat.doctor import (
     frozen,
     given_up,
     guest_nodes,
+    pools,
     unchecked,
     verdict,
 )
@@ -300,7 +301,10 @@ def of(
         guest_nodes=tuple(guest_nodes.rows(observed, {g.name for g in guests})),
         lockstep=lockstep.of(cib.configuration, observed),
         forgotten=_forgotten(cib, observed),
-        mounts=given_up.mounts(cib.configuration, observed),
+        mounts=(
+            *given_up.mounts(cib.configuration, observed),
+            *pools.failing(cib.configuration, observed),
+        ),
         services=tuple(services.of(cib.configuration).values()),
         frozen=frozen.of(cib),
         restoring=live_restores.of(cib.configuration),

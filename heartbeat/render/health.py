@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from vmha.agents.cib import Configuration as Cib
+    from vmha.agents.cib.storages import NamedStorage
     from vmha.heartbeat.render.model import ClusterFile
     from vmha.heartbeat.render.placement import Placement
 
@@ -82,8 +83,18 @@ def storage_guards(storage: Iterable[str]) -> Iterator[Primitive]:
         taken[stem] += 1
         name = stem if taken[stem] == 1 else f"{stem}.{taken[stem]}"
         kind = DIRECTORY if place.startswith("/") else VOLUME_GROUP
-        monitor, start = Operation("monitor", 10, 10), Operation("start", 0, 20)
-        yield _clone(f"storage-{name}", GUARD, {kind: place}, monitor, start)
+        yield _guard(f"storage-{name}", {kind: place})
+
+
+def pool_guard(storage: NamedStorage) -> Primitive:
+    """Return the guard of a named storage in Ceph."""
+    login = {f"ceph_{key}": value for key, value in sorted(storage.options.items())}
+    return _guard(f"pool-{storage.name}", {"pool": storage.place, **login})
+
+
+def _guard(name: str, parameters: dict[str, str]) -> Primitive:
+    monitor, start = Operation("monitor", 10, 10), Operation("start", 0, 20)
+    return _clone(name, GUARD, parameters, monitor, start)
 
 
 def guarded(cib: Cib) -> dict[str, str]:

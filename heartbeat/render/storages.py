@@ -1,7 +1,7 @@
 """What the named storages add to a configuration. Pure.
 
-Each is a cluster property (``agents.cib.storages``). A kind that also needs resources
-or constraints has a module in ``RULES``.
+Each is a cluster property (``agents.cib.storages``). A kind that also needs more than
+a guard has a module in ``RULES``.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Protocol
 from vmha.agents.cib import Configuration, storages
 from vmha.agents.cib.storages import Holding, NamedStorage
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.render import lvm
+from vmha.heartbeat.render import health, lvm
 from vmha.heartbeat.render.cib import constraint_element
 from vmha.heartbeat.render.configuration import Constraint, Primitive
 from vmha.heartbeat.render.marks import FORMAT
@@ -65,6 +65,7 @@ def resources(named: Mapping[str, NamedStorage]) -> Iterator[Primitive]:
     """Yield the resources, also of a storage without guests."""
     for rules, own in _by_kind(named):
         yield from rules.resources(own)
+    yield from (health.pool_guard(s) for s in named.values() if s.kind == storages.RBD)
 
 
 def constraints(file: ClusterFile) -> Iterator[Constraint]:

@@ -44,6 +44,7 @@ from vmha.agents.vm.storage import (
     Probe,
     folder_of,
     notes_of,
+    pool_place,
     read_probe,
 )
 
@@ -146,7 +147,8 @@ class Guard:
         self._problem = problem
 
     def _lost_after_s(self, probe: Probe) -> float:
-        default = WITH_PATHS_S if probe.has_paths else ALONE_S
+        has_paths = probe.has_paths or self._values.given("pool")
+        default = WITH_PATHS_S if has_paths else ALONE_S
         return float(self._values.number("lost_after") or default)
 
     def _act(self, condition: Condition, limit: Deadline) -> None:
@@ -182,10 +184,12 @@ class Guard:
         self._sentence = sentence
         self._record(lost_s is not None and condition in FAILING, sentence)
         directory = self._values.text("directory")
+        pool = self._values.text("pool")
         self._notes.write(
             VERDICT,
             {
                 "directory": directory and os.path.normpath(directory),
+                "pool": pool and pool_place(pool, self._values.text("ceph_conf")),
                 "lost": "no" if lost_s is None else YES,
                 "since": "" if lost_s is None else repr(lost_s),
                 "at": repr(seen.now_s),

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 NAME = "StorageGuard"
 SHORTDESC = "Moves guests off a node that has lost its storage"
 LONGDESC = """\
-Checks a file system or a volume group with guests each second, on each node. If it is
+Checks a file system, volume group or Ceph pool each second, on each node. If it is
 read-only, reports I/O errors or does not answer on one node only, Pacemaker recovers
 its guests on other nodes. A node on which the storage does not answer is fenced,
 because a guest there cannot be stopped safely. If no other node can use the storage
@@ -26,9 +26,10 @@ Guests that are paused by a disk error continue when the storage works again, a 
 time. They continue only while the node has quorum and Pacemaker shows them as running
 here, with no operation in progress.
 
-Create one resource for each file system or volume group, as a clone, and start it after
+Create one resource for each of them, as a clone, and start it after
 the storage. A probe overwrites one small file in the folder .vmha at the top of the
-file system, or reads one block of each device of the volume group."""
+file system, or reads one block of each device of the volume group, or asks the pool
+for one object."""
 
 ALONE_S, WITH_PATHS_S = 10, 30  # the defaults of lost_after
 
@@ -37,8 +38,8 @@ PARAMETERS: tuple[Parameter, ...] = (
         "directory",
         STRING,
         "Mount point of the file system",
-        "Mount point of the file system that has the guests' disks. Give either this "
-        "or volume_group.",
+        "Mount point of the file system that has the guests' disks. Give either this, "
+        "volume_group or pool.",
         unique_group="storage",
         check=absolute_path,
     ),
@@ -51,13 +52,37 @@ PARAMETERS: tuple[Parameter, ...] = (
         check=one_word,
     ),
     Parameter(
+        "pool",
+        STRING,
+        "Pool in Ceph",
+        "Name of the pool of a named storage. Its guests are those whose RBD images "
+        "vmha has made there.",
+        check=one_word,
+    ),
+    Parameter(
+        "ceph_user",
+        STRING,
+        "Ceph's user for the pool",
+        "The user that reads the pool, without the prefix client.",
+        default="admin",
+        check=one_word,
+    ),
+    Parameter(
+        "ceph_conf",
+        STRING,
+        "Ceph's configuration for the pool",
+        "Path of the ceph.conf that the guests' definitions name.",
+        default="/etc/ceph/ceph.conf",
+        check=absolute_path,
+    ),
+    Parameter(
         "lost_after",
         INTEGER,
         "Seconds until failing storage counts as lost",
         "For how many seconds the storage must fail on this node, while it works on "
         f"another one, before its guests are moved. Without a value {ALONE_S}, and "
-        f"{WITH_PATHS_S} on multipath devices, where a change of the path takes "
-        "longer.",
+        f"{WITH_PATHS_S} on multipath devices and Ceph, where a change of the path "
+        "takes longer.",
         minimum=5,
         maximum=3600,
     ),
@@ -67,15 +92,18 @@ PARAMETERS: tuple[Parameter, ...] = (
 def require_storage(values: Values) -> None:
     """Raise BadParameter unless the parameters are valid and name one storage."""
     values.require_good()
-    if values.given("directory") and values.given("volume_group"):
-        group = values.text("volume_group")
-        raise BadParameter("volume_group", group, "directory is given as well")
-    if not (values.given("directory") or values.given("volume_group")):
-        raise MissingParameter("directory", "give a mount point, or volume_group")
+    given = list(filter(values.given, ("directory", "volume_group", "pool")))
+    if len(given) > 1:
+        first, second = given[:2]
+        raise BadParameter(second, values.text(second), f"{first} is given as well")
+    if not given:
+        raise MissingParameter("directory", "give a mount point, volume_group or pool")
 
 
 def title(values: Values) -> str:
     """Return the storage for messages."""
     if values.given("directory"):
         return values.text("directory")
+    if values.given("pool"):
+        return f"Ceph pool {values.text('pool')}"
     return f"volume group {values.text('volume_group')}"

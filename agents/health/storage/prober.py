@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import time
+from functools import partial
 
 from vmha.agents.health.storage import probe as probes
 from vmha.agents.health.storage.parameters import NAME, PARAMETERS
@@ -22,6 +23,7 @@ from vmha.agents.vm.storage import (
     GUARD,
     PROBE,
     PROBER,
+    Condition,
     Probe,
     folder_of,
     notes_of,
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
     from typing import Callable
 
 EVERY_S = 1.0
+INSTALLS_S = 60.0
 MACHINE = "/etc/machine-id"
 
 
@@ -46,14 +49,7 @@ def probe(environ: Mapping[str, str]) -> None:
     name = files.name_for(resource_of(instance))
     daemon.take_lock(folder_of(name, PROBER))
     values = parameters.read(PARAMETERS, environ, PREFIX)
-    directory, group = values.text("directory"), values.text("volume_group")
-    own = own_file(name)
-
-    def once() -> probes.Result:
-        if group:
-            return probes.of_volume_group(group)
-        return probes.of_directory(directory, own)
-
+    once = _probe_of(values, name)
     notes = notes_of(name)
     found = Probe()
     guard = daemon.holder(folder_of(name, GUARD))
@@ -65,6 +61,24 @@ def probe(environ: Mapping[str, str]) -> None:
         notes.write(PROBE, found.pairs())
         turn.sleep(EVERY_S)
     os._exit(0)
+
+
+def _probe_of(values: parameters.Values, name: str) -> Callable[[], probes.Result]:
+    if group := values.text("volume_group"):
+        return partial(probes.of_volume_group, group)
+    if not values.given("pool"):
+        return partial(probes.of_directory, values.text("directory"), own_file(name))
+    try:
+        from vmha.agents.health.storage.pool import PoolProbe
+    except ImportError:
+        return partial(_without_rados, Deadline(INSTALLS_S))
+    return PoolProbe(*map(values.text, ("pool", "ceph_user", "ceph_conf")))
+
+
+def _without_rados(patience: Deadline) -> probes.Result:
+    if patience.expired():  # the guard starts a new prober, which may find it
+        os._exit(0)
+    return probes.Result(Condition.UNCLEAR, "install the package python3-rados")
 
 
 def probed(before: Probe, once: Callable[[], probes.Result]) -> Probe:

@@ -124,6 +124,12 @@ class ProcessTable:
         found = _emulator(pid, argv) if argv else None
         return found is not None and found.uuid == uuid
 
+    def name_of(self, pid: int) -> str:
+        """Return the name of a process's QEMU guest, "" for any other process."""
+        argv = self._argv(pid)
+        emulator = _emulator(pid, argv) if argv else None
+        return emulator.name if emulator and emulator.driver == QEMU else ""
+
     def files(self, pid: int) -> list[str]:
         """Return what a process has open, as paths of proc(5): PROC/PID/fd/NUMBER."""
         folder = f"{self._folder}/{pid}/fd"

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.api.site import admission
+from vmha.heartbeat.api.site import admission, former_volumes
 from vmha.heartbeat.api.site.admission import Incoming
 from vmha.heartbeat.cluster import ownership, transition
 from vmha.heartbeat.guests import lifecycle
@@ -304,6 +304,7 @@ def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
     planned = _look(paired, cib, incoming, store.promote(place, context.progress))
     if planned.xml != shown.xml:
         arrival.reserve(planned, identities.asked(cib, hosts))
+    move = former_volumes.planned(context, planned, str(place))
     incoming.warnings += arrival.install(place, planned, hosts)
     if not paired.is_single:
         config = planned.parameters.get("config", "")
@@ -315,6 +316,8 @@ def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
             lifecycle.forget_failures(context, guest)
         change = partial(admission.registered, paired=paired, incoming=incoming)
         context.cluster.amend(change, context.deadline(lifecycle.MARGIN_S))
+        if move:
+            incoming.warnings.append(former_volumes.leave(context, move, planned.xml))
         context.record(event.COMMAND, guest, text=SiteFailover.name)
 
 

@@ -12,6 +12,7 @@ import re
 import shutil
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
@@ -26,7 +27,10 @@ from lab.images import initramfs, numbered
 from lab.images.cache import CACHE, RUN
 from lab.images.guest import Guest, Image
 from lab.storage import ceph
-from lab.waiting import until
+from lab.waiting import never, until
+
+from vmha.agents.health.storage.judgement import RETURNS_S
+from vmha.agents.health.storage.parameters import WITH_PATHS_S
 
 SECTIONS = ("Ceph RBD", "Restore a guest on RBD")
 SET_UP, DISK, RESTORE, RETURN, DELETE = (
@@ -275,31 +279,84 @@ def goes_on(lab, node):
     return blocks_written(node)
 
 
-@pytest.mark.long
-@pytest.mark.timeout(TEST_S)
-def test_a_named_pool_needs_only_its_entry_and_the_keyring(served):
-    lab, (first, second, server) = served, served.nodes
+def shell(node, line):
+    return node.run(["sh", "-euc", f"cd /tmp; {line}"], STEP_S).stdout
+
+
+def create_on_named_pool(lab):
+    """Follow docs/ceph.md, until its first guest writes on the first node."""
+    first, _, server = lab.nodes
     set_up, entry = (body for _, _, body in guide.blocks("ceph.md"))
-
-    def shell(node, line):
-        return node.run(["sh", "-euc", f"cd /tmp; {line}"], STEP_S).stdout
-
     follow(lab, set_up)
-    shell(server, "until ceph df | grep -q guests; do sleep 1; done")
-    imported = shell(first, "vmha import --capacity 4,4G")
-    first.path("/tmp/vmha.yaml").write_text(imported + entry)
+
+    def has_room():
+        pools = json.loads(shell(server, "ceph df --format json"))["pools"]
+        return any(p["stats"]["max_avail"] for p in pools if p["name"] == "guests")
+
+    until(STEP_S, has_room, "Ceph has not measured the pool")
+    imported = shell(first, "vmha import --capacity 4,4096")
+    first.path("/tmp/vmha.yaml").write_text(f"{imported}\n{entry}")
     shell(first, "vmha apply vmha.yaml --adopt --yes --force")
+    lab.wait_idle(STEP_S)
     disk = numbered.program(disks=1).ljust(numbered.USED_MIB << 20, b"\0")
     first.path("/tmp/disk").write_bytes(disk)
     small = f"--cpu 1 --memory 32M --network none --node {first.name} --yes --force"
+    shell(first, f"vmha create {GUEST} --image disk --storage ceph {small}")
+    goes_on(lab, first)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(TEST_S)
+def test_a_named_pool_needs_only_its_entry_and_the_keyring(served):
+    lab, (first, second, _) = served, served.nodes
     with lab.watch() as watch:
-        shell(first, f"vmha create {GUEST} --image disk --storage ceph {small}")
-        goes_on(lab, first)
+        create_on_named_pool(lab)
         assert shell(second, "virsh -q secret-list").strip() == ""
-        shell(first, f"vmha move {GUEST} {second.name} --yes --force")
+        shell(first, f"vmha move {GUEST} {second.name} --yes --force --uncovered")
         assert "migrated" in shell(second, f"virsh domstate --reason {GUEST}")
         confirmed = goes_on(lab, second)
         second.cut()
         second.power_off()
         assert goes_on(lab, first) > confirmed
+    assert watch.most_copies(GUEST) == 1, watch.evidence(GUEST)
+
+
+@contextmanager
+def without_ceph(lab, *nodes):
+    """Drop the nodes' packets to Ceph; the cluster has other addresses."""
+    sources = ",".join(f"192.0.2.{lab.nodes.index(node) + 1}" for node in nodes)
+    rule = f"INPUT --source {sources} --jump DROP"
+    shell(lab.nodes[-1], f"iptables --insert {rule}")
+    yield
+    shell(lab.nodes[-1], f"iptables --delete {rule}")
+
+
+def is_reported(node):
+    status = node.run(["vmha", "status", "--json"], STEP_S, check=False).stdout
+    return any(p["code"] == "mount-failed" for p in json.loads(status)["problems"])
+
+
+@pytest.mark.long
+@pytest.mark.timeout(TEST_S)
+def test_a_host_that_loses_ceph_gives_up_its_guest_unless_all_have_lost_it(served):
+    lab, (first, second, _) = served, served.nodes
+    began_s = time.monotonic()
+
+    def fenced():
+        return {event.subject for event in lab.story().since(began_s, "power cut")}
+
+    with lab.watch() as watch:
+        create_on_named_pool(lab)
+        emulator = shell(first, f"virsh domid {GUEST}")
+        with without_ceph(lab, first, second):
+            until(STEP_S, lambda: is_reported(second), "status hides the outage")
+            never(2 * WITH_PATHS_S, fenced, "a node was fenced")
+        confirmed = goes_on(lab, first)
+        until(STEP_S, lambda: not is_reported(second), "status still shows the outage")
+        never(RETURNS_S, fenced, "a node was fenced when Ceph returned")
+        assert shell(first, f"virsh domid {GUEST}") == emulator
+
+        with without_ceph(lab, first):
+            assert goes_on(lab, second) > confirmed
+            assert fenced() == {first.name}
     assert watch.most_copies(GUEST) == 1, watch.evidence(GUEST)

@@ -2,7 +2,7 @@
 <resource-agent name="StorageGuard" version="0.1.0">
 <version>1.1</version>
 <longdesc lang="en">
-Checks a file system or a volume group with guests each second, on each node. If it is
+Checks a file system, volume group or Ceph pool each second, on each node. If it is
 read-only, reports I/O errors or does not answer on one node only, Pacemaker recovers
 its guests on other nodes. A node on which the storage does not answer is fenced,
 because a guest there cannot be stopped safely. If no other node can use the storage
@@ -12,15 +12,16 @@ Guests that are paused by a disk error continue when the storage works again, a 
 time. They continue only while the node has quorum and Pacemaker shows them as running
 here, with no operation in progress.
 
-Create one resource for each file system or volume group, as a clone, and start it after
+Create one resource for each of them, as a clone, and start it after
 the storage. A probe overwrites one small file in the folder .vmha at the top of the
-file system, or reads one block of each device of the volume group.
+file system, or reads one block of each device of the volume group, or asks the pool
+for one object.
 </longdesc>
 <shortdesc lang="en">Moves guests off a node that has lost its storage</shortdesc>
 <parameters>
 <parameter name="directory" required="0" reloadable="0" unique-group="storage">
 <longdesc lang="en">
-Mount point of the file system that has the guests' disks. Give either this or volume_group.
+Mount point of the file system that has the guests' disks. Give either this, volume_group or pool.
 </longdesc>
 <shortdesc lang="en">Mount point of the file system</shortdesc>
 <content type="string"/>
@@ -32,9 +33,30 @@ Name of the LVM volume group whose volumes are the guests' disks.
 <shortdesc lang="en">LVM volume group</shortdesc>
 <content type="string"/>
 </parameter>
+<parameter name="pool" required="0" reloadable="0">
+<longdesc lang="en">
+Name of the pool of a named storage. Its guests are those whose RBD images vmha has made there.
+</longdesc>
+<shortdesc lang="en">Pool in Ceph</shortdesc>
+<content type="string"/>
+</parameter>
+<parameter name="ceph_user" required="0" reloadable="0">
+<longdesc lang="en">
+The user that reads the pool, without the prefix client.
+</longdesc>
+<shortdesc lang="en">Ceph's user for the pool</shortdesc>
+<content type="string" default="admin"/>
+</parameter>
+<parameter name="ceph_conf" required="0" reloadable="0">
+<longdesc lang="en">
+Path of the ceph.conf that the guests' definitions name.
+</longdesc>
+<shortdesc lang="en">Ceph's configuration for the pool</shortdesc>
+<content type="string" default="/etc/ceph/ceph.conf"/>
+</parameter>
 <parameter name="lost_after" required="0" reloadable="0">
 <longdesc lang="en">
-For how many seconds the storage must fail on this node, while it works on another one, before its guests are moved. Without a value 10, and 30 on multipath devices, where a change of the path takes longer.
+For how many seconds the storage must fail on this node, while it works on another one, before its guests are moved. Without a value 10, and 30 on multipath devices and Ceph, where a change of the path takes longer.
 </longdesc>
 <shortdesc lang="en">Seconds until failing storage counts as lost</shortdesc>
 <content type="integer"/>

@@ -321,3 +321,26 @@ def test_status_names_a_guest_of_the_file_that_the_cluster_lacks(cluster):
     text += "  gone: {config: /gone.xml}\n"
     assert made.problems()["guest-deleted"].subjects == ["gone"]
     assert not next(status(made.context)).overview.is_well
+
+
+def test_a_pool_is_shown_while_its_guard_fails_on_a_host_with_its_guests(
+    tmp_path, monkeypatch
+):
+    guests = GUESTS.replace("/db.xml,", "/db.xml, rbd: ceph/db,")
+    text = f"storages: {{ceph: {{rbd: guests}}}}\n{guests}"
+    made = Cluster(tmp_path, monkeypatch, {"db": "n1", "web": "n2"}, text)
+    for node, is_shown in (("n2", False), ("n1", True)):
+        steps = (
+            f"start_0@{node}=0",
+            f"monitor_10000@{node}=0",
+            f"monitor_10000@{node}=190",
+        )
+        made.inject(*(f"vmha-pool-ceph:0_{step}" for step in steps))
+        assert ("mount-failed" in made.problems()) == is_shown
+    # The executor keeps the call's number for all results of a recurring monitor.
+    monitors = "//lrm_resource[@type='StorageGuard']/*[@interval='10000']"
+    made.set(monitors, **{"call-id": "99", "last-rc-change": "1000"})
+    made.set(f"{monitors}[@rc-code='190']", **{"last-rc-change": "1010"})
+    assert made.problems()["mount-failed"].subjects == ["ceph"]
+    made.set(f"{monitors}[@rc-code='0']", **{"last-rc-change": "1020"})
+    assert "mount-failed" not in made.problems()

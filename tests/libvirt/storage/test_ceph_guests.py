@@ -11,6 +11,7 @@ from lab.hosts.command import CIB
 from lab.hosts.operation import Resource
 from lab.hosts.replicas import SIZE, Replicated
 from lab.images import foreign
+from lab.waiting import until
 from lxml import etree
 
 from vmha.agents import ceph as on_host
@@ -264,3 +265,39 @@ def test_it_migrates_to_a_host_that_has_got_the_key(node, agent, beta, tmp_path)
     assert node.marks() == [1, 2, 3, 0]
     running = parse(beta.virsh("dumpxml", "web"), "web")
     assert {image.path for image in rbd.images(running)} == {path(0), path(1)}
+
+
+def test_the_guard_finds_a_silent_pool_and_its_guest_is_not_killed(node, agent):
+    host = node.host
+    node.create()
+    guest = Resource(agent, "web", config=f"{FOLDER}/web.xml", force_stop="true")
+    guest.cib = lone_node.CIB
+    guard = Resource(
+        agent.with_name("StorageGuard"), "pool", pool="guests", ceph_user="libvirt"
+    )
+
+    def await_guard(words):
+        verdict = ("sh", "-c", "cat /run/vmha/storage/pool/verdict*")
+        until(STEP_S, lambda: words in host.run(*verdict).stdout, f"not {words}")
+        return guard.call(host, "monitor", interval_s=10).code
+
+    host.run("rm", "/etc/ceph/ceph.client.libvirt.keyring")
+    try:
+        assert guard.call(host, "start", 60).code == 0
+        assert await_guard("see vmha check") == 190
+        host.run("sh", "-euc", node.ceph.client_script())
+        assert await_guard("guests works") == 0
+        with node.ceph.frozen():
+            assert await_guard("no other node has confirmed") == 190
+            stop = guest.call(host, "stop", 15)
+            assert (stop.code, "pool does not answer" in stop.reason) == (1, True), stop
+        assert await_guard("guests works") == 0
+        node.write(2, 1)
+        assert node.marks() == [1, 2, 0, 0]
+        assert guest.call(host, "stop", 60).code == 0
+        with node.ceph.frozen("ceph-mon"), node.ceph.frozen():
+            assert await_guard("no other node has confirmed") == 190
+            assert "StorageGuard" in guest.call(host, "start").reason
+        assert await_guard("guests works") == 0
+    finally:
+        guard.call(host, "stop")
