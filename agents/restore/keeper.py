@@ -19,7 +19,10 @@ from vmha.agents.restore import clients, service
 from vmha.agents.restore.overlay import Overlay
 from vmha.agents.restore.server import Server
 from vmha.agents.restore.service import Report
-from vmha.agents.restore.stream import Stream
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from vmha.agents.restore.stream import Stream
 
 LOOKS_S = 0.5
 IDLE_S = 600.0  # from the last request or client; a start or a migration may be slow
@@ -38,8 +41,11 @@ def main() -> None:
     if needs is None:
         return
     server = Server(image, needs, partial(clients.is_allowed, domain=domain))
-    stream = Stream(image, resource)
     threading.Thread(target=server.run).start()
+    # The guest's start waits for the server, and need not wait for libvirt's import.
+    from vmha.agents.restore.stream import Stream
+
+    stream = Stream(image, resource)
     threading.Thread(target=_drive, args=(server, stream)).start()
     _report(server, stream, log)
     os._exit(0)  # a thread may hang in a storage

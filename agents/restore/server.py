@@ -4,7 +4,8 @@ Run by the ``keeper``. QEMU reads them as qcow2, so it skips their holes and unp
 what is compressed. A damaged block is answered with an I/O error. While the storage
 fails, a request waits, as on a hard mount: an error would stop the guest.
 
-Source: the NBD protocol (doc/proto.md), fixed newstyle with simple replies.
+Source: the NBD protocol (doc/proto.md). This is its "Baseline": fixed newstyle with
+simple replies. QEMU asks for structured replies and extended headers, and does without.
 """
 
 from __future__ import annotations
@@ -30,16 +31,18 @@ SECTOR = 512
 MOST_OPTION_BYTES = 8192
 MOST_READ_BYTES = 32 * 1024**2
 
-_GREETING = b"NBDMAGICIHAVEOPT\0\1"
-_OPTION = struct.Struct(">8xII")
+_HAS_OPTION = b"IHAVEOPT"
+_FIXED_NEWSTYLE = 1
+_GREETING = b"NBDMAGIC" + _HAS_OPTION + _FIXED_NEWSTYLE.to_bytes(2, "big")
+_OPTION = struct.Struct(">8sII")
 _OPTION_REPLY = struct.Struct(">QIII")
 _REQUEST = struct.Struct(">I2xH8sQI")
 _REPLY = struct.Struct(">II8s")
 _OPTION_MAGIC, _REQUEST_MAGIC, _REPLY_MAGIC = 0x3E889045565A9, 0x25609513, 0x67446698
-_EXPORT_NAME, _ABORT, _GO = 1, 2, 7
-_ACK, _INFO, _UNSUPPORTED, _UNKNOWN = 1, 3, 2**31 + 1, 2**31 + 6
+_EXPORT_NAME, _ABORT, _LIST, _DESCRIBE, _GO = 1, 2, 3, 6, 7
+_ACK, _LISTED, _INFO, _UNSUPPORTED, _UNKNOWN = 1, 2, 3, 2**31 + 1, 2**31 + 6
 _READ_ONLY = 3  # with the flag that there are flags
-_READ = 0
+_READ, _WRITE, _DISCONNECT = 0, 1, 2
 
 
 class Server:
@@ -101,21 +104,29 @@ class Server:
 
         names = [self.image.export(n).encode() for n in range(len(self.layers))]
         connection.sendall(_GREETING)
-        _received(connection, 4)  # its flags
+        if int.from_bytes(_received(connection, 4), "big") & ~_FIXED_NEWSTYLE:
+            raise EOFError
         while True:
-            option, length = _OPTION.unpack(_received(connection, _OPTION.size))
-            if option in (_EXPORT_NAME, _ABORT) or length > MOST_OPTION_BYTES:
-                raise EOFError
-            data = _received(connection, length)
+            option, data = _option(connection)
             name = data[4 : 4 + int.from_bytes(data[:4], "big")]
-            if option == _GO and name in names:
-                break
-            reply(_UNKNOWN if option == _GO else _UNSUPPORTED)
-        number = names.index(name)
-        size_bytes = _padded(self.layers[number].size_bytes)
-        reply(_INFO, struct.pack(">HQH", 0, size_bytes, _READ_ONLY))
-        reply(_ACK)
-        return number
+            if option == _ABORT:
+                reply(_ACK)
+                raise EOFError
+            if option == _LIST:
+                for listed in names:
+                    reply(_LISTED, len(listed).to_bytes(4, "big") + listed)
+                reply(_ACK)
+            elif option not in (_DESCRIBE, _GO):
+                reply(_UNSUPPORTED)
+            elif name not in names:
+                reply(_UNKNOWN)
+            else:
+                number = names.index(name)
+                size_bytes = _padded(self.layers[number].size_bytes)
+                reply(_INFO, struct.pack(">HQH", 0, size_bytes, _READ_ONLY))
+                reply(_ACK)
+                if option == _GO:
+                    return number
 
 
 class _Session:
@@ -132,14 +143,15 @@ class _Session:
         self._error = ""
 
     def answer(self) -> None:
-        """Answer reads. Nothing else was offered, so any other request is the last."""
+        """Answer reads, and all other requests with an error."""
         while True:
             request = _received(self._connection, _REQUEST.size)
             magic, command, cookie, at, length = _REQUEST.unpack(request)
-            if (magic, command) != (_REQUEST_MAGIC, _READ):
+            if magic != _REQUEST_MAGIC or command == _DISCONNECT:
                 return
-            error, data = self._result(at, length)
-            self._connection.sendall(_REPLY.pack(_REPLY_MAGIC, error, cookie) + data)
+            error, pieces = self._result(command, at, length)
+            head = _REPLY.pack(_REPLY_MAGIC, error, cookie)
+            self._connection.sendall(b"".join([head, *pieces]))
 
     def unreadable(self) -> str:
         since_s = self._since_s
@@ -155,18 +167,25 @@ class _Session:
                 self._file.close()
         self._file = None
 
-    def _result(self, at: int, length: int) -> tuple[int, bytes]:
+    def _result(
+        self, command: int, at: int, length: int
+    ) -> tuple[int, list[memoryview]]:
+        if command == _WRITE:
+            for start in range(0, length, BLOCK_BYTES):  # its data follow the request
+                _received(self._connection, min(BLOCK_BYTES, length - start))
+            return errno.EPERM, []
         end = at + length
-        if not 0 < length <= MOST_READ_BYTES or end > _padded(self._layer.size_bytes):
-            return errno.EINVAL, b""
+        is_inside = at < end <= _padded(self._layer.size_bytes)
+        if command != _READ or length > MOST_READ_BYTES or not is_inside:
+            return errno.EINVAL, []
         pieces = []
         for start in range(at - at % BLOCK_BYTES, end, BLOCK_BYTES):
             try:
                 block = memoryview(self._block(start // BLOCK_BYTES))
             except Mismatch:
-                return errno.EIO, b""
+                return errno.EIO, []
             pieces.append(block[max(0, at - start) : end - start])
-        return 0, b"".join(pieces)
+        return 0, pieces
 
     def _block(self, number: int) -> bytes:
         if number not in self._cache:
@@ -218,6 +237,14 @@ def _based_on(name: bytes, block: bytes) -> bytes:
 
 def _padded(size_bytes: int) -> int:
     return size_bytes + -size_bytes % SECTOR
+
+
+def _option(connection: socket.socket) -> tuple[int, bytes]:
+    """Return the next option and its data. Only a hang-up can refuse EXPORT_NAME."""
+    magic, option, length = _OPTION.unpack(_received(connection, _OPTION.size))
+    if magic != _HAS_OPTION or option == _EXPORT_NAME or length > MOST_OPTION_BYTES:
+        raise EOFError
+    return option, _received(connection, length)
 
 
 def _received(connection: socket.socket, length: int) -> bytes:

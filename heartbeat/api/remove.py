@@ -140,7 +140,7 @@ class Delete(Operation[DeletionPlan, str]):
                 raise unknown("guest", self.guest, view.guests)
         refusals = list(self._refusals(view))
         files = Deletion(self.guest, frozenset(), (), {})
-        if not refusals:
+        if all(refusal.override for refusal in refusals):
             context.progress("asking every node which files the guests use")
             if journal:
                 files = deletion.remaining(context, view.cib, self.guest, journal)
@@ -208,6 +208,8 @@ class Delete(Operation[DeletionPlan, str]):
                 )
                 yield Refusal("not-whole", text)
         yield from _out_of_reach(view.cib, self.guest)
+        if why := why_restoring(view.cib.meta(self.guest)):  # it would never expire
+            yield Refusal("unfinished", f"{self.guest}: {why}", "--force")
         if ownership.is_away(view.cib, self.guest):
             text = (
                 f"the disks of {self.guest} here are the other site's replica: use "

@@ -12,7 +12,9 @@ import re
 import subprocess
 import threading
 import time
+from collections import deque
 from contextlib import contextmanager, suppress
+from itertools import cycle
 from tempfile import TemporaryFile
 from typing import IO, Callable
 
@@ -34,6 +36,8 @@ MOVED_S = 0.03
 LOOKS_S = 0.25
 KILLED_S = 1.0
 BLOCK = 256 * 1024  # stays in the processor's cache between reading and hashing
+SHARED_BLOCK = 1024**2  # each hand-over to another thread costs a wake-up
+SHARED_BLOCKS = 8
 AHEAD_BYTES = 64 * 1024 * 1024
 FOLLOWS_S = 0.01
 TAIL = 4096  # bytes of a program's output that have its last share, or its reason
@@ -41,7 +45,7 @@ _SUMMARIES = ("tar: Exiting with", "tar: Error is not recoverable")  # after the
 _SHARE = re.compile(rb"[( ]([\d.]+)(?:/100%\)|% complete)")  # of qemu-img, of rbd
 
 Reader = Callable[[memoryview], None]
-"""Also gets all bytes of a file whose checksum is taken."""
+"""Gets all bytes of a file whose checksum is taken, in order, in another thread."""
 
 
 class Stalled(Refused):
@@ -176,12 +180,13 @@ class Work:
         """
         digest = hashlib.sha256()
         with self._running(words, "") as (child, output):
-            allowed = 0
-            for number, block in enumerate(self._blocks(path, also)):
+            allowed = hashed = 0
+            for block in self._blocks(path, also):
                 digest.update(block)
-                while number * BLOCK >= allowed and child.poll() is None:
+                hashed += len(block)
+                while hashed > allowed and child.poll() is None:
                     allowed = io_bytes(child.pid) + AHEAD_BYTES
-                    if number * BLOCK >= allowed:
+                    if hashed > allowed:
                         time.sleep(FOLLOWS_S)
                 if child.returncode:
                     break
@@ -199,13 +204,29 @@ class Work:
         return digest.hexdigest()
 
     def _blocks(self, path: str, also: Reader | None) -> Iterator[memoryview]:
-        buffer = memoryview(bytearray(BLOCK))
+        """Yield a file; ``also`` has got all of it when that ends."""
+        if also is None:
+            yield from self._read(path, BLOCK, 1)
+            return
+        from concurrent.futures import Future, ThreadPoolExecutor
+
+        pending: deque[Future[None]] = deque()
+        with ThreadPoolExecutor(1) as thread:
+            for block in self._read(path, SHARED_BLOCK, SHARED_BLOCKS):
+                pending.append(thread.submit(also, block))
+                yield block
+                if len(pending) == SHARED_BLOCKS:  # its buffer is the next one
+                    pending.popleft().result()
+            for result in pending:
+                result.result()
+
+    def _read(self, path: str, size_bytes: int, buffers: int) -> Iterator[memoryview]:
+        """Yield a file in so many buffers, which are overwritten in turn."""
+        ring = cycle(memoryview(bytearray(size_bytes)) for _ in range(buffers))
         with open(path, "rb", buffering=0) as file:
-            while count := file.readinto(buffer):
+            while count := file.readinto(buffer := next(ring)):
                 self._check_wanted()
                 self._own_progress += count
-                if also:
-                    also(buffer[:count])
                 yield buffer[:count]
 
     def _check_wanted(self) -> None:

@@ -35,7 +35,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Plan
-from vmha.heartbeat.records import restores
+from vmha.heartbeat.records import live_restores, restores
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.records.live_restores import LiveRestore
 from vmha.heartbeat.storage import kinds
@@ -98,7 +98,8 @@ class _RestoreOperation(DiskOperation[RestoreResult]):
         """Find the guest's store, its state machine and its node."""
         guest = self.guest
         self._store = selection.named_stores(context, [guest])[guest]
-        others = partial(disks_of_others, selection.configuration(context), guest)
+        self._cib = selection.configuration(context)
+        others = partial(disks_of_others, self._cib, guest)
         downtime = Downtime(context, guest)
         nodes = hosts.of_cluster(context)
         self._hosts = nodes
@@ -283,7 +284,7 @@ class Restore(_RestoreOperation):
         route = self._open(context)
         guest = self.guest
         has_force = "--force" in self.consent.overrides
-        copying = self._following.marked()
+        copying = live_restores.read(self._cib.meta(guest))
         self._only_follows = bool(copying) and not (
             has_force or self._machine.is_held()
         )
@@ -363,11 +364,12 @@ class Restore(_RestoreOperation):
 
     def _live_options(self, context: Context, live: Live) -> LiveOptions:
         guest = self.guest
-        cib = selection.configuration(context)
+        cib = self._cib
         if volumes := self._storage.volumes:
             raise Refused(
                 f"{guest} is on {volumes}, whose raw volumes cannot read from a "
-                f"backup: {OTHERWISE}"
+                f"backup: {OTHERWISE}, or live into a folder and then move it back "
+                '(docs/live-restore.md, "Guests on a mirror, LVM or Ceph")'
             )
         if guest not in cib.guests("vmha", "VirtualMachine"):
             raise Refused(

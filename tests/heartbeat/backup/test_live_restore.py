@@ -2,12 +2,14 @@
 
 import itertools
 import json
+from contextlib import closing
 
 import pytest
 from lab.backups import live
 from lab.backups.commands import CONFIRM, RESTORE, REVERT, done, refused, then_and_now
 from lab.backups.killing import KILLED
 from lab.backups.live import LIVE, MARK
+from lab.backups.mirrored import MirroredSite
 from lab.backups.site import BLOCK, Site, blocks, run
 from lxml import etree
 
@@ -95,6 +97,28 @@ def test_a_lost_definition_does_not_hide_the_backup(site):
     done(site, *LIVE, "--foreign")
     assert site.starts() == [then]
     assert "backingStore" not in site.config.read_text()
+
+
+@pytest.mark.long
+def test_a_guest_on_volumes_is_restored_live_into_a_folder(tmp_path, monkeypatch):
+    """As in docs/live-restore.md; tests/machines has the other commands."""
+    with closing(MirroredSite(tmp_path)) as site:
+        then, _ = then_and_now(site)
+        volumes = site.volumes()
+        assert "docs/live-restore.md" in refused(site, *LIVE)
+        (place,) = site.folder.glob("*Z")
+        xml = live.in_folder((place / "domain.xml").read_text(), "/srv/guests")
+        site.config.write_text(xml)
+        site.RESOURCE = Site.RESOURCE
+        site.images = {n: site.config.with_name(f"db1-{n}.qcow2") for n in site.images}
+        site.change(node="")
+        live.allow(site, monkeypatch)
+        done(site, *LIVE)
+        assert [vda for vda, _ in site.starts()] == [then[0]]
+        assert len(json.loads(site.state()["meta"][MARK])["images"]) == 2
+        variables = site.config.with_name("db1_VARS.fd").read_bytes()
+        assert variables == (place / "nvram.fd").read_bytes()
+        assert site.volumes() == volumes
 
 
 @pytest.mark.long

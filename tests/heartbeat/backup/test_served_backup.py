@@ -3,7 +3,10 @@
 import hashlib
 import random
 import shutil
+import socket
+import struct
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -14,6 +17,8 @@ from vmha.agents.protocol import daemon
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.restore import overlay, service, stream
 from vmha.agents.restore.blocks import BlockChecksums
+from vmha.heartbeat.storage.progress import Watch
+from vmha.heartbeat.storage.work import Work
 
 MIB = 1024**2
 DATA = random.Random(1).randbytes(2 * MIB)
@@ -77,6 +82,43 @@ def test_another_user_gets_nothing(image):
     uri = f"nbd://{image.address}:{overlay.PORT}/{image.export(1)}"
     assert can_read(uri, 0)
     assert not can_read(uri, 0, user="nobody")
+
+
+def test_the_server_has_the_baseline_of_the_protocol(image):
+    """The numbers are those of NBD's doc/proto.md."""
+    argv = ["qemu-nbd", "--list", "-b", image.address, "-p", str(overlay.PORT)]
+    assert subprocess.check_output(argv, text=True).count("readonly") == 2
+    name = image.export(1).encode()
+    choice = struct.pack(">I", len(name)) + name + bytes(2)
+    client = socket.create_connection((image.address, overlay.PORT), 60)
+    with client, client.makefile("rb") as replies:
+
+        def error_of(command, at, data=b""):
+            request = struct.pack(">IHHQQI", 0x25609513, 0, command, 9, at, 4)
+            client.sendall(request + data)
+            return int.from_bytes(replies.read(16)[4:8], "big")
+
+        assert replies.read(18) == b"NBDMAGICIHAVEOPT\0\1"
+        client.sendall(struct.pack(">I8sII", 1, b"IHAVEOPT", 7, len(choice)) + choice)
+        replies.read(32 + 20)  # NBD_REP_INFO and NBD_REP_ACK
+        assert error_of(1, 0, b"data") == 1  # a write
+        assert error_of(99, 0) == error_of(0, 100 * MIB) == 22
+        assert (error_of(0, 0), replies.read(4)) == (0, b"QFI\xfb")
+
+
+def test_the_checksums_of_blocks_get_each_byte_also_if_they_lag(tmp_path):
+    file = tmp_path / "image"
+    file.write_bytes(random.Random(2).randbytes(20 * MIB + 1))
+    lagging = hashlib.sha256()
+    digests = []
+
+    def update(piece):
+        time.sleep(0.01)
+        lagging.update(piece)
+
+    Work(lambda work: digests.append(work.sha256(file, update))).wait(Watch("", print))
+    assert digests == [lagging.hexdigest()]
+    assert digests == [hashlib.sha256(file.read_bytes()).hexdigest()]
 
 
 def test_an_image_lacks_data_until_its_last_cluster_is_copied(image):

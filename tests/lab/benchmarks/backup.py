@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import random
+import signal
 import statistics
 import sys
 import time
@@ -20,10 +21,11 @@ from lab.benchmarks import meter
 from lab.benchmarks.meter import Command
 from lab.checkout import ocf_root
 from lab.hosts import guests, restores
-from lab.hosts.backups import DEVICE, STORE, back_up, configure
+from lab.hosts.backups import DEVICE, STORE, configure
 from lab.hosts.command import CIB, words
 from lab.hosts.host import PATH, Host
 from lab.images.guest import Guest
+from lab.waiting import until
 
 OURS, THEIRS = "vmha", "virtnbdbackup"
 PROMISED = {"full": 1.0, "incremental": 1.0, "restore": 0.6}
@@ -124,10 +126,11 @@ class LiveFigures(NamedTuple):
 
 
 def live(host: Host, folder: Path, size_mib: int, rounds: int) -> LiveFigures:
-    """Measure on the disk of ``folder``, which needs room for the guest four times.
+    """Measure on the disk of ``folder``, which needs room for the guest three times.
 
     The time includes the command's plan, and the agent's forced stop and start. It does
-    not include Pacemaker. The peer only writes the image, and starts nothing.
+    not include Pacemaker. The peer only writes the image, and starts nothing. It takes
+    ten times as long, so it gets a third of the rounds.
     """
     agent = ocf_root.build(folder / "ocf") / "resource.d/vmha/VirtualMachine"
     small_s = _live_restores(host, agent, folder, size_mib // LIVE_SMALLER, rounds)
@@ -136,7 +139,7 @@ def live(host: Host, folder: Path, size_mib: int, rounds: int) -> LiveFigures:
     limit = {"timeout_s": meter.LIMIT_S, "environ": {"HOME": str(folder)}}
     host.run(THEIRS, "-n", "-d", "live", "-l", "full", "-o", str(far), **limit)
     theirs_s = []
-    for _ in range(rounds):
+    for _ in range(max(1, rounds // 3)):
         os.sync()
         began_s = time.monotonic()
         host.run("virtnbdrestore", "-n", "-i", str(far), "-o", str(out), **limit)
@@ -157,36 +160,52 @@ def _live_restores(
     _write_data(Path(data), size_mib)
     limit = {"timeout_s": meter.LIMIT_S}
     host.run("qemu-img", "convert", "-fraw", "-Oqcow2", data, disk, **limit)
+    os.unlink(data)
     assert resource.call(host, "start").code == 0
     configure(host, guest)
     # No backup is written to the root file system, so it is moved there afterwards.
     host.run("mkdir", "-p", STORE, backups)
     host.run("mount", "-t", "tmpfs", f"-osize={2 * size_mib + 64}m", "backups", STORE)
-    back_up(host, guest)
+    host.run(*words("backup", "create", "live"), environ={"CIB_file": CIB}, **limit)
     host.run("mv", f"{STORE}/live", backups, **limit)
     host.run("umount", STORE)
     host.run("mount", "--bind", backups, STORE)
     times_s = []
-    for _ in range(rounds):
-        os.sync()
-        began_s = time.monotonic()
-        for action in (["restore", "--live"], ["confirm"]):
-            command = restores.begin(
-                host, agent, "live", "backup", *action, "live", "--yes"
-            )
-            said = command.communicate(timeout=meter.LIMIT_S)
-            assert command.returncode == 0, said
-        times_s.append(float(host.path(restores.STARTED).read_text()) - began_s)
-        whole_s = time.monotonic() - began_s
-        print(
-            f"{size_mib} MiB: runs after {times_s[-1]:.1f} s of {whole_s:.1f} s",
-            file=sys.stderr,
-        )
-        host.run("qemu-img", "compare", "-U", "-fraw", data, disk, **limit)
+    for _ in range(rounds - 1):
+        times_s.append(_until_it_runs_s(host, agent))
+        _finished(host, agent, "revert")
+    times_s.append(_until_it_runs_s(host, agent))
+    began_s = time.monotonic()
+    _finished(host, agent, "restore", "--live")  # it follows the copy
+    each = ", ".join(f"{time_s:.2f}" for time_s in times_s)
+    whole = f"complete {time.monotonic() - began_s:.0f} s later"
+    print(f"{size_mib} MiB: it runs after {each} s, and is {whole}", file=sys.stderr)
+    host.run("qemu-img", "compare", "-U", f"{disk}.vmha-former", disk, **limit)
+    _finished(host, agent, "confirm")
     host.virsh("suspend", "live")
     host.run("umount", "--lazy", STORE)
-    host.run("rm", "-r", backups, data, **limit)
+    host.run("rm", "-r", backups, **limit)
     return statistics.median(times_s)
+
+
+def _until_it_runs_s(host: Host, agent: Path) -> float:
+    """Time a live restore until the guest executes; its copy goes on."""
+    started = host.path(restores.STARTED)
+    started.write_text("")
+    os.sync()
+    argv = ("backup", "restore", "--live", "live", "--yes")
+    began_s = time.monotonic()
+    with restores.begin(host, agent, "live", *argv) as command:
+        until(meter.LIMIT_S, lambda: started.read_text() or command.poll(), "no start")
+        assert started.read_text(), command.communicate()
+        os.killpg(command.pid, signal.SIGKILL)
+    return float(started.read_text()) - began_s
+
+
+def _finished(host: Host, agent: Path, *action: str) -> None:
+    command = restores.begin(host, agent, "live", "backup", *action, "live", "--yes")
+    output = command.communicate(timeout=meter.LIMIT_S)
+    assert command.returncode == 0, output
 
 
 def _medians(costs: list[meter.Cost]) -> tuple[float, float]:

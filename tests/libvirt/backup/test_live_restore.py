@@ -14,6 +14,7 @@ from lab.hosts.backups import DEVICE, STORE, back_up, configure
 from lab.hosts.command import CIB, vmha
 from lab.images import numbered, restored
 from lab.images.restored import DATA_AT
+from lab.storage import SURVIVING, Storage
 from lab.waiting import until
 
 from vmha.agents.restore.blocks import BLOCK_BYTES
@@ -90,6 +91,22 @@ class Machine:
             os.kill(pid, signal.SIGKILL)
         until(LIMIT_S, lambda: not restores.keepers(self.host, self.name), "one lives")
 
+    def lose_power(self, storage, surviving):
+        """The guest starts again, and finds each write that it has confirmed."""
+        self.kill_keepers()
+        guests.crash(self.host, self.guest)
+        storage.cut_power(surviving)
+        confirmed = self.confirmed()
+        self.stop()
+        self.start()
+        found = numbered.FOUND.findall(guests.console(self.host, self.guest))
+        assert int(found[-1]) >= confirmed
+
+    def lift_limit(self):
+        for disk in numbered.TARGETS:
+            unlimited = ("blockjob", self.name, disk, "--bandwidth", "0")
+            self.host.virsh(*unlimited, check=False)
+
     def confirmed(self):
         return guests.ticks(self.host, self.guest)[-1].count
 
@@ -100,9 +117,7 @@ class Machine:
         """Nobody helps but by lifting the limit."""
 
         def is_complete():
-            for disk in numbered.TARGETS:
-                unlimited = ("blockjob", self.name, disk, "--bandwidth", "0")
-                self.host.virsh(*unlimited, check=False)
+            self.lift_limit()
             time.sleep(0.5)
             return not self.records()
 
@@ -122,6 +137,18 @@ def machine(alpha, beta, agent, fresh, tmp_path):
         guests.end(made.host, made.guest)
         made.kill_keepers()
         made.host.run("rm", "-rf", STORE)
+
+
+@pytest.fixture
+def volatile(machine, alpha, tmp_path_factory):
+    """The storage of the guest's images, which can lose what is not flushed."""
+    folder = tmp_path_factory.mktemp("volatile")
+    storage = Storage(folder / "server")
+    storage.serve(folder / "backing", str(machine.folder), alpha.pid)
+    yield storage
+    storage.end()
+    alpha.run("umount", "--lazy", str(machine.folder))
+    shutil.rmtree(folder)
 
 
 def files(folder):
@@ -171,6 +198,43 @@ def test_no_death_of_its_host_loses_a_confirmed_write(machine, seed):
         found = numbered.FOUND.findall(guests.console(machine.host, machine.guest))
         assert int(found[-1]) >= confirmed
     machine.finish()
+
+
+@pytest.mark.long
+def test_no_power_cut_during_the_copy_loses_data(machine, volatile, seed):
+    machine.protect(48)
+    volatile.flush()
+    machine.restore_and_kill_the_command()
+    choices = random.Random(seed)
+    for number, surviving in enumerate(choices.sample(SURVIVING, len(SURVIVING))):
+        until(LIMIT_S, machine.has_job, "the copy does not go on")
+        if number % 2:  # each write of this guest flushes the copied data too
+            machine.host.virsh("suspend", machine.name)
+        time.sleep(choices.uniform(0, 2))
+        machine.lose_power(volatile, surviving)
+    machine.finish()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("surviving", ["names", "data"])
+def test_no_power_cut_at_the_end_of_the_copy_loses_data(machine, volatile, surviving):
+    """One cut comes between QEMU's end of a job and the keeper's, one after both."""
+    host = machine.host
+    machine.protect(24)
+    volatile.flush()
+    machine.restore_and_kill_the_command()
+    host.virsh("suspend", machine.name)  # so the guest flushes nothing
+    host.run("rm", f"/run/vmha/guests/{machine.name}.guest")  # so keepers only serve
+    machine.lift_limit()
+    until(LIMIT_S, lambda: not machine.has_job(), "the job does not end")
+    assert len(machine.records()) == 2
+    assert bytes(8) in [image.read_bytes()[8:16] for image in machine.images]
+    machine.lose_power(volatile, surviving)
+
+    host.virsh("suspend", machine.name)
+    machine.finish(is_paused=True)
+    volatile.cut_power(surviving)
+    restored.check(machine.images, machine.data, machine.confirmed())
 
 
 @pytest.mark.long
