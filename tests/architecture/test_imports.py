@@ -26,6 +26,7 @@ DOORS = {
     "libvirt": ("agents/hypervisor/",),
     "nbd": ("heartbeat/site/nbd.py",),
     "pyghmi": ("fence/ipmi/inside.py", "fence/ipmi/wire.py"),
+    "rados": ("agents/health/storage/pool.py",),
     "lxml": ("agents/domainxml/", "heartbeat/"),
 }
 TOO_SLOW_EVERYWHERE = ("importlib.metadata", "xml.sax.saxutils", "urllib", "asyncio")
