@@ -44,16 +44,21 @@ class BlockJobs:
         self._connection = connection
         self._domain = domain
 
-    def copy(self, disk: str, target_xml: str, bytes_per_s: int = 0) -> None:
+    def copy(
+        self, disk: str, target_xml: str, bytes_per_s: int = 0, buffer_bytes: int = 0
+    ) -> None:
         """Begin to copy a disk, with its backing files, to an image of the same size.
 
         The guest waits for no write to the target, and flushes only the source. If the
-        target fails, the job ends and the guest runs on.
+        target fails, the job ends and the guest runs on. 0 is QEMU's default.
         """
         flags = libvirt.VIR_DOMAIN_BLOCK_COPY_REUSE_EXT
-        limit = {libvirt.VIR_DOMAIN_BLOCK_COPY_BANDWIDTH: bytes_per_s}
+        limits = {
+            libvirt.VIR_DOMAIN_BLOCK_COPY_BANDWIDTH: bytes_per_s,
+            libvirt.VIR_DOMAIN_BLOCK_COPY_BUF_SIZE: buffer_bytes,
+        }
         begin = self._domain.blockCopy
-        self._ask(f"copy disk {disk}", begin, disk, target_xml, limit, flags)
+        self._ask(f"copy disk {disk}", begin, disk, target_xml, limits, flags)
 
     def pull(self, disk: str, bytes_per_s: int = 0) -> None:
         """Begin to copy a disk's backing files into its own image."""

@@ -47,6 +47,9 @@ ENDS_S = 60.0
 LAST_S = 20.0
 LAST_BYTES = 16 * MIB
 """So much may be left for the pause: a busy guest's copy is never quite complete."""
+BUFFER_BYTES = 64 * MIB
+"""Four times QEMU's default, and so are its requests. Only the largest disk gets it,
+because it adds to the emulator's memory, and none with a limited rate."""
 MOST_PASSES = 4
 NEEDED = "the cluster has stopped or moved the guest"
 
@@ -95,6 +98,7 @@ class RunningGuest:
     def begin(self, plan: MovePlan, bytes_per_s: int) -> None:
         """Start a job for each disk; they share the rate."""
         total_bytes = sum(part.size_bytes for part in plan.parts)
+        largest = max(plan.parts, key=lambda part: part.size_bytes)
         with self.locked():
             self._require_undisturbed(plan)
             self.require_no_block_job()
@@ -106,16 +110,21 @@ class RunningGuest:
                 etree.SubElement(target, "driver", type=form.format)
                 share = -(-bytes_per_s * part.size_bytes // total_bytes)
                 xml = etree.tostring(target, encoding="unicode")
-                self._jobs.copy(part.name, xml, share)
+                buffer_bytes = BUFFER_BYTES if part is largest and not share else 0
+                self._jobs.copy(part.name, xml, share, buffer_bytes)
 
-    def follow(self, plan: MovePlan) -> None:
-        """Wait until so little is left that the guest can be paused for it."""
+    def follow(self, plan: MovePlan, lead_s: float = 0.0) -> None:
+        """Wait until so little is left that the guest can be paused for it.
+
+        With ``lead_s`` it returns about so much earlier, by the rate so far.
+        """
         context = self._context
         folder = "" if plan.target.volumes else plan.target.folder
         watch = Watch(self._name, context.progress, folder)
         most_bytes = MOST_PASSES * sum(part.size_bytes for part in plan.parts)
         last_bytes = 0
         stall = context.deadline(STALLS_S)
+        whole = context.deadline()
         while True:
             jobs = [self._progress(part) for part in plan.parts]
             done_bytes = sum(job.done_bytes for job in jobs)
@@ -123,7 +132,8 @@ class RunningGuest:
             watch(done_bytes / max(1, total_bytes), done_bytes, "copying")
             # QEMU shows no progress while it zeroes a target, for however long.
             have_begun = all(job.done_bytes for job in jobs)
-            if have_begun and total_bytes - done_bytes <= LAST_BYTES:
+            lead_bytes = done_bytes * lead_s / max(1.0, lead_s, whole.elapsed_s())
+            if have_begun and total_bytes - done_bytes <= LAST_BYTES + lead_bytes:
                 return
             if done_bytes != last_bytes or not have_begun:
                 last_bytes = done_bytes

@@ -38,6 +38,8 @@ LOCKS = "/run/vmha/moves"
 GUARD_S = 15.0  # for which the guard of a killed command may have the lock
 READY_S = 180.0
 POLL_S = 1.0
+LEAD_S = 3.0  # the switch is prepared while QEMU copies for about so long
+FRESH_S = 5.0  # after which its checks are repeated
 
 
 def alone(context: Context, guest: str) -> AbstractContextManager[int]:
@@ -108,13 +110,16 @@ def _move_running(
     with precedence.taken(guest.record.name):
         guest.begin(plan, bytes_per_s)
         copies.keep(plan)
-        switch.made(context.cluster.read(context.deadline()))  # while QEMU copies
-        guest.follow(plan)
+        guest.follow(plan, LEAD_S)
         check()
         move = journal.announce(context, move)
+        _await_switchable(context, move, switch)
+        fresh = context.deadline(FRESH_S)
+        guest.follow(plan)
         context.await_migrations()
-        _await_harmless(context, switch)
-        _unchanged(context, move, context.cluster.read(context.deadline()))
+        if fresh.expired():
+            check()
+            _await_switchable(context, move, switch)
         guest.follow(plan)
         context.progress(f"switching {move.guest} to its new disks")
         with uninterrupted(), guest.locked():
@@ -148,6 +153,12 @@ def _move_stopped(context: Context, plan: MovePlan, check: Callable[[], None]) -
     journal.await_stored(
         context, journal.advance(context, move, Phase.SWITCHED, switched)
     )
+
+
+def _await_switchable(context: Context, move: StorageMove, switch: Switch) -> None:
+    context.await_migrations()
+    _await_harmless(context, switch)
+    _unchanged(context, move, context.cluster.read(context.deadline()))
 
 
 def _await_harmless(context: Context, switch: Switch) -> None:

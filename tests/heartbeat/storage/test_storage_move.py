@@ -333,6 +333,19 @@ def test_an_unblocked_member_keeps_both_copies_for_a_person(site, monkeypatch):
 
 
 @pytest.mark.long
+def test_a_person_can_give_a_held_guest_its_new_copy(site):
+    private = with_file(site)
+    site.kill_before_switch()
+    assert journal.hold(site.context)
+    done(site, "stop", "app", "--yes")
+    done(site, *ABORT, "--force")
+    text = cluster_file(site).replace("nas-clone", "san-clone")
+    private.write_text(text.replace(f"{site.storage}/app", f"{site.target}/app"))
+    done(site, "apply", str(private), "--yes")
+    assert site.disk().startswith(str(site.target))
+
+
+@pytest.mark.long
 def test_an_old_disk_that_another_guest_is_based_on_stays(site):
     done(site, *site.move)
     overlay = site.folder / "web.qcow2"

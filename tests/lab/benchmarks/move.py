@@ -3,7 +3,8 @@
 One guest with random data moves between folders of the temporary directory. Its cluster
 is one host with a CIB in a file, so vmha's time has no ssh and no Corosync in it.
 Both copy from qcow2 to qcow2 without the page cache, flush, and take turns to be first.
-virsh copies only the large disk; vmha also moves a small one and a seed.
+virsh has its defaults, and copies only the large disk. vmha also moves a small one and
+a seed, and gives QEMU a larger buffer.
 """
 
 from __future__ import annotations

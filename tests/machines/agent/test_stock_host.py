@@ -20,6 +20,21 @@ STARVE = """
     device=$(grep -lx 'Software Watchdog' /sys/class/watchdog/*/identity | cut -d/ -f5)
     systemd-run -q sh -c "echo RESET | sbd -w /dev/$device -1 10 test-watchdog"
 """
+SECOND_DISK = """<disk type='file' device='disk'>
+      <driver name='qemu' type='qcow2' cache='none'/>
+      <source file='/srv/guests/second.qcow2'/><target dev='vdb' bus='virtio'/>
+    </disk>"""
+# AppArmor sees the same devices in a local volume group, which needs no dlm.
+SAN = """
+    modprobe -a loop dm_mod
+    truncate -s 128M /srv/lun
+    vgcreate --physicalextentsize 16k san $(losetup --find --show /srv/lun)
+    lvcreate --yes --size 1m --name vmha-anchor san
+    crm_attribute --name vmha-storage-san --update lvm:san
+    cibadmin --create --scope resources --xml-text '<clone id="vmha-vg-san-clone">
+        <primitive id="vmha-vg-san" class="ocf" provider="heartbeat" type="Dummy"/>
+    </clone>'
+"""
 
 
 @pytest.fixture(scope="module")
@@ -106,6 +121,43 @@ def test_a_stop_shuts_the_guest_down(node, web):
     web.stop()
     assert node.run(f"tail -n 1 {web.console}") == "power button."
     assert node.run("virsh list --all --name") == ""
+    assert node.denials() == []
+
+
+@pytest.mark.long
+def test_two_disks_are_restored_live_and_then_move_to_devices(node, web):
+    web.stop()
+    node.run(SAN)
+    # New images, backups and console: the other tests leave snapshots and boots.
+    node.run(f"""
+        rm {web.console}
+        qemu-img convert -O qcow2 {guest.IMAGE} /srv/guests/first.qcow2
+        qemu-img convert -O qcow2 {guest.IMAGE} /srv/guests/second.qcow2
+        mkdir /srv/backup/live
+        crm_resource -r web --meta -p vmha-backup-folder -v /srv/backup/live
+        crm_resource -r web --meta -p vmha-backup-every-h -v 4""")
+    xml = guest.definition("/srv/guests/first.qcow2")
+    node.write(web.config, xml.replace("</disk>", f"</disk>{SECOND_DISK}"))
+    web.start()
+
+    web.goes_back("vmha backup create web", "vmha backup restore web --live --yes")
+    qemu = node.run(f"echo /proc/{QEMU}")
+    assert node.run(f"tr '\\0' ' ' <{qemu}/cmdline").count('"driver":"nbd"') == 2
+    node.run("vmha backup confirm web --yes")
+    assert node.denials() == []
+
+    assert "AppArmor" not in node.run("vmha move web --storage san --yes 2>&1")
+    node.run("crm_resource --wait --timeout 800s")
+    web.wait_written(node, web.said(node, "wrote")[-1])
+    profile, mode = node.run(f"cat {qemu}/attr/current").split()  # the same process
+    assert mode == "(enforce)"
+    rules = node.run(f"cat /etc/apparmor.d/libvirt/{profile}.files")
+    for volume in ("/dev/san/vmha-disk0-web", "/dev/san/vmha-disk1-web"):
+        assert volume in node.run("virsh domblklist web")
+        device = node.run(f"realpath {volume}")
+        assert f'"{device}" rwk,' in rules
+    node.run(f"cmp {guest.IMAGE} /dev/san/vmha-disk1-web")
+    web.stop()
     assert node.denials() == []
 
 
