@@ -81,7 +81,7 @@ MINUTES = {
     "cluster/upgrade/upgrade": 5,
     "cluster/web": 10,
     "packages": 10,
-    "machines/agent/stock_host": 25,
+    "machines/agent/stock_host": 40,
     "machines/agent/tpm": 10,
     "machines/agent/xen": 25,
     "machines/fencing": 20,
