@@ -381,6 +381,8 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         from vmha.agents.vm import role
 
         role.require_own(operation, parsed.attributes(".//source", "dev"))
+    locations = [disk.location for disk in devices.disks(parsed) if disk.location]
+    storage.require_working(operation, lambda: storage.of_paths(locations))
     if parsed.has(".//source[@protocol='rbd']"):
         from vmha.agents import ceph
         from vmha.agents.domainxml import rbd
@@ -389,7 +391,6 @@ def _require_storage(operation: Operation, parsed: Document) -> None:
         patience = operation.deadline.part(operation.deadline.remaining_s() * 0.75)
         ceph.provide(rbd.images(parsed), uri, patience)
     paths = [disk.path for disk in devices.disks(parsed) if disk.path]
-    storage.require_working(operation, lambda: storage.of_paths(paths))
     live_restore.provide(operation, parsed)
     if operation.values.given("lvm"):
         from vmha.agents.lvm import activation

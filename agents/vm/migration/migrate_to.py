@@ -354,6 +354,7 @@ class _Migration:
     def _cancel(self, job: Job, limit: Deadline) -> None:
         try:
             job.abort(limit)
+            job.close_streams(self.deadline.part(STATISTICS_ANSWER_S))
         except AgentError as error:
             self.operation.log.warning(f"{self.guest}: {error}")
 
