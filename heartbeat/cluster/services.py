@@ -19,7 +19,7 @@ from vmha.heartbeat.cluster.transition import PENDING
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
     from xml.etree.ElementTree import Element
 
 META = "vmha-answers"
@@ -193,6 +193,23 @@ def _run(node: str, history: Element, is_lockstep: bool) -> Run | None:
     since_s = number(newest.get("last-rc-change", ""))
     ident = digest(f"{node} {newest.get('call-id')} {since_s}")
     return Run(node, ident, since_s, outcome[0] in ("start", "promote"))
+
+
+def newest_code(actions: Iterable[Element]) -> str:
+    """Return the exit code of the newest action in a resource's history; "0" if none.
+
+    Pacemaker stores a degraded monitor as the last failure, which stays when the same
+    monitor succeeds again (pcmk__create_history_xml).
+    """
+    results = [
+        (
+            number(action.get("call-id", "")),
+            number(action.get("last-rc-change", "")),
+            action.get("rc-code", ""),  # within one second a failure wins
+        )
+        for action in actions
+    ]
+    return max(results)[2] if results else "0"
 
 
 def _is_failure(action: Element) -> bool:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from vmha.agents.cib import Configuration, number, storages
+from vmha.agents.cib import Configuration, storages
 from vmha.heartbeat.cluster.observed import Observed
-from vmha.heartbeat.cluster.services import DEGRADED
+from vmha.heartbeat.cluster.services import DEGRADED, newest_code
 from vmha.heartbeat.doctor.given_up import Reasons
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.render import health
@@ -29,24 +29,11 @@ def failing(cib: Configuration, state: Observed) -> Reasons:
 
 
 def _degraded(cib: Configuration, guard: str) -> set[str]:
-    """Return the nodes on which that is the guard's newest result.
-
-    Pacemaker stores it as the last failure, which stays when the same monitor succeeds
-    again (pcmk__create_history_xml).
-    """
-    nodes = set()
-    for node in cib.root.iterfind("status/node_state"):
-        results = [
-            (
-                number(action.get("call-id", "")),
-                number(action.get("last-rc-change", "")),
-                action.get("rc-code") in DEGRADED,
-            )
-            for history in node.iterfind("lrm/lrm_resources/lrm_resource")
-            if history.get("id", "").partition(":")[0] == guard
-            for action in history
-        ]
-        *_, is_degraded = max(results, default=(0, 0, False))
-        if is_degraded:
-            nodes.add(str(node.get("uname")))
-    return nodes
+    """Return the nodes on which that is the guard's newest result."""
+    return {
+        str(node.get("uname"))
+        for node in cib.root.iterfind("status/node_state")
+        for history in node.iterfind("lrm/lrm_resources/lrm_resource")
+        if history.get("id", "").partition(":")[0] == guard
+        and newest_code(history) in DEGRADED
+    }

@@ -56,14 +56,11 @@ def is_held(cib: Configuration, state: Observed, guest: str) -> bool:
 
 def _has_storage_fault(cib: Configuration, node: str) -> bool:
     """A guest cannot be stopped while its storage hangs: its node would be fenced."""
-    guards = ".//lrm_resource[@type='StorageGuard']/lrm_rsc_op"
     return any(
-        action.get("rc-code") != "0"
+        services.newest_code(a for a in history if a.get("interval", "0") != "0") != "0"
         for state in cib.root.iterfind("status/node_state")
         if state.get("uname") == node
-        for action in state.iterfind(guards)
-        if action.get("interval", "0") != "0"
-        and not action.get("id", "").endswith(services.LAST_FAILURE)
+        for history in state.iterfind(".//lrm_resource[@type='StorageGuard']")
     )
 
 

@@ -90,6 +90,19 @@ def test_it_moves_and_then_migrates_without_a_restart(site):
     assert site.boots(GUEST) == boots
 
 
+def test_it_stops_on_a_node_that_knew_only_its_deleted_definition(site):
+    site.vmha("move", GUEST, "--storage", new_folder(site), "--yes")
+    site.wait_idle()
+    site.vmha("move", GUEST, "--confirm", "--yes")
+    site.vmha("move", GUEST, "--uncovered", "--yes")
+    site.vmha("stop", GUEST, "--yes")
+    assert len(site.cluster.online()) == len(site.nodes)
+    for node in site.nodes:
+        assert not node.run(["virsh", "list", "--name"]).stdout.split()
+    site.vmha("start", GUEST, "--yes")
+    site.wait_writing(GUEST)
+
+
 def test_it_gives_way_to_a_migration(site):
     home, before = site.home(GUEST), (copies(site), site.boots(GUEST))
     command = begin(site, home, new_folder(site), 1)

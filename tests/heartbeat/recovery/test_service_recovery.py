@@ -90,15 +90,19 @@ def test_a_degraded_monitor_ends_no_run(served):
 def test_the_wait_for_a_restart_begins_when_storage_works(served, monkeypatch, source):
     resources = served.cib.find(".//node_state[@uname='node1']//lrm_resources")
     guard = etree.SubElement(resources, "lrm_resource", id="nfs", type="StorageGuard")
-    for ident in ("nfs_last_failure_0", "nfs_monitor_10000"):
+    # Pacemaker keeps a degraded result beside the monitor's last success.
+    for ident, code, at_s in (
+        ("nfs_last_failure_0", "190", "200"),
+        ("nfs_monitor_10000", "0", "100" if source == "cib" else "300"),
+    ):
         monitor = etree.SubElement(guard, "lrm_rsc_op", id=ident, interval="10000")
-        monitor.set("rc-code", "190" if source == "cib" else "0")
+        monitor.attrib.update({"call-id": "7", "rc-code": code, "last-rc-change": at_s})
     hanging = [storage.Guarded("nfs", "/srv", storage.Condition.HANGS)]
     if source == "prober":
         monkeypatch.setattr(storage, "guarded", lambda: hanging)
     served.server.close()
     served.run_for(LONG_S)
-    monitor.set("rc-code", "0")
+    monitor.set("last-rc-change", "300")
     hanging.clear()
     served.run_for(270)
     assert served.failures == []

@@ -177,5 +177,6 @@ def test_a_guests_whole_life(pair, storage):
     life.clone()
     life.bring_another()
     life.move_its_disks()
+    life.migrate()  # its target still knows the parameters from before the move
     life.lose_its_node()
     life.remove()
