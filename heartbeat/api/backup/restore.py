@@ -368,8 +368,7 @@ class Restore(_RestoreOperation):
         if volumes := self._storage.volumes:
             raise Refused(
                 f"{guest} is on {volumes}, whose raw volumes cannot read from a "
-                f"backup: {OTHERWISE}, or live into a folder and then move it back "
-                '(docs/live-restore.md, "Guests on a mirror, LVM or Ceph")'
+                f"backup: {OTHERWISE}"
             )
         if guest not in cib.guests("vmha", "VirtualMachine"):
             raise Refused(

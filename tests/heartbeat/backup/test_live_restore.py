@@ -100,24 +100,11 @@ def test_a_lost_definition_does_not_hide_the_backup(site):
 
 
 @pytest.mark.long
-def test_a_guest_on_volumes_is_restored_live_into_a_folder(tmp_path, monkeypatch):
-    """As in docs/live-restore.md; tests/machines has the other commands."""
+def test_a_guest_on_volumes_is_refused(tmp_path):
     with closing(MirroredSite(tmp_path)) as site:
-        then, _ = then_and_now(site)
+        then_and_now(site)
         volumes = site.volumes()
-        assert "docs/live-restore.md" in refused(site, *LIVE)
-        (place,) = site.folder.glob("*Z")
-        xml = live.in_folder((place / "domain.xml").read_text(), "/srv/guests")
-        site.config.write_text(xml)
-        site.RESOURCE = Site.RESOURCE
-        site.images = {n: site.config.with_name(f"db1-{n}.qcow2") for n in site.images}
-        site.change(node="")
-        live.allow(site, monkeypatch)
-        done(site, *LIVE)
-        assert [vda for vda, _ in site.starts()] == [then[0]]
-        assert len(json.loads(site.state()["meta"][MARK])["images"]) == 2
-        variables = site.config.with_name("db1_VARS.fd").read_bytes()
-        assert variables == (place / "nvram.fd").read_bytes()
+        assert "without --live" in refused(site, *LIVE)
         assert site.volumes() == volumes
 
 

@@ -3,8 +3,6 @@
 import json
 import re
 
-from lxml import etree
-
 from lab.backups.commands import RESTORE
 from lab.backups.site import blocks
 from lab.hosts.restores import FROM_CHECKOUT, IMPORT
@@ -21,21 +19,6 @@ def allow(site, monkeypatch):
     monkeypatch.setattr(request, "PROGRAM", program)
     monkeypatch.setattr(Following, "await_end", lambda _, restore: restore)
     site.content = lambda: (_vda(site), blocks(site.images["vdb"], "raw"))
-
-
-def in_folder(xml, folder):
-    """Return the definition of a guest on volumes, changed as the manual says."""
-    root = etree.fromstring(xml)
-    name = root.findtext("name")
-    for disk in root.xpath("devices/disk[source/@dev or source/@protocol]"):
-        disk.set("type", "file")
-        disk.find("driver").set("type", "qcow2")
-        file = f"{folder}/{name}-{disk.find('target').get('dev')}.qcow2"
-        disk.replace(disk.find("source"), etree.Element("source", file=file))
-    for nvram in root.iterfind("os/nvram"):
-        nvram.clear()
-        nvram.text = f"{folder}/{name}_VARS.fd"
-    return etree.tostring(root, encoding="unicode")
 
 
 def token(site):

@@ -99,7 +99,6 @@ MINUTES = {
     "machines/storage/nfs": 30,
     "machines/storage/san": 50,
     "machines/storage/life": 60,
-    "machines/storage/live_restore": 40,
 }
 
 
