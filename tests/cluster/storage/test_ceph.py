@@ -6,6 +6,7 @@ Of the page's three monitors, the first one exists; the others refuse connection
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import re
@@ -296,6 +297,11 @@ def create_on_named_pool(lab):
     until(STEP_S, has_room, "Ceph has not measured the pool")
     imported = shell(first, "vmha import --capacity 4,4096")
     first.path("/tmp/vmha.yaml").write_text(f"{imported}\n{entry}")
+    for node, fenced in itertools.product(lab.nodes, repeat=2):  # as the import asks
+        secret = node.path(f"/etc/vmha/fence-{fenced.name}.secret")
+        secret.parent.mkdir(exist_ok=True)
+        secret.touch(0o600)
+        secret.write_text(f"{fenced.bmc.password}\n")
     shell(first, "vmha apply vmha.yaml --adopt --yes --force")
     lab.wait_idle(STEP_S)
     disk = numbered.program(disks=1).ljust(numbered.USED_MIB << 20, b"\0")
