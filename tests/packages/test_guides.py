@@ -56,11 +56,13 @@ ELSEWHERE = {
     "guest-clusters.md": "cluster/guest_clusters/test_guest_clusters.py",
     "guest-nodes.md": "cluster/guest_clusters/test_guest_nodes.py",
     "history.md": "unit/heartbeat/test_pages.py",
+    "live-restore.md": "unit/heartbeat/test_pages.py",
     "lockstep.md": "unit/heartbeat/test_pages.py",
     "metrics.md": "unit/heartbeat/test_pages.py",
     "site-failover.md": "unit/heartbeat/test_pages.py",
     "site-ownership.md": "unit/heartbeat/test_pages.py",
     "mirror.md": "unit/heartbeat/test_pages.py",
+    "moving-disks.md": "unit/heartbeat/test_pages.py",
     "nodes.md": "unit/heartbeat/test_pages.py",
     "planning.md": "heartbeat/placement/test_forecast.py",
     "power.md": "unit/heartbeat/test_pages.py",
@@ -226,7 +228,8 @@ def test_the_xml_is_libvirts(installed: OverlayRoot) -> None:
 def test_the_playbook_names_agents_and_parameters_that_there_are(
     installed: OverlayRoot,
 ) -> None:
-    (play,) = [yaml.safe_load(b)[0] for _, _, kind, b in ALL if kind == "yaml"]
+    documents = [yaml.safe_load(body) for _, _, kind, body in ALL if kind == "yaml"]
+    (play,) = [one[0] for one in documents if isinstance(one, list)]
     primitives = play["vars"]["ha_cluster_resource_primitives"]
     assert len(primitives) == 2
     for one in primitives:
@@ -331,8 +334,10 @@ def _constraint(one: ET.Element) -> list[tuple[str, str]]:
     return sorted(said.items())
 
 
-def _domain_with(disk: str) -> str:
+def _domain_with(part: str) -> str:
+    if not part.startswith("<metadata"):
+        part = f"<devices>{part}</devices>"
     return (
         "<domain type='kvm'><name>web</name><memory>2097152</memory>"
-        "<os><type>hvm</type></os><devices>" + disk + "</devices></domain>"
+        f"<os><type>hvm</type></os>{part}</domain>"
     )
