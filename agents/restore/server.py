@@ -33,7 +33,7 @@ MOST_READ_BYTES = 32 * 1024**2
 
 _HAS_OPTION = b"IHAVEOPT"
 _FIXED_NEWSTYLE = 1
-_GREETING = b"NBDMAGIC" + _HAS_OPTION + _FIXED_NEWSTYLE.to_bytes(2, "big")
+_GREETING = b"NBDMAGIC" + _HAS_OPTION + b"\0\1"  # it offers _FIXED_NEWSTYLE
 _OPTION = struct.Struct(">8sII")
 _OPTION_REPLY = struct.Struct(">QIII")
 _REQUEST = struct.Struct(">I2xH8sQI")
