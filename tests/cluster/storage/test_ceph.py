@@ -265,9 +265,12 @@ def test_a_guest_on_rbd_migrates_survives_its_node_and_is_restored(served, figur
 
 
 def blocks_written(node):
-    """Return up to which block the disk of the guest on the named storage is whole."""
-    image = f"rbd:guests/vmha-{GUEST}-disk0:id=libvirt"
-    node.run(["qemu-img", "convert", "-f", "raw", image, "/tmp/read.raw"], STEP_S)
+    """Return up to which block the disk of the guest on the named storage is whole.
+
+    qemu-img would ask for the image's lock, and have Ceph blocklist a silent guest.
+    """
+    image = f"guests/vmha-{GUEST}-disk0"
+    shell(node, f"rbd --id libvirt --no-progress export {image} - >read.raw")
     return numbered.reach(node.path("/tmp/read.raw").read_bytes())
 
 
