@@ -11,8 +11,6 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-import rados
-
 from vmha.agents.health.storage.probe import Result
 from vmha.agents.vm.storage import Condition
 
@@ -30,9 +28,12 @@ _OPTIONS = {
 
 
 class PoolProbe:
-    """Keeps one connection while it works."""
+    """Keeps one connection while it works. Raises ImportError without librados."""
 
     def __init__(self, pool: str, user: str, conf: str) -> None:
+        import rados  # only hosts with Ceph have it
+
+        self._rados = rados
         self._pool = pool
         self._user = user
         self._conf = conf
@@ -42,11 +43,11 @@ class PoolProbe:
         """Probe once. A missing file, key or pool says nothing about running guests."""
         try:
             return Result(Condition.WORKS, "", self._ask())
-        except rados.TimedOut:
+        except self._rados.TimedOut:
             result = Result(Condition.HANGS)
-        except rados.ConnectionShutdown:
+        except self._rados.ConnectionShutdown:
             result = Result(Condition.FAILS, "Ceph has blocklisted this client")
-        except rados.Error as error:
+        except self._rados.Error as error:
             result = Result(Condition.UNCLEAR, f"{error}: see vmha check")
         if self._client is not None:
             self._client.shutdown()
@@ -56,14 +57,14 @@ class PoolProbe:
     def _ask(self) -> str:
         """Return the pool's identity, after an OSD has answered."""
         if self._client is None:
-            self._client = rados.Rados(self._user)
+            self._client = self._rados.Rados(self._user)
             self._client.conf_read_file(self._conf)
             for name, value in _OPTIONS.items():
                 self._client.conf_set(name, value)
             self._client.connect()
         with (
             self._client.open_ioctx(self._pool) as pool,
-            suppress(rados.ObjectNotFound),
+            suppress(self._rados.ObjectNotFound),
         ):
             pool.stat(OBJECT)
         return f"{self._client.get_fsid()}.{self._pool}"

@@ -68,11 +68,12 @@ def _probe_of(values: parameters.Values, name: str) -> Callable[[], probes.Resul
         return partial(probes.of_volume_group, group)
     if not values.given("pool"):
         return partial(probes.of_directory, values.text("directory"), own_file(name))
+    from vmha.agents.health.storage.pool import PoolProbe
+
     try:
-        from vmha.agents.health.storage.pool import PoolProbe
+        return PoolProbe(*map(values.text, ("pool", "ceph_user", "ceph_conf")))
     except ImportError:
         return partial(_without_rados, Deadline(INSTALLS_S))
-    return PoolProbe(*map(values.text, ("pool", "ceph_user", "ceph_conf")))
 
 
 def _without_rados(patience: Deadline) -> probes.Result:
