@@ -64,7 +64,7 @@ def properties(storages: Mapping[str, NamedStorage]) -> dict[str, str]:
 
 
 def is_property(name: str) -> bool:
-    """Return whether a cluster property is one of these, whoever has written it."""
+    """Return whether a cluster property is one of these, even if set by hand."""
     return name == DEFAULT or name.startswith(PROPERTY)
 
 

@@ -1,4 +1,4 @@
-"""Makes the present CIB the one that counts, whoever returns, also after a power cut.
+"""Makes the present CIB win over that of a returning node, also after a power cut.
 
 Called by a start that follows an interrupted switch of disks (docs/decisions/0065).
 """

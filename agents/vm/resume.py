@@ -141,7 +141,7 @@ def _catch_up(connection: Connection, domain: Any, limit: Deadline) -> str:
         xml = domains.running_definition(connection, limit, domain)
         if not channel.agent_is_connected(document.parse(xml, "the guest")):
             raise Refused("it has no guest agent")
-        with suppress(Refused):  # whoever had frozen it at that time will not thaw it
+        with suppress(Refused):  # the program that froze it will not thaw it
             backups.thaw(connection, domain, limit)
         memory.set_clock(connection, limit, domain)
     except AgentError as error:
