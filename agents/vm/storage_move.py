@@ -28,7 +28,7 @@ def before_start(operation: Operation, ours: Claims) -> None:
     """
     guest = ours.resource
     # A remote host has no CIB on disk, and does not get here without having read one.
-    if not ours.has_read() and not _is_unsettled_on_disk(guest):
+    if not ours.has_read() and _is_settled_on_disk(guest):
         return
     cib = ours.configuration()
     if not cib.meta(guest).get(STORAGE_MOVE):
@@ -48,11 +48,13 @@ def before_start(operation: Operation, ours: Claims) -> None:
     _require_current(operation, cib, guest)  # the lost node may have been faster
 
 
-def _is_unsettled_on_disk(guest: str) -> bool:
+def _is_settled_on_disk(guest: str) -> bool:
     try:
         with open(ownership.STORED_CIB, encoding="utf-8", errors="replace") as file:
-            return is_unsettled(parse(file.read()).meta(guest))
-    except (OSError, AgentError):  # no move switches unless each member has this file
+            return not is_unsettled(parse(file.read()).meta(guest))
+    except FileNotFoundError:  # no move switches unless each member has this file
+        return True
+    except (OSError, AgentError):
         return False
 
 

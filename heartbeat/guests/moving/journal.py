@@ -7,7 +7,7 @@ node has abandoned it, and the other way round.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 
@@ -105,10 +105,7 @@ def hold(context: Context) -> list[str]:
     def held(live: etree._Element) -> etree._Element:
         cib = Configuration(live)
         for guest in unsettled(cib):
-            with suppress(BadRecord):  # it must not keep all other guests down
-                if move := storage_moves.read(cib.meta(guest)):
-                    text = JOURNAL.text(move._replace(is_held=True))
-                    live = with_meta(live, guest, {STORAGE_MOVE: text})
+            live = with_meta(live, guest, _holding(cib.meta(guest)))
         return live
 
     if not unsettled(configuration(context)):
@@ -118,9 +115,18 @@ def hold(context: Context) -> list[str]:
     cib = configuration(context)
     return [
         why_held(cib.meta(guest), guest)
-        or f"{guest} may start on outdated disks: the record of its move is unreadable"
+        or f"{guest} stays stopped: the record of its move is unreadable, so its disks "
+        "may be outdated. See moving-disks.md before you start it"
         for guest in unsettled(cib)
     ]
+
+
+def _holding(meta: Mapping[str, str]) -> dict[str, str]:
+    """Return the attributes that hold a guest. An unreadable journal stays as it is."""
+    with suppress(BadRecord):
+        if move := storage_moves.read(meta):
+            return {STORAGE_MOVE: JOURNAL.text(move._replace(is_held=True))}
+    return {"target-role": "Stopped"}
 
 
 def end(context: Context, move: StorageMove, edit: Edit | None = None) -> None:

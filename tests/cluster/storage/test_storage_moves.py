@@ -66,6 +66,12 @@ def begin(site, node, folder, mib_per_s):
     return command
 
 
+def await_pause(node, command):
+    mark = node.path(f"/run/vmha/guests/{GUEST}.switches")
+    while command.poll() is None and not mark.exists():
+        time.sleep(0.01)
+
+
 def await_boot(site, boots, confirmed):
     until(STEP_S, lambda: len(site.boots(GUEST)) > len(boots), "it does not restart")
     assert site.boots(GUEST)[len(boots)] >= confirmed
@@ -132,9 +138,7 @@ def test_ten_deaths_of_its_node_lose_no_confirmed_write(site, seed, figures):
         home, folder, boots = site.home(GUEST), new_folder(site), site.boots(GUEST)
         command = begin(site, home, folder, 16)
         if number % 3:  # few random moments would be in the pause
-            mark = home.path(f"/run/vmha/guests/{GUEST}.switches")
-            while command.poll() is None and not mark.exists():
-                time.sleep(0.01)
+            await_pause(home, command)
         time.sleep(chance.uniform(0, 2 if number % 3 else 6))
         home.power_off()
         command.wait(STEP_S)
@@ -146,3 +150,27 @@ def test_ten_deaths_of_its_node_lose_no_confirmed_write(site, seed, figures):
         site.wait_writing(GUEST)
         assert (len(copies(site)), len(site.boots(GUEST))) == (1, len(boots) + 1)
     figures.append(f"10 deaths of the node in a move, {switched} after its switch")
+
+
+def test_a_member_that_is_unblocked_alone_leaves_the_choice_to_a_person(site):
+    home = site.home(GUEST)
+    command = begin(site, home, new_folder(site), 16)
+    await_pause(home, command)
+    site.power_off()
+    command.wait(STEP_S)
+    boots, confirmed = site.boots(GUEST), site.written(GUEST)
+    home.power_on()
+    home.wait_booted(STEP_S)
+    election = ["crmadmin", "--dc_lookup", "--quiet"]
+    until(STEP_S, lambda: home.name in home.run(election, 60, False).stdout, "no DC")
+    absent = [f"--off={node.name}" for node in site.nodes if node.name != home.name]
+    reason = "may have run on its other disks"
+    assert reason in site.vmha("unblock", *absent, "--yes", on=home).stderr
+    until(STEP_S, lambda: reason in str(site.json("status")), "no start is refused")
+    assert (site.boots(GUEST), len(copies(site))) == (boots, 2)
+    site.power_on()
+    site.vmha("stop", GUEST, "--yes")
+    site.vmha("move", GUEST, "--abort", "--force")
+    site.vmha("start", GUEST, "--yes")
+    await_boot(site, boots, confirmed)
+    assert len(copies(site)) == 2

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -11,7 +12,7 @@ from lxml import etree
 from vmha.agents.cib import parse, stored
 from vmha.agents.pacemaker import Cluster
 from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import BadConfiguration, Refused
+from vmha.agents.protocol.errors import BadConfiguration, Refused, Unreachable
 from vmha.agents.vm import outranking, ownership, storage_move
 from vmha.heartbeat.domain.meta import with_meta
 
@@ -121,6 +122,19 @@ def test_it_notices_what_has_happened_before_the_rise(members, change, reason):
 def test_a_guest_that_unblock_has_held_back_starts_nowhere(members, has_read):
     with pytest.raises(BadConfiguration, match="--abort --force"):
         members.start("alpha", has_read, is_held=True)
+
+
+@pytest.mark.usefixtures("members")
+@pytest.mark.parametrize("damage", [Path.touch, Path.mkdir])
+def test_a_start_needs_the_cluster_if_the_stored_cib_is_unreadable(damage):
+    def silent():
+        raise Unreachable("the cluster does not answer")
+
+    ours = SimpleNamespace(resource="db", has_read=lambda: False, configuration=silent)
+    storage_move.before_start(None, ours)  # a host that has never stored a CIB
+    damage(Path(ownership.STORED_CIB))
+    with pytest.raises(Unreachable):
+        storage_move.before_start(None, ours)
 
 
 def test_each_rise_is_a_change_that_pacemaker_writes_to_disk(tmp_path):

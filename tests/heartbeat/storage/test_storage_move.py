@@ -332,6 +332,15 @@ def test_an_unblocked_member_keeps_both_copies_for_a_person(site, monkeypatch):
     assert (site.has_moved(), site.phase, len(site.new_files())) == (False, None, 2)
 
 
+@pytest.mark.parametrize("text", ["{cut", '{"may_switch": true}'])
+def test_unblock_stops_a_guest_whose_journal_is_unreadable(site, text):
+    site.set({"target-role": "", "vmha-storage-move": text})
+    (sentence,) = journal.hold(site.context)
+    assert sentence.startswith("app stays stopped")
+    meta = site.meta("app")
+    assert (meta["target-role"], meta["vmha-storage-move"]) == ("Stopped", text)
+
+
 @pytest.mark.long
 def test_a_person_can_give_a_held_guest_its_new_copy(site):
     private = with_file(site)
