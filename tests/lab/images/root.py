@@ -96,7 +96,7 @@ BARE = [
     # a stand-in for NFS, which needs the kernel's help
     "bindfs",
 ]
-COCKPIT = ["cockpit-system", "cockpit-ws", "dbus-daemon", "sudo"]
+COCKPIT = ["cockpit-system", "cockpit-ws", "dbus-daemon", "rrdtool", "sudo"]
 # Debian 12 has all fence agents in one package.
 INSTEAD = {
     "bookworm": {
