@@ -107,6 +107,7 @@ FORECASTS: tuple[Subcommand, ...] = (
 
 NODES: tuple[Subcommand, ...] = (
     Subcommand("setup", "make a cluster of bare Debian nodes, and prove its fencing"),
+    Subcommand("nodes", "the nodes with their versions and processors"),
     Subcommand("maintain", "work on one node at a time; the guests keep running"),
     Subcommand("balance", "move guests off overloaded nodes"),
     Subcommand("power", "switch idle nodes off, and on again when needed"),

@@ -63,12 +63,43 @@ _TOPICS = {
     "Early warnings": (outlook,),
     "Backups": (backups, replicas),
 }
+_PAGES = {
+    alerts: "alerts.md",
+    backups: "backup.md",
+    ceph: "ceph.md",
+    cluster_file: "applying.md",
+    corosync: "timing.md",
+    fence_devices: "fencing.md",
+    fencing: "fencing.md",
+    guest_clusters: "guest-clusters.md",
+    guest_nodes: "guest-nodes.md",
+    hard_rules: "cluster-file.md",
+    health: "health.md",
+    locks: "storage.md",
+    lockstep: "lockstep.md",
+    mirrors: "mirror.md",
+    placement: "planning.md",
+    recovery: "recovery.md",
+    remote_hosts: "remote-hosts.md",
+    replicas: "second-site.md",
+    shutdown: "shutdown.md",
+    throttle: "timing.md",
+    watchdog: "watchdog.md",
+}
 GROUPS = {
     title: tuple(
         one for module in modules for one in vars(module).values() if type(one) is Check
     )
     for title, modules in _TOPICS.items()
 }
+
+
+def manual(check: Check) -> str:
+    """Return the page of the manual for a check's topic."""
+    for module, page in _PAGES.items():
+        if check in vars(module).values():
+            return page
+    return "doctor.md#all-checks"
 
 
 def checks() -> tuple[Check, ...]:

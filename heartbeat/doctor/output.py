@@ -76,6 +76,9 @@ def as_json(report: Report) -> dict[str, object]:
                 "subject": finding.subject,
                 "text": finding.text,
                 "remedy": result.check.remedy,
+                "title": result.check.title,
+                "explanation": result.check.explanation,
+                "manual": catalogue.manual(result.check),
             }
             for result in report.results
             for finding in result.findings

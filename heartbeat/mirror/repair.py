@@ -54,6 +54,7 @@ class Copies(NamedTuple):
             "copies": copies,
             "verified_s": self.verified_s or None,
             "remedies": dict(remedies(self)),
+            "repairs": [choice._asdict() for choice in choices(self)],
         }
 
 
@@ -63,6 +64,14 @@ class Repair(NamedTuple):
     steps: Sequence[tuple[str, str]] = ()
     loses: str = ""
     refusals: Sequence[Refusal] = ()
+
+
+class RepairChoice(NamedTuple):
+    """An action of ``vmha mirror`` for a node, and what to know before."""
+
+    action: str
+    node: str
+    text: str
 
 
 def is_diskless(side: MirrorStatus) -> bool:
@@ -150,13 +159,19 @@ def _trusting(copies: Copies, node: str, peer: str, is_peer_off: bool) -> Repair
 
 def remedies(copies: Copies) -> Iterator[tuple[str, str]]:
     """Yield each command that repairs the mirror, with what to know before."""
+    for action, node, text in choices(copies):
+        subjects = [copies.guest, node] if action == "keep" else [node]
+        yield shlex.join(["vmha", "mirror", action, *subjects]), text
+
+
+def choices(copies: Copies) -> Iterator[RepairChoice]:
+    """Yield the repairs from which a person can choose."""
     if len(copies.sides) != 2:
         return
     for node, side in copies.sides.items():
         if is_diskless(side) or side.is_missing:
             first = "If the disk is new, first run vmha setup with --mirror again."
-            yield shlex.join(["vmha", "mirror", "rebuild", node]), first
+            yield RepairChoice("rebuild", node, first)
         elif (repair := keeping(copies, node, is_peer_off=True)).steps:
             but = "".join(f" But {refusal.text}." for refusal in repair.refusals)
-            words = ["vmha", "mirror", "keep", copies.guest, node]
-            yield shlex.join(words), repair.loses + but
+            yield RepairChoice("keep", node, repair.loses + but)

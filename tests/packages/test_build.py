@@ -281,10 +281,12 @@ def modules() -> list[str]:
 
 
 def page_files() -> set[str]:
-    """Return the installed files of the web page, with noVNC and its licence."""
+    """Return the installed files of the web page, with the manual and noVNC."""
     own = [p.relative_to(WEB) for p in WEB.rglob("*.*") if p.suffix != ".ts"]
     scripts = [*NOVNC.glob("core/**/*.js"), *NOVNC.glob("vendor/**/*.js")]
     copied = [path.relative_to(NOVNC.parent) for path in scripts]
+    docs = ROOT / "docs"
+    own += ["manual" / path.relative_to(docs) for path in docs.rglob("*.*")]
     needed = ("manifest.json", "novnc/copyright", "novnc/core/rfb.js")
     return {f"{PAGE}/{name}" for name in (*own, *copied, *needed)}
 

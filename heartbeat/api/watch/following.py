@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from vmha.heartbeat.api.watch.losses import Forecaster
 from vmha.heartbeat.api.watch.reading import Reading, read
 from vmha.heartbeat.cluster.changes import Changes
+from vmha.heartbeat.cluster.live import ShutDown
 from vmha.heartbeat.doctor.unproven import Memory
 from vmha.heartbeat.operation import tasks
 from vmha.heartbeat.operation.context import Context
@@ -27,6 +28,14 @@ def watch(context: Context) -> Iterator[Reading | None]:
 
     Raises AgentError when the cluster does not answer.
     """
+    try:
+        yield from _readings(context)
+    except ShutDown as error:  # the page then offers the startup
+        context.progress(error.shutdown.state, shut_down=True)
+        raise
+
+
+def _readings(context: Context) -> Iterator[Reading | None]:
     changes = Changes(
         lambda: context.cluster.version(context.deadline()),
         context.deadline,

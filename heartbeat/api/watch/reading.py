@@ -28,8 +28,10 @@ from vmha.heartbeat.nodes.maintenance import record
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records import unproven
+from vmha.heartbeat.text.times import recorded
 
 HEALTHY, PROBLEMS, UNKNOWN = "healthy", "problems", "unknown"
+SAME_FENCING_S = 30.0  # a reboot is complete only after its node was proven off
 
 
 class FencingProof(NamedTuple):
@@ -63,13 +65,22 @@ class Reading(NamedTuple):
     @property
     def sentence(self) -> str:
         """Return the verdict for people."""
-        overview = self.status.overview
         if self.verdict == PROBLEMS:
             count = len(self.status.problems)
             return f"The cluster has {count} problem{'' if count == 1 else 's'}."
-        if self.verdict == UNKNOWN:
+        return self.forecast
+
+    @property
+    def forecast(self) -> str:
+        """Return what a failure would do, whatever other problems there are."""
+        overview = self.status.overview
+        if overview.shutdown:
+            return "There is no forecast until the cluster's shutdown has ended."
+        if self.losses is None:
             return "Checking what the loss of a node would do…"
-        return problems.margin_sentence(overview) or "The cluster has no guests yet."
+        if not overview.guests:
+            return "The cluster has no guests yet."
+        return problems.margin_sentence(overview) or "There is no forecast."
 
     def as_json(self) -> dict[str, object]:
         """Return what ``vmha status --json`` has, and more."""
@@ -79,6 +90,8 @@ class Reading(NamedTuple):
             "well": self.verdict == HEALTHY,
             "verdict": self.verdict,
             "sentence": self.sentence,
+            "forecast": self.forecast,
+            "fenced": _fenced_since_failover(self.status),
             "problems": [problem.with_remedy() for problem in self.status.problems],
             "warnings": [warning.with_remedy() for warning in self.warnings],
             "losses": losses and {n: loss._asdict() for n, loss in losses.items()},
@@ -128,6 +141,22 @@ def read(
         live.version(view.document).rpartition(".")[0],
         revision,
     )
+
+
+def _fenced_since_failover(now: Status) -> dict[str, object] | None:
+    """Return the last fencing, until the ledger has its failover."""
+    fencings = [
+        (recorded(event.when), event.target)
+        for event in now.overview.fencings
+        if event.status == "success" and event.action != "on"
+    ]
+    at_s, node = max(fencings, default=(0.0, ""))
+    known_s = 0.0
+    if last := now.failover:
+        known_s = max([last.at_s, *(stage.at_s for stage in last.stages)])
+        if node == last.subject:
+            known_s += SAME_FENCING_S
+    return {"node": node, "at_s": at_s} if at_s > known_s else None
 
 
 def _limited(losses: Mapping[str, Loss], now: Status) -> Mapping[str, Loss]:
