@@ -2,8 +2,9 @@
 // The plan, the refusals and the flags that override them all come from vmha.
 
 import { h } from "./dom.js";
+import { emptyForm, filledIn, formView } from "./fields.js";
 import { outdate, redraw, store } from "./store.js";
-import { progressOf } from "./task.js";
+import { follow, progressOf } from "./task.js";
 import { commandLine, run, withFlags } from "./vmha.js";
 import { button, message, note, waiting } from "./widgets.js";
 
@@ -12,35 +13,62 @@ const FRESH_MS = 60_000; // an older plan is made again before it is carried out
 /** @type {Dialog | null} */
 let current = null;
 
-/** A button that opens an operation. @param {Operation} operation @param {Props} [props] */
-export function offer(operation, props) {
-  const label = { "aria-label": operation.title, disabled: Boolean(store.failure) };
-  return button(operation.verb, () => open(operation), { ...label, ...props });
+/** @param {Operation} operation */
+const isCutOff = ({ worksWithoutCluster }) =>
+  Boolean(store.failure) && !worksWithoutCluster;
+
+/** A button that opens an operation, or says why it is not possible now.
+ * @param {Operation} operation @param {Props} [props] */
+export function offer(operation, { text = operation.verb, ...props } = {}) {
+  const { title, why } = operation;
+  return button(text, () => open(operation), {
+    "aria-label": title,
+    "aria-disabled": why ? "true" : null,
+    title: why || null,
+    disabled: isCutOff(operation),
+    ...props,
+  });
 }
 
 /** @param {Operation} operation */
-function open(operation) {
-  const fields = operation.fields ?? [];
-  const values = Object.fromEntries(
-    fields.map((f) => [f.name, f.value ?? f.choices?.[0][0] ?? ""]),
-  );
+export function open(operation) {
   current = {
     operation,
-    values,
+    form: emptyForm(),
+    values: {},
+    words: [],
     risks: new Map(),
     accepted: new Set(),
-    step: "form",
+    step: "unready",
     plan: null,
     task: "",
     remark: "",
   };
-  if (fields.length) redraw();
-  else rehearse(current);
+  redraw();
+}
+
+/** What keeps the dialog from beginning; without that, it begins. @param {Dialog} dialog */
+function obstacleOf(dialog) {
+  const { why, ready, fields } = dialog.operation;
+  const obstacle = why
+    ? message("plain", "This is not possible now.", h("p", null, why))
+    : ready?.();
+  if (obstacle) return obstacle;
+  if (fields) dialog.step = "form";
+  else submit(dialog);
+  return null;
+}
+
+/** The words are fixed here: what is carried out is what was planned. @param {Dialog} dialog */
+function submit(dialog) {
+  const { fields, values } = filledIn(dialog.operation, dialog.form);
+  if (fields.some(({ problem }) => problem)) return;
+  Object.assign(dialog, { values, words: dialog.operation.words(values) });
+  rehearse(dialog);
 }
 
 /** @param {Dialog} dialog */
-const wordsOf = ({ operation, values, accepted }) =>
-  withFlags(operation.words(values), ...accepted);
+const wordsOf = ({ words, accepted }) => withFlags(words, ...accepted);
 
 /** @param {Dialog} dialog */
 async function rehearse(dialog, remark = "") {
@@ -70,18 +98,28 @@ async function rehearse(dialog, remark = "") {
 
 /** What a plan depends on. */
 function basis() {
-  const { nodes = [], guests = [], configuration } = store.cluster ?? {};
+  const {
+    nodes = [],
+    guests = [],
+    mirrors = [],
+    replicas = [],
+    configuration,
+  } = store.cluster ?? {};
   const states = [
     nodes.map((node) => node.state),
     guests.map((guest) => [guest.state, guest.node]),
+    mirrors.map((mirror) => [mirror.state, mirror.sides]),
+    replicas.map((replica) => [replica.state, replica.is_here]),
   ];
   return JSON.stringify([configuration, states]);
 }
 
 /** @param {Dialog} dialog */
-function mayStart({ step, plan }) {
+function mayStart({ operation, step, plan }) {
   const isRefused = plan?.events.some(({ event }) => event === "refusal");
-  return step === "plan" && plan?.result?.code === "ok" && !isRefused && !store.failure;
+  return (
+    step === "plan" && plan?.result?.code === "ok" && !isRefused && !isCutOff(operation)
+  );
 }
 
 /** Plan anew if the plan is outdated, and return whether it was. @param {Dialog} dialog */
@@ -90,6 +128,12 @@ function renews(dialog) {
   const isOld = plan?.result && Date.now() - plan.at_ms > FRESH_MS;
   if (plan?.basis === basis() && !isOld) return false;
   forgetRisks(dialog); // a flag would also accept risks that nobody has seen
+  if (dialog.operation.isGrave && dialog.operation.fields) {
+    const remark = "The plan was out of date. Nothing was done; confirm it anew.";
+    Object.assign(dialog, { step: "form", form: emptyForm(), plan: null, remark });
+    redraw();
+    return true;
+  }
   rehearse(dialog, "The plan was out of date. Nothing was done; this is the new one.");
   return true;
 }
@@ -98,7 +142,11 @@ function renews(dialog) {
 async function start(dialog) {
   Object.assign(dialog, { step: "task", remark: "" });
   redraw();
-  const consent = dialog.operation.asksNothing ? [] : ["--yes"];
+  const { asksNothing, isGrave } = dialog.operation;
+  const hasAsked = dialog.plan?.events.some(
+    ({ event, text }) => event === "plan" && text,
+  );
+  const consent = asksNothing || (isGrave && !hasAsked) ? [] : ["--yes"];
   const result = await run(withFlags(wordsOf(dialog), ...consent, "--detach"));
   dialog.task = result.answer?.task ?? "";
   if (!dialog.task)
@@ -115,11 +163,13 @@ function forgetRisks({ risks, accepted }) {
 export function dialogView() {
   const dialog = current;
   if (!dialog) return null;
+  const obstacle = dialog.step === "unready" && obstacleOf(dialog);
   const { operation, step, plan, task, remark } = dialog;
+  const filled = step === "form" ? filledIn(operation, dialog.form) : null;
   /** @param {Event} event */
   const onsubmit = (event) => {
     event.preventDefault();
-    if (dialog.step === "form") rehearse(dialog);
+    if (dialog.step === "form") submit(dialog);
     else if (mayStart(dialog) && !renews(dialog)) start(dialog);
   };
   const focused = { key: step, class: step, tabindex: 0, mount: focusFirst };
@@ -127,11 +177,15 @@ export function dialogView() {
     "div.body",
     focused,
     remark && message("warning", remark),
-    store.failure && message("bad", "The page has no connection to the cluster."),
-    step === "form" && operation.fields?.map((field) => input(field, dialog.values)),
+    isCutOff(operation) && message("bad", "The page has no connection to the cluster."),
+    obstacle,
+    filled && [
+      operation.intro && h("p", null, operation.intro),
+      formView(filled.fields, filled.values, dialog.form),
+    ],
     step === "plan" && plan && [planView(plan), risksView(dialog)],
     step === "task" && (task ? progressOf(task) : !remark && waiting("Starting…")),
-    step !== "form" &&
+    (step === "plan" || step === "task") &&
       h(
         "div",
         null,
@@ -141,7 +195,11 @@ export function dialogView() {
   );
   const title = h("h2", { id: "dialog-title" }, operation.title);
   const props = { "aria-labelledby": "dialog-title", mount: modal, onclose: close };
-  return h("dialog", props, h("form", { onsubmit }, title, body, footer(dialog)));
+  return h(
+    "dialog",
+    props,
+    h("form", { onsubmit }, title, body, footer(dialog, filled?.fields)),
+  );
 }
 
 /** @param {HTMLDialogElement} element */
@@ -156,24 +214,31 @@ function modal(element) {
 /** Never the button that consents: Enter twice must not skip the plan.
  * @param {HTMLElement} body */
 function focusFirst(body) {
-  const first = /** @type {HTMLElement | null} */ (body.querySelector(".field > [id]"));
+  const first = /** @type {HTMLElement | null} */ (
+    body.querySelector(
+      ".field :is(input, select, textarea):enabled:not([type=radio]:not(:checked))",
+    )
+  );
   queueMicrotask(() => (first ?? body).focus());
 }
 
-function close() {
+export function close() {
   current = null;
   redraw();
 }
 
-/** @param {Dialog} dialog */
-function footer(dialog) {
-  const { operation, step, plan } = dialog;
+/** @param {Dialog} dialog @param {Field[]} fields */
+function footer(dialog, fields = []) {
+  const { operation, step, plan, task } = dialog;
   const back = () => {
     forgetRisks(Object.assign(dialog, { step: "form", plan: null, remark: "" }));
     redraw();
   };
   const isDanger =
-    dialog.accepted.size || plan?.events.some(({ facts }) => facts.loses);
+    operation.isDanger ||
+    dialog.accepted.size ||
+    plan?.events.some(({ facts }) => facts.loses);
+  const result = task ? follow(task).result : null;
   const consent = {
     class: isDanger ? "danger" : "primary",
     disabled: !mayStart(dialog),
@@ -181,52 +246,21 @@ function footer(dialog) {
   return h(
     "div.actions",
     { key: `after ${step}` },
-    step === "form" && h("button.primary", null, "Show the plan"),
+    step === "form" &&
+      h(
+        "button.primary",
+        { disabled: fields.some(({ problem }) => problem) },
+        "Show the plan",
+      ),
     step === "plan" && [
-      h("button", consent, operation.verb),
+      h("button", consent, operation.consent ?? operation.verb),
       operation.fields && button("Back", back),
     ],
+    result?.code === "ok" && operation.next?.(dialog.values, result.answer),
     button(step === "task" ? "Close" : "Cancel", close, {
       class: step !== "task" && "quiet",
     }),
-    step === "task" && note("Closing this does not end the task."),
-  );
-}
-
-/** @param {Field} field @param {Record<string, string>} values */
-function input({ name, label, hint, choices, when, ...limits }, values) {
-  if (when && !when(values)) return null;
-  /** @param {{target: HTMLInputElement}} event */
-  const oninput = ({ target }) => {
-    values[name] = target.value;
-    redraw();
-  };
-  const id = `field-${name}`;
-  const props = {
-    ...limits,
-    id,
-    value: values[name],
-    oninput,
-    "aria-describedby": hint && `${id}-hint`,
-  };
-  const control = choices
-    ? h(
-        "select",
-        props,
-        choices.map(([value, text]) => h("option", { value }, text)),
-      )
-    : h("input", {
-        ...props,
-        autocomplete: "off",
-        autocapitalize: "off",
-        spellcheck: "false",
-      });
-  return h(
-    "div.field",
-    null,
-    h("label", { for: id }, label),
-    control,
-    hint && h("p.note", { id: `${id}-hint` }, hint),
+    task && !result && note("Closing this does not end the task."),
   );
 }
 

@@ -1,6 +1,9 @@
 // Screens describe elements with `h`, and `patch` makes the document match them.
 // Strings become text nodes only. Elements are reused, so focus and input survive.
 
+const SVG = "http://www.w3.org/2000/svg";
+const PROPERTIES = ["value", "checked", "indeterminate"];
+
 /**
  * Besides attributes and `on…` handlers, `props` may have `key` (identity in a list),
  * `style` (properties by name) and `mount` (gets the new element, and may return what
@@ -27,7 +30,7 @@ export function patch(parent, view) {
   const after = new Map();
   let next = parent.firstChild;
   for (const [key, description] of wanted) {
-    const child = before.get(key) ?? created(description);
+    const child = before.get(key) ?? created(description, parent);
     if (child.node === next) next = child.node.nextSibling;
     else parent.insertBefore(child.node, next);
     if (typeof description !== "string") update(child, description, !before.has(key));
@@ -52,13 +55,13 @@ function* flattened(view, list, index = 0) {
   }
 }
 
-/** @param {Description | string} description @returns {Rendered} */
-function created(description) {
-  const isText = typeof description === "string";
-  return {
-    node: isText ? new Text() : document.createElement(description.tag),
-    props: {},
-  };
+/** @param {Description | string} description @param {Element} parent @returns {Rendered} */
+function created(description, parent) {
+  if (typeof description === "string") return { node: new Text(), props: {} };
+  const { tag } = description;
+  const isSvg = tag === "svg" || parent.namespaceURI === SVG;
+  const node = isSvg ? document.createElementNS(SVG, tag) : document.createElement(tag);
+  return { node, props: {} };
 }
 
 /** @param {Rendered} child @param {Description} description @param {boolean} isNew */
@@ -66,7 +69,11 @@ function update(child, { props, children }, isNew) {
   const element = /** @type {HTMLElement} */ (child.node);
   patch(element, children); // first: a select needs its options before its value
   for (const name in { ...child.props, ...props }) {
-    if (props[name] !== child.props[name]) assign(element, name, props[name]);
+    // A person, or a new option, changes these without a change of the description.
+    const mayDiffer =
+      name === "checked" || (name === "value" && element.tagName === "SELECT");
+    if (mayDiffer || props[name] !== child.props[name])
+      assign(element, name, props[name]);
   }
   child.props = props;
   if (isNew) child.unmount = props.mount?.(element);
@@ -78,7 +85,7 @@ function assign(element, name, value) {
   if (name === "style") {
     // Cockpit's content security policy forbids the attribute.
     for (const property in value) element.style.setProperty(property, value[property]);
-  } else if (name.startsWith("on") || name === "value" || name === "checked") {
+  } else if (name.startsWith("on") || PROPERTIES.includes(name)) {
     if (Reflect.get(element, name) !== value || element.tagName === "OPTION") {
       Reflect.set(element, name, value ?? null);
     }

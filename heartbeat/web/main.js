@@ -1,16 +1,17 @@
 // The frame of the page: theme, navigation, and the warnings above every screen.
 
-import { dialogView } from "./dialog.js";
+import { close, dialogView } from "./dialog.js";
 import { h, patch } from "./dom.js";
+import { closeMenu, menuView } from "./menu.js";
 import { guestScreen } from "./screens/guest.js";
 import { guestsScreen } from "./screens/guests.js";
 import { historyScreen } from "./screens/history.js";
 import { nodesScreen } from "./screens/nodes.js";
 import { overviewScreen } from "./screens/overview.js";
 import { tasksScreen } from "./screens/tasks.js";
-import { outdate, redraw, store, watch } from "./store.js";
+import { noteVisibility, oldestShown, outdate, redraw, store, watch } from "./store.js";
 import { moment } from "./text.js";
-import { address, message, waiting } from "./widgets.js";
+import { ago, message, tabs, waiting } from "./widgets.js";
 
 /** @type {[path: string, label: string, (cluster: Cluster, name: string) => View][]} */
 const SCREENS = [
@@ -30,19 +31,24 @@ const prefersDark = matchMedia("(prefers-color-scheme: dark)");
 function page() {
   const { cluster, failure } = store;
   const [path = "", name = ""] = cockpit.location.path;
-  const [shown, , screen] = SCREENS.find(([own]) => own === path) ?? SCREENS[0];
-  const tabs = SCREENS.map(([own, label]) =>
-    h("a", { href: address(own), "aria-current": own === shown && "page" }, label),
-  );
+  const [shown, label, screen] = SCREENS.find(([own]) => own === path) ?? SCREENS[0];
   const title = cluster?.cluster ? `Cluster ${cluster.cluster}` : "Cluster";
   const isAllowed = failure?.code !== "access-denied";
   const others = peers();
+  const content = cluster && isAllowed && screen(cluster, name);
+  const old_s = oldestShown();
   return [
     h(
       "header",
       null,
       h("h1", null, title),
-      h("nav", { "aria-label": "Cluster" }, tabs),
+      old_s !== null &&
+        h("p.waiting.refreshing", null, "Refreshing what was read ", ago(old_s)),
+      tabs(
+        "Cluster",
+        SCREENS.map(([own, text]) => [text, own]),
+        label,
+      ),
     ),
     h(
       "main",
@@ -50,17 +56,17 @@ function page() {
       h("div.banner", { role: "alert" }, failure && failureView(failure, others)),
       machinesWarning(),
       !cluster && !failure && waiting("Reading the cluster…"),
-      cluster &&
-        isAllowed &&
+      content &&
         h(
           "div.screen",
           { key: `${shown}/${name}`, class: failure && "stale" },
-          screen(cluster, name),
+          content,
         ),
     ),
     cluster &&
       !failure &&
       h("footer.note", null, `Served by ${cluster.node}. `, others),
+    menuView(),
     dialogView(),
   ];
 }
@@ -152,8 +158,10 @@ store.render = render;
 applyTheme();
 for (const name of ["storage", "cockpit-style"]) addEventListener(name, applyTheme);
 prefersDark.addEventListener("change", applyTheme);
-cockpit.addEventListener("visibilitychange", redraw);
+cockpit.addEventListener("visibilitychange", noteVisibility);
 cockpit.addEventListener("locationchanged", () => {
+  close();
+  closeMenu();
   scrollTo(0, 0);
   outdate();
 });

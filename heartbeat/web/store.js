@@ -7,8 +7,9 @@ const SILENT_MS = 12_000; // `vmha watch` gives a sign of life every 5 s
 const RETRY_MS = { first: 1_000, last: 15_000 };
 const PAUSE_MS = 2_000; // between two runs of one query
 const SETTLED_MS = 45_000; // a started guest has an address, the ledger has the outage
-const BRIDGED_MS = 20_000;
+const BRIDGED_MS = 4_000; // an answer is marked as old if the next one takes longer
 const OLDEST_MS = 600_000;
+const MOST_QUERIES = 200;
 
 export const store = {
   /** @type {Cluster | null} */
@@ -20,6 +21,9 @@ export const store = {
   render: () => {},
 };
 let revision = 0;
+/** The queries of this drawing, and of the one before. @type {Set<Query>} */
+let shown = new Set();
+let shownBefore = shown;
 let frame = 0;
 let silence = 0;
 let settling = 0;
@@ -27,6 +31,8 @@ let settling = 0;
 export function redraw() {
   frame ||= requestAnimationFrame(() => {
     frame = 0;
+    shownBefore = shown;
+    shown = new Set();
     store.render();
   });
 }
@@ -35,6 +41,12 @@ export function redraw() {
 export function outdate() {
   revision += 1;
   redraw();
+}
+
+/** A hidden page is not drawn, so what it has read counts as old when it returns. */
+export function noteVisibility() {
+  shown = new Set();
+  outdate();
 }
 
 /** @param {number} ms */
@@ -80,40 +92,92 @@ const queries = new Map();
  * The last result of a command that only reads; it is run again after a change.
  * @param {...string} words
  */
-export function query(...words) {
+export const query = (...words) => polled(Infinity, ...words);
+
+/**
+ * A query that is also repeated at intervals, while it is shown on a visible page.
+ * @param {number} every_s @param {...string} words
+ */
+export function polled(every_s, ...words) {
+  const entry = entryOf(words);
+  if (store.failure || cockpit.hidden) return entry;
+  shown.add(entry);
+  if (entry.revision === revision) return entry;
+  if (entry.result && !shownBefore.has(entry)) entry.isOld = true;
+  if (!entry.isBusy) refresh(entry, words, every_s);
+  return entry;
+}
+
+/**
+ * A costly query whose answer never changes. A failure is tried again at the next visit.
+ * @param {...string} words
+ */
+export function queryOnce(...words) {
+  const entry = entryOf(words);
+  const isReturning = !shownBefore.has(entry) && !shown.has(entry);
+  if (store.failure || cockpit.hidden) return entry;
+  shown.add(entry);
+  if (isReturning && !entry.isBusy && !entry.result?.answer) {
+    entry.result = null;
+    refresh(entry, words, Infinity);
+  }
+  return entry;
+}
+
+/** The node's time of the oldest outdated answer in this drawing, if it has one. */
+export function oldestShown() {
+  const times = [...shown].filter(({ isOld }) => isOld).map(({ at_s }) => at_s);
+  return times.length ? Math.min(...times) : null;
+}
+
+/** The query that was unused for the longest time makes room. @param {string[]} words */
+function entryOf(words) {
   const key = JSON.stringify(words);
   const entry = queries.get(key) ?? {
     result: null,
     notices: [],
+    working: "",
     revision: -1,
     isBusy: false,
-    at_ms: 0,
+    isOld: false,
+    at_s: 0,
+    timer: 0,
   };
+  queries.delete(key);
   queries.set(key, entry);
-  const isWanted = !store.failure && !cockpit.hidden;
-  if (isWanted && !entry.isBusy && entry.revision !== revision) refresh(entry, words);
+  const [[oldest, unused]] = queries;
+  const isInUse = shown.has(unused) || shownBefore.has(unused);
+  if (queries.size > MOST_QUERIES && !isInUse) queries.delete(oldest);
   return entry;
 }
 
-/** @param {Query} entry @param {string[]} words */
-async function refresh(entry, words) {
-  Object.assign(entry, { isBusy: true, revision });
-  // The former answer bridges a short wait, but must not pass for a current one.
-  const forget = () => {
-    entry.result = null;
+/** @param {Query} entry @param {string[]} words @param {number} every_s */
+async function refresh(entry, words, every_s) {
+  Object.assign(entry, { isBusy: true, revision, working: "" });
+  clearTimeout(entry.timer);
+  const late = setTimeout(() => {
+    entry.isOld = Boolean(entry.result);
     redraw();
-  };
-  const late = setTimeout(forget, BRIDGED_MS);
-  if (Date.now() - entry.at_ms > OLDEST_MS + BRIDGED_MS) forget();
+  }, BRIDGED_MS);
   /** @type {string[]} */
   const notices = [];
   const result = await run(words, ({ code, text }) => {
     if (code === "notice") notices.push(text);
+    if (code !== "working" || entry.result) return;
+    entry.working = text;
+    redraw();
   });
-  Object.assign(entry, { result, notices, at_ms: Date.now() });
   clearTimeout(late);
+  Object.assign(entry, { result, notices, isOld: false, at_s: store.heard_s });
+  if (every_s < Infinity) entry.timer = setTimeout(expire, 1000 * every_s, entry);
   redraw();
   await pause(PAUSE_MS);
   entry.isBusy = false;
   if (entry.revision !== revision) redraw();
+}
+
+/** @param {Query} entry */
+function expire(entry) {
+  entry.revision = -1;
+  if (shown.has(entry)) redraw();
 }

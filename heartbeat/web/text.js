@@ -10,6 +10,12 @@ export function size(bytes) {
   return `${short(bytes / 1024 ** power)} ${units[power]}`;
 }
 
+/** The value of a size field, in the largest unit that is exact. @param {number} bytes */
+export function sizeValue(bytes) {
+  const power = [4, 3, 2].find((power) => bytes % 1024 ** power === 0) ?? 1;
+  return `${bytes / 1024 ** power}${"KMGT"[power - 1]}`;
+}
+
 /** @param {number} count */
 export const mib = (count) => (count ? size(count * 1024 ** 2) : "0");
 

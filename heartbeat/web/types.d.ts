@@ -2,20 +2,21 @@
 
 // Cockpit, as far as the page uses it.
 type SpawnError = { problem?: string | null; message?: string };
-declare const cockpit: {
-  spawn(
-    words: string[],
-    options: object,
-  ): {
-    stream(onChunk: (chunk: string) => void): void;
-    then(onExit: () => void, onFailure: (error: SpawnError) => void): void;
-  };
+interface Spawned {
+  stream(onChunk: (chunk: any) => void): void;
+  input(data?: string | Uint8Array | null, isMoreComing?: boolean): void;
+  close(problem?: string): void;
+  then(onExit: () => void, onFailure: (error: SpawnError) => void): void;
+}
+declare const cockpit: Cockpit;
+interface Cockpit {
+  spawn(words: string[], options: object): Spawned;
   addEventListener(name: string, listener: () => void): void;
   hidden: boolean;
   location: { path: string[] };
   manifests?: Record<string, { menu?: object | null }>;
   transport: { csrf_token: string; uri(path: string): string };
-};
+}
 
 // noVNC
 interface Rfb {
@@ -29,6 +30,8 @@ interface Rfb {
 type Props = Record<string, any>;
 type Description = { tag: string; props: Props; children: View[] };
 type View = Description | string | number | false | null | undefined | View[];
+type Typed = { target: HTMLInputElement };
+type Absent = false | null | undefined | "";
 type Rendered = { node: ChildNode; props: Props; unmount?: () => void };
 
 // Runs of vmha
@@ -46,26 +49,138 @@ interface Query {
   result: Result | null;
   notices: string[];
   revision: number;
+  working: string;
   isBusy: boolean;
-  at_ms: number;
+  /** The result is out of date, and a new one is being read. */
+  isOld: boolean;
+  at_s: number;
+  timer: number;
+}
+
+// Widgets
+interface Meter {
+  label: string;
+  value: number | null | undefined;
+  max: number | null | undefined;
+  /** Instead of the percentage. */
+  text?: string;
+  tone?: string | Absent;
+  /** For a cell: the label is not shown. */
+  compact?: boolean;
+}
+type MenuAction = Pick<Operation, "verb" | "title" | "why" | "isDanger"> & {
+  act(): void;
+};
+type MenuEntry = Operation | MenuAction | "-" | Absent;
+type MenuEntries = MenuEntry[] | (() => MenuEntry[]);
+interface Column<Row> {
+  label: string;
+  /** What is sorted, searched and, without `cell`, shown. */
+  value?: (row: Row) => string | number | null | undefined;
+  cell?: (row: Row) => View;
+  /** The first click puts the largest first. */
+  descending?: boolean;
+  phone?: "labelled" | "bare" | "hidden";
+  /** It is left out in a narrow window. */
+  minor?: boolean;
+}
+interface List<Row> {
+  id: string;
+  rows: Row[];
+  key: (row: Row) => string;
+  columns: (Column<Row> | Absent)[];
+  empty: View;
+  /** The label of the column that is sorted at first; "" keeps the order of `rows`. */
+  sort?: string;
+  descending?: boolean;
+  /** More text in which a search looks. */
+  search?: (row: Row) => string;
+  filters?: {
+    label: string;
+    all: string;
+    of: (row: Row) => string | string[] | Absent;
+  }[];
+  /** The buttons for the selected rows. */
+  selected?: (rows: Row[]) => View;
+}
+interface ListState {
+  search: string;
+  filters: Map<string, string>;
+  sort: string;
+  descending: boolean;
+  selection: Set<string>;
+  count: number;
 }
 
 // Operations
+type Values = Record<string, string>;
+type SetValues = (changes: Values) => void;
+type Form = { entered: Values; units: Map<string, string> };
+type Control = (field: Field, props: Props, set: SetValues, form: Form) => View;
+type Choice = {
+  value: string;
+  label: string;
+  hint?: string | Absent;
+  why?: string | Absent;
+};
+type FieldKind =
+  | "text"
+  | "time"
+  | "number"
+  | "size"
+  | "choice"
+  | "cards"
+  | "radio"
+  | "checkbox"
+  | "lines";
 interface Field {
   name: string;
   label: string;
-  hint?: string;
+  kind?: FieldKind;
+  hint?: View;
   value?: string;
+  /** An array is value, label and hint. */
+  choices?: (string[] | Choice)[];
+  suggestions?: string[];
+  /** A control of its own. The label belongs to the id `field-NAME`. */
+  view?: (values: Values, set: SetValues) => View;
+  /** While this is false, the field is hidden and its value is empty. */
+  when?: (values: Values) => unknown;
+  /** Why the form cannot be sent. */
+  problem?: string | Absent;
+  section?: string;
+  /** Its section is closed at first. */
+  folded?: boolean;
+  wide?: boolean;
+  unit?: string;
+  rows?: number;
   required?: boolean;
-  /** Pairs of value and text. */
-  choices?: string[][];
-  when?: (values: Record<string, string>) => boolean;
+  disabled?: boolean;
+  placeholder?: string;
+  pattern?: string;
+  inputmode?: string;
+  min?: number;
+  max?: number;
+  step?: number | "any";
 }
 interface Operation {
   verb: string;
   title: string;
-  fields?: Field[];
-  words(values: Record<string, string>): string[];
+  /** Why it is not possible now. */
+  why?: string | Absent;
+  /** What to show until the present values are read; nothing once they are. */
+  ready?: () => View;
+  intro?: View;
+  fields?: (Field | Absent)[] | ((values: Values) => (Field | Absent)[]);
+  words(values: Values): string[];
+  /** The text of the button that consents, if it is not the verb. */
+  consent?: string;
+  isDanger?: boolean;
+  /** It gets --yes only for a question that was shown, and its form ages with its plan. */
+  isGrave?: boolean;
+  worksWithoutCluster?: boolean;
+  /** What to offer after its success. */
+  next?: (values: Values, answer: any) => View;
   /** It has no --yes, or one that means more than consent. */
   asksNothing?: boolean;
   /** What to say of one that has no dry run, because its plan was agreed before. */
@@ -73,8 +188,10 @@ interface Operation {
 }
 interface Dialog {
   operation: Operation;
-  step: "form" | "plan" | "task";
-  values: Record<string, string>;
+  step: "unready" | "form" | "plan" | "task";
+  form: Form;
+  values: Values;
+  words: string[];
   /** The refusals that were shown, by the flag that overrides them. */
   risks: Map<string, Set<string>>;
   accepted: Set<string>;
@@ -101,7 +218,7 @@ interface Cluster {
     since_s: number | null;
     why: string;
   }[];
-  mirrors?: { guest: string; protected: boolean; label: string }[];
+  mirrors?: Mirror[];
   nodes: ClusterNode[];
   guests: Guest[];
   losses: Record<string, Loss> | null;
@@ -123,13 +240,13 @@ interface ClusterNode {
   memory_mib: number | null;
   health: { word: string; reasons: string[]; unknown: string[]; stays: string };
 }
-type Guest = {
+interface Guest {
   name: string;
   state: string;
   activity?: string | null;
   node: string | null;
   why: string;
-};
+}
 type Maintenance = { node: string; phase: string; command: string; problem: string };
 interface Loss {
   holds: boolean;
@@ -153,6 +270,11 @@ interface ListedGuest {
   backup: string;
   backup_at_s: number | null;
   problem: string;
+}
+interface Mirror {
+  guest: string;
+  protected: boolean;
+  label: string;
 }
 interface Replica {
   guest: string;

@@ -2,7 +2,7 @@
 // docs/scripting.md describes the events.
 
 // In the user's home folder, a ./vmha.yaml would be taken for the cluster file.
-const AS_ROOT = { superuser: "require", directory: "/", err: "message" };
+export const AS_ROOT = { superuser: "require", directory: "/", err: "message" };
 /** @type {Record<string, string>} */
 const PROBLEMS = {
   "access-denied": "This needs administrative access.",
@@ -14,6 +14,13 @@ export function withFlags(words, ...flags) {
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   return [...words.slice(0, end), ...flags, ...words.slice(end)];
 }
+
+/** A value is joined to its option with "=", so that no text can become an option.
+ * @param {Values} values empty ones are left out */
+export const options = (values) =>
+  Object.entries(values)
+    .filter(([, value]) => value)
+    .map(([name, value]) => `--${name}=${value}`);
 
 /** The line that does the same in a shell. @param {string[]} words */
 export function commandLine(words) {

@@ -1,7 +1,7 @@
 // The parts that several screens show.
 
 import { h } from "./dom.js";
-import { store } from "./store.js";
+import { redraw, store } from "./store.js";
 import { duration, moment } from "./text.js";
 
 /** The colours of vmha's words. A word that is not listed is never green. */
@@ -51,9 +51,89 @@ export const link = (label, ...path) => h("a", { href: address(...path) }, label
 /** @param {...string} path */
 export const address = (...path) => `#/${path.map(encodeURIComponent).join("/")}`;
 
-/** @param {string} label @param {() => unknown} onclick @param {Props} [props] */
+/** @param {View} label @param {() => unknown} onclick @param {Props} [props] */
 export const button = (label, onclick, props) =>
   h("button", { type: "button", onclick, ...props }, label);
+
+const ICONS = {
+  dots: "M8 2.7v.6M8 7.7v.6M8 12.7v.6",
+  down: "M4.5 6.5 8 10l3.5-3.5",
+  up: "M4.5 10 8 6.5l3.5 3.5",
+};
+
+/** @param {keyof typeof ICONS} name */
+export const icon = (name) =>
+  h(
+    "svg.icon",
+    { viewBox: "0 0 16 16", "aria-hidden": "true" },
+    h("path", { d: ICONS[name] }),
+  );
+
+/** A choice outside of a form. @param {string} label @param {string[][]} choices value and text
+ * @param {string} value @param {(value: string) => void} choose */
+export function select(label, choices, value, choose) {
+  /** @param {Typed} event */
+  const oninput = ({ target }) => {
+    choose(target.value);
+    redraw();
+  };
+  const options = choices.map(([value, text]) =>
+    h("option", { key: value, value }, text),
+  );
+  return h("select", { "aria-label": label, value, oninput }, options);
+}
+
+/** @param {string} label @param {[text: string, ...path: string[]][]} links
+ * @param {string} current the text of the open one */
+export const tabs = (label, links, current) =>
+  h(
+    "nav",
+    { "aria-label": label },
+    links.map(([text, ...path]) =>
+      h(
+        "a",
+        {
+          key: text,
+          href: address(...path),
+          "aria-current": text === current && "page",
+        },
+        text,
+      ),
+    ),
+  );
+
+/** A bar with its figure. What is unknown has no bar. @param {Meter} meter */
+export function meter({ label, value, max, text, tone, compact }) {
+  const percent = value != null && max ? (100 * value) / max : null;
+  const figure = text ?? (percent === null ? "unknown" : `${Math.round(percent)} %`);
+  const filled = Math.min(Math.max(percent ?? 0, 0), 100);
+  const props = {
+    role: "meter",
+    "aria-label": label,
+    "aria-valuenow": Math.round(filled),
+    "aria-valuetext": figure,
+  };
+  return h(
+    "div.meter",
+    { class: compact && "compact" },
+    h(
+      "div.head",
+      null,
+      !compact && h("span", null, label),
+      h("span.figure", null, figure),
+    ),
+    percent !== null &&
+      h(
+        "div.track",
+        props,
+        h("span.used", { class: tone, style: { width: `${filled}%` } }),
+      ),
+  );
+}
+
+/** What stands in place of things that do not exist. @param {View} title @param {...View} body */
+export const empty = (title, ...body) =>
+  h("div.empty", null, h("div", null, title), body);
 
 /** @param {...View} children */
 export const note = (...children) => h("p.note", null, children);
@@ -121,14 +201,28 @@ export function ago(at_s) {
 }
 
 /** Show a query's answer, or why there is none.
- * @param {Pick<Query, "result" | "notices">} query @param {(answer: any) => View} show */
-export function answered({ result, notices }, show) {
-  if (!result) return store.failure ? note("Not read.") : waiting("Reading…");
+ * @param {Pick<Query, "result" | "notices"> & Partial<Query>} query
+ * @param {(answer: any) => View} show */
+export function answered({ result, notices, working, isOld }, show) {
+  if (!result)
+    return store.failure
+      ? note("Not read.")
+      : h("div.reading", null, waiting(working || "Reading…"));
   const reason = result.text || `The command has failed (${result.code}).`;
-  return [
+  return h(
+    "div.answer",
+    { class: isOld && "stale" },
     notices.map((text) => message("warning", text)),
     result.answer ? show(result.answer) : message("warning", reason),
-  ];
+  );
+}
+
+/** For an operation's `ready`: null once each query has a current answer.
+ * @param {...Query} queries */
+export function pending(...queries) {
+  const open = queries.find((query) => !query.result?.answer || query.isOld);
+  if (!open) return null;
+  return answered(open.isOld ? { ...open, result: null } : open, () => null);
 }
 
 /** Warn of what an answer lacks. @param {string} what @param {Record<string, string>} reasons */

@@ -39,6 +39,8 @@ PHONE = (390, 844)
 WAIT_MS = 120_000  # it only ends a wait in vain
 FRAME = "iframe[name$='/vmha']"
 OWN_FILES = "/vmha/"
+AXE = """axe.run({preload: false, resultTypes: ["violations"]})
+    .then(found => found.violations)"""
 SERIOUS = ("serious", "critical")
 
 
@@ -84,8 +86,9 @@ class Tab:
         """Return what axe-core finds serious or critical in the frame."""
         frame = self.frame
         # Not a script element: the content security policy stays in force.
-        frame.evaluate((node_modules() / "axe-core/axe.min.js").read_text())
-        violations = frame.evaluate("axe.run({preload: false})")["violations"]
+        if not frame.evaluate("'axe' in window"):
+            frame.evaluate((node_modules() / "axe-core/axe.min.js").read_text())
+        violations = frame.evaluate(AXE)
         return [
             f"{rule['id']}: {element['html']}: {element['failureSummary']}"
             for rule in violations

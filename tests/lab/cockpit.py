@@ -98,26 +98,38 @@ def without_cluster(
             server.wait()
 
 
+def write_command(path: Path) -> Path:
+    """Write an executable that runs this tree's ``vmha``."""
+    first, _, rest = (ROOT / "heartbeat/bin/vmha").read_text().partition("\n")
+    finding = f"import sys; sys.path.insert(0, {str(ROOT / 'tests/path')!r})"
+    path.write_text(f"{first}\n{finding}\n{rest}")
+    path.chmod(0o755)
+    return path
+
+
 def _furnish(home: Path, vmha: Path | None) -> dict[str, str]:
     """Put page, command and bus into a home; return the variables that lead there."""
     page = home / ".local/share/cockpit/vmha"
     shutil.copytree(PAGE, page)
     for folder in ("core", "vendor"):
         shutil.copytree(NOVNC / folder, page / "novnc" / folder)
+    shutil.copytree(ROOT / "docs", page / "manual")
+    # Cockpit's own pages would load unseen, and take processor time.
+    (home / "cockpit").mkdir()
+    (home / "cockpit/systemd.override.json").write_text('{"preload": []}')
+    (page / "blank.html").write_text("<!doctype html><p>Between two tests")
     command = home / "vmha"
     if vmha:
         command.symlink_to(vmha.resolve())
     else:
-        first, _, rest = (ROOT / "heartbeat/bin/vmha").read_text().partition("\n")
-        finding = f"import sys; sys.path.insert(0, {str(ROOT / 'tests/path')!r})"
-        command.write_text(f"{first}\n{finding}\n{rest}")
-        command.chmod(0o755)
+        write_command(command)
     bus = f"unix:path={home}/bus"
     (home / "bus.conf").write_text(BUS.format(address=bus))
     return {
         **dict.fromkeys(BUS_VARIABLES, bus),
         "HOME": str(home),
         "PATH": f"{home}:{PATH}",
+        "XDG_CONFIG_DIRS": str(home),
         "XDG_DATA_HOME": str(page.parent.parent),
         "XDG_RUNTIME_DIR": str(home),
     }

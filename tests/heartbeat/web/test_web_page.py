@@ -8,14 +8,13 @@ import json
 import shlex
 
 import pytest
-from lab.browser import PHONE, Browser
+from lab.browser import PHONE
 from lab.checkout.source import ROOT
 from lab.clusters import office, served
 from lab.clusters.examples import MIRRORED
-from lab.cockpit import has_bridge, without_cluster
 from lab.waiting import until
 from lxml import etree
-from playwright.sync_api import Error, expect
+from playwright.sync_api import expect
 
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.forecast import state
@@ -51,37 +50,19 @@ sys.exit(main())
 
 
 @pytest.fixture
-def cib(tmp_path):
-    return office.save(tmp_path / "cib.xml", office.cluster_file())
+def cib(vmha):
+    return vmha.cib
 
 
 @pytest.fixture
-def tab(cib, tmp_path):
-    vmha = tmp_path / "vmha"
-    vmha.write_text(VMHA.replace("sys.argv[0]", repr(str(vmha))))
-    vmha.chmod(0o755)
-    for _ in range(2):
-        with (
-            without_cluster(vmha, {"CIB_file": str(cib)}) as site,
-            Browser(site) as browser,
-        ):
-            if tab := opened(browser):
-                yield tab
-                assert tab.errors == []
-                return
-    pytest.fail("cockpit-bridge has crashed twice")
-
-
-def opened(browser):
-    """Return None if Cockpit's own bridge has died: 287 can segfault as it starts."""
-    try:
-        tab = browser.open()
-        expect(tab.frame.locator(".verdict.good")).to_be_visible()
-    except (AssertionError, Error):
-        if has_bridge(browser.site):
-            raise
-        return None
-    assert has_bridge(browser.site)
+def tab(page, vmha, tmp_path):
+    program = tmp_path / "vmha"
+    program.write_text(VMHA.replace("sys.argv[0]", repr(str(program))))
+    program.chmod(0o755)
+    for subcommand in ("watch", "maintain"):
+        vmha.reply(subcommand, program)
+    tab = page().tab
+    expect(tab.frame.locator(".verdict.good")).to_be_visible()
     return tab
 
 
