@@ -26,6 +26,7 @@ SOURCES = (
     "packaging/novnc.py",
     "packaging/systemd",
     "packaging/write-manual",
+    "packaging/xterm.py",
     "LICENSE",
     "README.md",
     "CHANGELOG.md",

@@ -128,6 +128,14 @@ def note(
     connection.call("change its metadata", deadline, domain.setMetadata, *words)
 
 
+def describe(
+    connection: Connection, deadline: Deadline, domain: Any, text: str
+) -> None:
+    """Replace its <description>, or remove it for "" (virDomainSetMetadata)."""
+    words = (libvirt.VIR_DOMAIN_METADATA_DESCRIPTION, text or None, None, None, LIVE)
+    connection.call("change its description", deadline, domain.setMetadata, *words)
+
+
 def mounted_disks(
     connection: Connection, deadline: Deadline, domain: Any
 ) -> dict[str, str]:

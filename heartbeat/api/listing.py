@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from vmha.heartbeat.api import obstacles
 from vmha.heartbeat.cluster import lockstep, services
 from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.cib import Cib
@@ -15,6 +16,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.records import protection
 from vmha.heartbeat.records.protection import Protection
+from vmha.heartbeat.render import marks
 
 READ_S = 120.0
 UNKNOWN = "unknown"
@@ -24,6 +26,7 @@ class ListedGuest(NamedTuple):
     """One guest as ``--json`` prints it; None is unknown, and ``problem`` says why.
 
     ``backup`` is off, none, ok, late or unknown. ``mirror`` is None without one.
+    ``obstacles`` says by command why that is ruled out now.
     """
 
     name: str
@@ -49,6 +52,8 @@ class ListedGuest(NamedTuple):
     cpu_percent: float | None = None
     uptime_s: int | None = None
     unplugged: Sequence[str] | None = None
+    tags: Sequence[str] = ()
+    obstacles: Mapping[str, str] = {}
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs; ``lockstep`` and ``service`` only if it has one."""
@@ -107,6 +112,8 @@ def guests(context: Context, names: Sequence[str] = ()) -> list[ListedGuest]:
                 cpu_percent=own.cpu_percent,
                 uptime_s=own.uptime_s,
                 unplugged=own.unplugged,
+                tags=marks.tags(view.cib.meta(row.name)),
+                obstacles=obstacles.of_guest(view, row.name),
             )
         )
     return listed

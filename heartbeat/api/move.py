@@ -12,7 +12,7 @@ from functools import partial
 
 from vmha.heartbeat.api import guest_operation
 from vmha.heartbeat.api.guest_operation import GuestOutcome, GuestPlan, GuestResult
-from vmha.heartbeat.cluster import lockstep, site
+from vmha.heartbeat.cluster import site
 from vmha.heartbeat.domain import running
 from vmha.heartbeat.forecast import effects
 from vmha.heartbeat.forecast.effects import MIGRATE, RESTART
@@ -61,10 +61,8 @@ class MoveGuest(guest_operation.RestartGuest):
         plan.refusals += of_cluster("", {}, True, False, is_idle)
         if plan.refusals or not guest_operation.require_running(plan):
             return
-        if view.cib.is_lockstep(guest) and self.node != plan.source:
-            step = lockstep.how_to_vacate(view.cib, view.state, guest, str(plan.source))
-            plan.refuse("lockstep", f"{guest} moves only by a takeover: {step}")
         if self.node != plan.source:
+            plan.refusals += lifecycle.against_move(view, guest)
             source = str(plan.source)
             plan.refusals += redundancy.refusals(context, view.cib, source, guest)
         if plan.refusals:

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from vmha.heartbeat.api.guest_operation import GuestOutcome, GuestPlan
-from vmha.heartbeat.api.roles import StopGuest
-from vmha.heartbeat.cluster.observed import STOPPING, Observed
-from vmha.heartbeat.domain.power_off import PowerOff, obstacle
+from vmha.heartbeat.api.roles import StopGuest, against_power_off
+from vmha.heartbeat.cluster.observed import Observed
+from vmha.heartbeat.domain.power_off import PowerOff, is_stopping
 from vmha.heartbeat.domain.waiting import WaitProgress
 from vmha.heartbeat.forecast.effects import STOP, Effect
 from vmha.heartbeat.guests import lifecycle
@@ -40,17 +40,11 @@ class PowerOffGuest(StopGuest):
     only_if_stopping: bool = False
 
     def against(self, view: ClusterView) -> list[Refusal]:
-        """Ask nothing of Pacemaker for a stop that it has begun."""
-        refusals = super().against(view)
-        if self._is_stopping(view.state):
-            refusals = [refusal for refusal in refusals if refusal.code == "node-lost"]
-        if sentence := obstacle(view.cib, self.guest):
-            refusals.append(Refusal("cannot-power-off", sentence))
-        return refusals
+        """Return the reasons that hold for a power-off."""
+        return against_power_off(view, self.guest, super().against(view))
 
     def _is_stopping(self, observed: Observed) -> bool:
-        state = observed.resources.get(self.guest)
-        return state is not None and state.activity == STOPPING
+        return is_stopping(observed, self.guest)
 
     def forecast(self, context: Context, plan: GuestPlan) -> None:
         """Plan a stop, unless there is one."""

@@ -23,13 +23,16 @@ from vmha.heartbeat.apply import objections
 from vmha.heartbeat.apply.register import require_free_name
 from vmha.heartbeat.backup.renaming import BackupMove
 from vmha.heartbeat.backup.store import stores
-from vmha.heartbeat.cluster import connections, ownership, shutdown
+from vmha.heartbeat.cluster import connections, ownership
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.domain.stopped import require_at_rest
-from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.guests.rename import files, resource
-from vmha.heartbeat.guests.rename.plan import obstacle, own_definitions, planned
+from vmha.heartbeat.guests.rename.plan import (
+    against,
+    own_definitions,
+    planned,
+)
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
@@ -146,15 +149,7 @@ class Rename(Operation[RenamePlan, None]):
                 yield Refusal("not-whole", text, "--force" if is_begun else "")
         if is_begun:
             return
-        if why := obstacle(cib, self.old):
-            yield Refusal("unsupported", why)
-        elif why := shutdown.why_held(cib, self.old):
-            yield Refusal("shut-down", why)
-        elif why := lifecycle.why_held(cib, self.old):
-            yield Refusal("unfinished", why)
-        elif not lifecycle.is_disabled(cib, self.old):
-            text = f"only a stopped guest can be renamed: run vmha stop {self.old}"
-            yield Refusal("not-stopped", text)
+        yield from against(cib, self.old)
         if self.new in ownership.guests(cib):
             text = f"{self.new} is the name of a replicated guest: choose another one"
             yield Refusal("replica", text)

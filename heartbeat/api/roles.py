@@ -22,7 +22,7 @@ from vmha.heartbeat.api.guest_operation import (
     cannot_stop,
 )
 from vmha.heartbeat.cluster import pauses
-from vmha.heartbeat.domain.power_off import PowerOff
+from vmha.heartbeat.domain.power_off import PowerOff, is_stopping, obstacle
 from vmha.heartbeat.forecast.effects import START, STOP
 from vmha.heartbeat.guests import early_shutdown, lifecycle
 from vmha.heartbeat.guests.lifecycle import STARTED, STOPPED, why_down
@@ -109,15 +109,14 @@ class StopGuest(RoleChange):
         """Take no claim."""
 
     def against(self, view: ClusterView) -> list[Refusal]:
-        """Allow a second stop, and one during the cluster's shutdown, on battery."""
-        allowed = ("stopping", "shut-down")
-        return [r for r in super().against(view) if r.code not in allowed]
+        """Return the reasons that hold for a stop too."""
+        return against_stop(super().against(view))
 
     @classmethod
     def forecast_all(cls, context: Context, plans: Sequence[GuestPlan]) -> None:
         """Find what depends on the guests."""
         view = plans[0].view
-        due = [plan for plan in plans if not _is_stopped(plan)]
+        due = [plan for plan in plans if not is_stopped(plan)]
         if not due:
             return
         then = view.forecast.of(_with_roles(view.document, _guests(due), STOPPED))
@@ -141,6 +140,23 @@ class StopGuest(RoleChange):
             if not problems[index] and forgotten_hosts(cib, [plan.guest]):
                 problems[index] = why_unproven(cib, plan.guest)
         return problems
+
+
+def against_stop(refusals: Sequence[Refusal]) -> list[Refusal]:
+    """Allow a second stop, and one during the cluster's shutdown, on battery."""
+    return [r for r in refusals if r.code not in ("stopping", "shut-down")]
+
+
+def against_power_off(
+    view: ClusterView, guest: str, general: Sequence[Refusal]
+) -> list[Refusal]:
+    """Ask nothing of Pacemaker for a stop that it has begun."""
+    refusals = against_stop(general)
+    if is_stopping(view.state, guest):
+        refusals = [refusal for refusal in refusals if refusal.code == "node-lost"]
+    if sentence := obstacle(view.cib, guest):
+        refusals.append(Refusal("cannot-power-off", sentence))
+    return refusals
 
 
 def _stop_after_shutdown(context: Context, plans: Sequence[GuestPlan]) -> None:
@@ -202,7 +218,8 @@ def _is_started(context: Context, plan: GuestPlan) -> bool:
     return lifecycle.has_role(context, plan.guest, STARTED)
 
 
-def _is_stopped(plan: GuestPlan) -> bool:
+def is_stopped(plan: GuestPlan) -> bool:
+    """Return whether a stop would have nothing to do."""
     cib = plan.view.cib
     is_down = plan.source is None and not forgotten_hosts(cib, [plan.guest])
     return is_down and lifecycle.is_disabled(cib, plan.guest)

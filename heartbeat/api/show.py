@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict
 from typing import NamedTuple
 
 from vmha.agents.cib import is_false, times
+from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.api import obstacles
+from vmha.heartbeat.apply.cluster_file import NAME, NONE_YET
+from vmha.heartbeat.clusterfile.document import Section
+from vmha.heartbeat.clusterfile.guest_settings import KEYS
 from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.domain import guest_details
@@ -13,6 +20,8 @@ from vmha.heartbeat.domain.hardware import Hardware
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.records import revisions, storage_moves
+from vmha.heartbeat.records.storage_moves import StorageMove
 from vmha.heartbeat.render import recovery
 from vmha.heartbeat.render.backup import backed_up
 from vmha.heartbeat.render.model import Backup
@@ -34,13 +43,21 @@ class GuestPolicy(NamedTuple):
 
 
 class GuestSettings(NamedTuple):
-    """Without ``hardware``, ``problem`` says why. ``storage`` is a name, or empty."""
+    """Without ``hardware``, ``problem`` says why. ``storage`` is a name, or empty.
+
+    ``entry`` has the keys of ``vmha set`` in the cluster's file; None is unknown.
+    ``classes`` has the limits of each class there. ``obstacles`` add to those of list.
+    """
 
     hardware: Hardware | None
     problem: str
     policy: GuestPolicy
     backup: Backup | None
     storage: str = ""
+    entry: Mapping[str, object] | None = None
+    classes: Mapping[str, Mapping[str, object]] = {}
+    move: StorageMove | None = None
+    obstacles: Mapping[str, str] = {}
 
     def as_json(self) -> dict[str, object]:
         """Return the keys that ``show`` adds to those of ``list``."""
@@ -50,6 +67,10 @@ class GuestSettings(NamedTuple):
             "policy": self.policy._asdict(),
             "backup_settings": self.backup and asdict(self.backup),
             "storage": self.storage or None,
+            "entry": self.entry,
+            "class_limits": self.classes,
+            "storage_move": self.move
+            and {"storage": self.move.storage, "has_switched": self.move.has_switched},
         }
 
 
@@ -63,8 +84,30 @@ def settings(context: Context, guest: str) -> GuestSettings:
     disks = hardware.disks if hardware else ()
     written = [disk.source for disk in disks if disk.source and not disk.is_read_only]
     storage = kinds.name_of(view.cib, view.cib.parameters(guest) or {}, written)
-    policy = _policy(context, view, guest)
-    return GuestSettings(hardware, problem, policy, backup, storage)
+    file = context.revisions.glance(view.document) if context.revisions else Section(0)
+    entry = file.section("guests").section(guest)
+    move = None
+    with suppress(AgentError):  # the obstacles name a damaged journal
+        move = storage_moves.read(view.cib.meta(guest))
+    reasons = obstacles.of_hardware(view, guest)
+    if not revisions.named(view.document):
+        reasons["set"] = NONE_YET
+    elif file and not entry:
+        reasons["set"] = f"{NAME} has no guest {guest}"
+    return GuestSettings(
+        hardware,
+        problem,
+        _policy(view, guest, entry.get("class", "")),
+        backup,
+        storage,
+        {key: entry[key] for key in KEYS if key in entry} if entry else None,
+        {
+            name: own.section("limits")
+            for name, own in file.section("classes").sections()
+        },
+        move,
+        reasons,
+    )
 
 
 def _hardware(
@@ -93,11 +136,8 @@ def _host_of_stopped(context: Context, view: ClusterView, guest: str) -> str:
     return own if own in online or not online else online[0]
 
 
-def _policy(context: Context, view: ClusterView, guest: str) -> GuestPolicy:
-    classes = {}
-    if context.revisions:
-        entries = context.revisions.glance(view.document).section("guests").sections()
-        classes = {name: entry.get("class", "") for name, entry in entries}
+def _policy(view: ClusterView, guest: str, guest_class: str) -> GuestPolicy:
+    classes = {guest: guest_class}
     rows = overview.of(Cib(view.document), view.state, None, classes).guests
     (row,) = [row for row in rows if row.name == guest]
     meta = view.cib.meta(guest)

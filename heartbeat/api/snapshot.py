@@ -17,10 +17,9 @@ from vmha.heartbeat.api.snapshot_copies import CopiedGuest
 from vmha.heartbeat.backup.create.node import require_mounted, runs_here
 from vmha.heartbeat.backup.restore.losses import CHANGED, DELETED, AffectedFile
 from vmha.heartbeat.backup.selection import SET_UP, configuration, named_guests
-from vmha.heartbeat.cluster import ownership
 from vmha.heartbeat.domain.container import folders
 from vmha.heartbeat.domain.downtime import Downtime
-from vmha.heartbeat.domain.guest import Feature, Guest
+from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.domain.relay import (
     DiskOperation,
@@ -34,7 +33,6 @@ from vmha.heartbeat.operation.claim import Claimed
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.runner import Consent, Plan, require_root
-from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.render import guest_nodes, marks
 from vmha.heartbeat.snapshot import (
     barrier,
@@ -44,6 +42,7 @@ from vmha.heartbeat.snapshot import (
     running,
     stopped,
 )
+from vmha.heartbeat.snapshot.admission import require_snapshots
 from vmha.heartbeat.snapshot.catalog import Catalog, GuestCatalog
 from vmha.heartbeat.snapshot.memory import MemorySnapshot
 from vmha.heartbeat.snapshot.resuming import Resuming
@@ -182,13 +181,8 @@ class _SnapshotOperation(DiskOperation[Result]):
         guest = self.guest
         name = self._request.name
         named_guests(cib, [guest])
-        ownership.require_own_disks(cib, guest)
-        if why := storage_moves.why_copying(cib.meta(guest)):
-            raise CannotDo(why)
+        require_snapshots(cib, guest)
         known = Guest.of(cib, guest)
-        known.require(Feature.SNAPSHOT)
-        if why := marks.why_restoring(cib.meta(guest)):
-            raise Refused(f"{guest}: {why}")
         self._catalog = Catalog(context, cib)
         self._mark = cib.meta(guest).get(marks.EXCHANGE, "")
         self._parameters = known.parameters

@@ -17,8 +17,8 @@ from vmha.heartbeat.text import times
 
 ANSWERS_S = 60.0
 SET_UP = (
-    "set backup.folder in the cluster file with vmha edit; for a guest that is not "
-    "in that file, run: pcs resource meta {} vmha-backup-folder=/srv/backup"
+    "run vmha set {0} backup.folder=/srv/backup; for a guest that is not in the "
+    "cluster file, run: pcs resource meta {0} vmha-backup-folder=/srv/backup"
 )
 
 

@@ -7,6 +7,7 @@ import posixpath
 from collections import Counter
 
 from vmha.heartbeat.command import clone
+from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.sizes import size
 from vmha.heartbeat.text.times import moment
 
@@ -42,7 +43,10 @@ def add_extract(parser: argparse.ArgumentParser) -> None:
     text = "a file or folder in the guest, such as /etc/hosts or C:/Users"
     parser.add_argument("paths", metavar="PATH", nargs="+", help=text)
     text = "the new folder (default: the names of guest and backup, in this folder)"
-    parser.add_argument("--to", metavar="FOLDER", default="", help=text)
+    place = parser.add_mutually_exclusive_group()
+    place.add_argument("--to", metavar="FOLDER", default="", help=text)
+    text = "write one file to standard output; it needs room in /var/tmp meanwhile"
+    place.add_argument("--stdout", action="store_true", help=text)
 
 
 def _add_source(parser: argparse.ArgumentParser, unverified: str) -> None:
@@ -136,8 +140,14 @@ def run_extract(
     context: Context, arguments: argparse.Namespace, streams: Streams
 ) -> int:
     """Copy files to this node; 1 if data are missing."""
-    from vmha.heartbeat.api.backup.files import extract
+    from vmha.heartbeat.api.backup.files import extract, send
 
+    if arguments.stdout:
+        if arguments.json or len(arguments.paths) > 1 or streams.out.isatty():
+            text = "--stdout writes one file into a pipe or a file, and no JSON"
+            raise BadUsage(text, "--stdout")
+        send(context, _source(arguments), arguments.paths[0], streams.out.buffer)
+        return 0
     result = extract(context, _source(arguments), arguments.paths, arguments.to)
     if arguments.json:
         streams.json(

@@ -55,6 +55,7 @@ EXAMPLES = """\
   vmha resize web1 --undo                   # after an interruption"""
 
 MOST = 10**8  # MiB, as in a cluster file
+LONGEST_DESCRIPTION = 1000  # the journal in the CIB has it twice for each node
 MAC = r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}"  # an odd first byte is for a group
 _DONE = {
     "now": "Done.",
@@ -100,6 +101,8 @@ def add(parser: argparse.ArgumentParser) -> None:
         help="the boot order from its next start, such as cdrom,vda: names of drives, "
         "addresses of cards, or disk, cdrom and network for the first of that kind",
     )
+    text = "what the guest is for; an empty text removes its description"
+    parser.add_argument("--description", type=_description, metavar="TEXT", help=text)
     parser.add_argument(
         "--next-start",
         action="store_true",
@@ -255,6 +258,15 @@ def _boot_order(text: str) -> tuple[str, ...]:
     return names
 
 
+def _description(text: str) -> str:
+    is_text = re.sub("[\n\t\xa0]", "", text).isprintable()
+    if not is_text or len(text) > LONGEST_DESCRIPTION:
+        raise argparse.ArgumentTypeError(
+            f"give at most {LONGEST_DESCRIPTION} printable characters"
+        )
+    return text.strip()
+
+
 def _vlan(text: str) -> tuple[str, int]:
     """Return a card's address and its tag, 0 for none."""
     address, equals, tag = text.partition("=")
@@ -317,7 +329,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if asked == HardwareRequest(is_later=asked.is_later) and not cards:
         text = "give at least one of --cpu, --memory, --disk, --add-card, --remove-card"
         text += ", --new-disk, --remove-disk, --attach-disk, --iso, --eject, --boot"
-        raise BadUsage(f"{text}, --connect, --disconnect, --vlan", "--cpu")
+        raise BadUsage(
+            f"{text}, --connect, --disconnect, --vlan, --description", "--cpu"
+        )
     _require_consistent(asked)
     failed = partial(_failed, arguments, streams)
     request = Resize(arguments.guest, asked, arguments.tolerate, cards, failed)
@@ -377,6 +391,7 @@ def _asked(arguments: argparse.Namespace) -> HardwareRequest:
         disconnected=tuple(dict.fromkeys(arguments.disconnect)),
         boot=arguments.boot,
         vlans=dict(arguments.vlan),
+        description=arguments.description,
     )
     is_added = {name: is_more for name, _, is_more in arguments.disk}
     return HardwareRequest(
@@ -466,6 +481,8 @@ def _devices(facts: Mapping[str, Any]) -> Iterator[str]:
     for mac, bridges in facts["bridges"].items():
         old, new = (vlan.of_bridge(name) or name for name in bridges.values())
         yield f"network card {mac}: {old} → {new}"
+    if "new_description" in facts:
+        yield f"description: {' '.join(facts['new_description'].split()) or 'none'}"
     if boot := facts["boot"]:
         before = ", ".join(boot["before"]) or "the default"
         when = ", from its next start" if is_now else ""

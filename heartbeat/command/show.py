@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 DESCRIPTION = """\
 Show a guest's state and load, its disks with their size and use, its interfaces, its
 firmware, its policy and its backups. A running guest is shown as it runs, another one
-as it would start. vmha status GUEST says why it is on its node, or down.
+as it would start. vmha status GUEST says why it is on its node, or down. "Not
+now" lists the commands that its state rules out; --json has the reasons.
 
 Exit codes: 0 shown, whatever its state is; 2 there is no such guest, or the cluster
 does not answer."""
@@ -48,7 +49,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     (guest,) = guests(context, [arguments.guest])
     own = settings(context, guest.name)
     if arguments.json:
-        streams.json({**guest.as_json(), **own.as_json()})
+        obstacles = {**guest.obstacles, **own.obstacles}
+        streams.json({**guest.as_json(), **own.as_json(), "obstacles": obstacles})
         return 0
     listing.show([guest], context.now_s(), streams)
     if own.hardware:
@@ -99,6 +101,7 @@ def _interface(card: InterfaceReport) -> tuple[str, ...]:
 def _facts(guest: ListedGuest, own: GuestSettings) -> Iterator[tuple[str, str]]:
     yield "Title", guest.title or ""
     yield "Description", " ".join((guest.description or "").split())
+    yield "Tags", ", ".join(guest.tags)
     yield "Addresses", ", ".join(guest.addresses or ())
     if own.hardware:
         yield "Machine", own.hardware.machine
@@ -110,6 +113,7 @@ def _facts(guest: ListedGuest, own: GuestSettings) -> Iterator[tuple[str, str]]:
     yield "Storage", own.storage
     yield "Policy", ", ".join(_policy(own.policy))
     yield "Backups", _backup(own.backup) if own.backup else "not set up"
+    yield "Not now", ", ".join(sorted({*guest.obstacles, *own.obstacles}))
 
 
 def _firmware(hardware: Hardware) -> str:

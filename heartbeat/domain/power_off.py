@@ -13,6 +13,7 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.heartbeat.cluster.observed import STOPPING, Observed
 from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.node_call import NodeCall
@@ -45,6 +46,12 @@ def obstacle(cib: Configuration, guest: str) -> str:
             "change the agent with vmha switch"
         )
     return ""
+
+
+def is_stopping(observed: Observed, guest: str) -> bool:
+    """Return whether there is a stop to cut short."""
+    state = observed.resources.get(guest)
+    return state is not None and state.activity == STOPPING
 
 
 class PowerOff:

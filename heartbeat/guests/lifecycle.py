@@ -65,6 +65,14 @@ def against(view: ClusterView, guest: str) -> Iterator[Refusal]:
         yield Refusal("node-lost", f"{text}: vmha explain {guest} says more")
 
 
+def against_move(view: ClusterView, guest: str) -> Iterator[Refusal]:
+    """Yield why a running guest's kind keeps it on its node."""
+    if view.cib.is_lockstep(guest):
+        node = str(view.state.where(guest))
+        step = lockstep.how_to_vacate(view.cib, view.state, guest, node)
+        yield Refusal("lockstep", f"{guest} moves only by a takeover: {step}")
+
+
 def why_held(cib: Configuration, guest: str) -> str:
     """Return why a guest must stay stopped and unchanged, "" if it need not."""
     meta = cib.meta(guest)

@@ -1,5 +1,6 @@
 """Snapshots of guests, from before an update until their end date.
 
+- ``admission``   when its configuration rules them out
 - ``catalog``     how a guest's snapshots are made, and which it has
 - ``expiry``      deletes those that are outside of images, for the timer
 

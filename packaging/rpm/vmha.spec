@@ -118,6 +118,9 @@ Requires:       vmha-cluster = %{version}-%{release}
 # Not Recommends: installing all of vmha's packages must not bring a login service.
 Suggests:       cockpit, sudo
 Provides:       bundled(novnc) = %{novnc_version}
+%if 0%{?xterm_version:1}
+Provides:       bundled(npm(xterm)) = %{xterm_version}
+%endif
 
 %description cockpit
 The page "Cluster" in Cockpit shows what happens if a node fails, and manages

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import os
 import posixpath
+import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import NamedTuple, TypeVar
+from typing import IO, NamedTuple, TypeVar
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import hold, verification
 from vmha.heartbeat.backup.files import appliance, destination
 from vmha.heartbeat.backup.files.archives import Archives
 from vmha.heartbeat.backup.files.destination import Written
-from vmha.heartbeat.backup.files.tree import FOLDER, Entry, FileSystem, Tree
+from vmha.heartbeat.backup.files.tree import FOLDER, Entry, FileSystem, Tree, shown
 from vmha.heartbeat.backup.selection import latest_s, named_backup, named_stores
 from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.cluster.interruption import ended_by_hangup
@@ -28,6 +29,7 @@ from vmha.heartbeat.storage.work import Work
 
 STALLS_S = 900.0
 """libguestfs reports no progress while it builds and boots its appliance."""
+SCRATCH = "/var/tmp"  # noqa: S108 - a private folder is made there; /tmp may be memory
 Result = TypeVar("Result")
 
 
@@ -84,13 +86,19 @@ def list_files(context: Context, source: FileSource, path: str = "") -> FileList
 
 
 def extract(
-    context: Context, source: FileSource, paths: Sequence[str], folder: str = ""
+    context: Context,
+    source: FileSource,
+    paths: Sequence[str],
+    folder: str = "",
+    only_files: bool = False,
 ) -> Extraction:
     """Copy files and folders into a new folder, which appears only when all is done."""
     if not all(paths):
         raise BadUsage("a path is empty: / stands for all files", "PATH")
 
     def filled(tree: Tree, work: Work) -> Written:
+        if only_files and any(tree.find(path).kind == FOLDER for path in paths):
+            raise Refused("--stdout takes one file: for a folder, use --to")
         return destination.fill(staging, tree, paths, work)
 
     with _held(context, source) as (store, copy), ExitStack() as steps:
@@ -109,6 +117,19 @@ def extract(
         written = _read(copy, place, source.filesystem, filled, watch)
     has_checksums = all(disk.sha256 for disk in copy.disks)
     return Extraction(copy, folder, written, has_checksums and not source.is_unverified)
+
+
+def send(context: Context, source: FileSource, path: str, out: IO[bytes]) -> None:
+    """Write one file's content, but no byte before all of it is read and checked."""
+    with ended_by_hangup(), TemporaryDirectory(prefix="vmha-file-", dir=SCRATCH) as own:
+        result = extract(context, source, [path], f"{own}/files", only_files=True)
+        file = Path(result.folder + result.written.paths[0])
+        if not result.is_complete or file.is_symlink() or not file.is_file():
+            why = "; ".join(deviation.text for deviation in result.written.deviations)
+            raise Refused(f"{shown(path)} was not read: {why or 'it is no file'}")
+        with file.open("rb") as content:
+            shutil.copyfileobj(content, out)
+        out.flush()
 
 
 @contextmanager

@@ -8,22 +8,36 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from vmha.agents.cib import Configuration, guest_clusters
 from vmha.agents.domainxml import firmware
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import connections, ownership
+from vmha.heartbeat.cluster import connections, ownership, shutdown
 from vmha.heartbeat.domain import inventory
 from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.domain.guest import Feature, Guest
 from vmha.heartbeat.domain.inventory import KnownDefinition
-from vmha.heartbeat.guests import deletion, node_files
+from vmha.heartbeat.guests import deletion, lifecycle, node_files
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.records.renames import Move, Renaming
 from vmha.heartbeat.render import guest_nodes, replica
 from vmha.heartbeat.storage import staging
+
+
+def against(cib: Configuration, name: str) -> Iterator[Refusal]:
+    """Yield why a guest cannot be renamed now; pure."""
+    if why := obstacle(cib, name):
+        yield Refusal("unsupported", why)
+    elif why := shutdown.why_held(cib, name):
+        yield Refusal("shut-down", why)
+    elif why := lifecycle.why_held(cib, name):
+        yield Refusal("unfinished", why)
+    elif not lifecycle.is_disabled(cib, name):
+        text = f"only a stopped guest can be renamed: run vmha stop {name}"
+        yield Refusal("not-stopped", text)
 
 
 def obstacle(cib: Configuration, name: str) -> str:

@@ -32,7 +32,8 @@ class DeviceRequest(NamedTuple):
     """What is asked for devices that a guest has or had; cards go by their addresses.
 
     ``connected`` may have EVERY_CARD. ``boot`` may have kinds, such as cdrom.
-    ``vlans`` are the new tags, 0 for none.
+    ``vlans`` are the new tags, 0 for none. The guest's ``description`` is edited like
+    a device; "" removes it.
     """
 
     removed_disks: tuple[str, ...] = ()
@@ -41,6 +42,12 @@ class DeviceRequest(NamedTuple):
     disconnected: tuple[str, ...] = ()
     boot: tuple[str, ...] = ()
     vlans: Mapping[str, int] = {}
+    description: str | None = None
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether nothing is asked for."""
+        return self.description is None and not any(self)
 
 
 class HardwareRequest(NamedTuple):
@@ -67,7 +74,7 @@ class HardwareRequest(NamedTuple):
     def needs_edits(self) -> bool:
         """Whether it is for drives, other devices, or the next start."""
         has_drives = bool(self.new_disks) or self.iso is not None
-        return has_drives or self.is_later or any(self.devices)
+        return has_drives or self.is_later or not self.devices.is_empty
 
     @property
     def is_only_boot(self) -> bool:

@@ -224,6 +224,10 @@ class Live:
             xml = etree.tostring(notes, encoding="unicode", with_tail=False)
             resizing.note(*self._guest, xml, removed_disks.NAMESPACE)
 
+    def describe(self, text: str) -> None:
+        """Give it another description."""
+        resizing.describe(*self._guest, text)
+
     def mounted(self) -> dict[str, str]:
         """Return the mount points of its disks, as far as its agent reports them."""
         try:

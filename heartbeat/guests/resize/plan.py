@@ -283,7 +283,7 @@ def _device_edits(
     storage: Storage,
 ) -> tuple[list[Edit], list[Refusal]]:
     """Plan the edits of removed disks, links and the boot order."""
-    if not any(asked.devices):
+    if asked.devices.is_empty:
         return [], []
     guest = subject.guest
 

@@ -395,3 +395,25 @@ def test_a_plain_check_names_a_mistake_of_a_site_in_the_stored_file(bare):
     evidence = SimpleNamespace(cib=cib, own_file=own, file=None, wanted=1)
 
     assert "sites.south.hosts[0]" in str(list(file_copies.look(evidence)))
+
+
+def test_set_changes_file_and_cluster_and_can_be_undone(site):
+    line = "set db tags=shop,eu backup.folder=/srv/b backup.at=22:30"
+    site.vmha(f"{line} --dry-run")
+    assert site.text == FILE
+    site.vmha(f"{line} --yes")
+    values = site.live.xpath("//primitive[@id='db']/meta_attributes/*/@value")
+    assert {"/srv/b", "22:30"} <= {*values}
+    assert "tags: [shop, eu], cpu: 2, memory_mib: 4G}  # large" in site.text
+    site.vmha(line)  # again: no question, and no further step for undo
+    site.vmha("undo --yes")
+    assert site.text == FILE
+
+
+def test_set_answers_bad_input_with_one_line(site):
+    for words in (
+        *("db tags=a/b", "db ha=maybe", "db cpu=4", "db config=/x", "db class=none"),
+        *("db backup.at=02:00", "db backup=on", "db backup..x=1", "bd tags=a"),
+    ):
+        assert len(site.vmha(f"set {words} --yes", code=2).splitlines()) == 1, words
+    assert site.text == FILE

@@ -11,8 +11,11 @@ import pytest
 from lab.backups.contents import answer, begin, deviations, files_in, record
 from lab.clusters.copied import OTHER, Site
 
+from vmha.heartbeat.api.backup import files
 from vmha.heartbeat.backup import hold
 from vmha.heartbeat.backup.files import destination
+from vmha.heartbeat.command.main import run
+from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.storage import progress
 
@@ -268,3 +271,22 @@ def test_a_chain_with_a_lost_image_is_not_opened(site, monkeypatch):
     site.copy(1, parent)
     (site.folder / parent / "vda.qcow2").unlink()
     assert f"{parent} is damaged" in str(answer(site, "files", code=2))
+
+
+def test_standard_output_gets_one_checked_file_or_nothing(site, monkeypatch):
+    def sent(*words):
+        out = io.TextIOWrapper(io.BytesIO())
+        streams = Streams(out, sys.stderr, {"CIB_file": str(site.vmha.cib)})
+        code = run(["backup", "extract", "db1", "--stdout", *words], streams)
+        out.flush()
+        assert os.listdir() == []
+        return code, out.buffer.getvalue()
+
+    monkeypatch.setattr(files, "SCRATCH", os.getcwd())
+    content = bytes(range(256))
+    members = {"a": content, "b": link("/a"), "pipe": {"type": tarfile.FIFOTYPE}}
+    archive = archived(site, members) / "root.tar"
+    assert sent("/a") == sent("/b") == (0, content)
+    assert sent("/") == sent("/pipe") == sent("/a", "/b") == (2, b"")
+    archive.write_bytes(archive.read_bytes().replace(content, content[::-1]))
+    assert sent("/a") == (2, b"")

@@ -49,6 +49,7 @@ NEEDED = {
     "reboot": ["a"],
     "rename": ["a", "b"],
     "resize": ["a"],
+    "set": ["a", "tags=b"],
     "address": ["a", "192.0.2.1", "192.0.2.2"],
     "limit": ["vmha.yaml"],
     "create": ["a", "--iso", "a.iso"],

@@ -24,6 +24,7 @@ COMMANDS = {
     "rename": "vmha rename before after --yes",
     "storage-move": "vmha move {guest} --storage {folder} --yes",
     "live-restore": "vmha backup restore {guest} --live --yes",
+    "set": "vmha set {guest} tags={host} --yes",
 }
 # The judge holds these to the same rules.
 JUDGED_AS = {"live-restore": "restore"}

@@ -304,3 +304,15 @@ def test_a_backup_and_a_snapshot_outlast_a_removed_and_an_added_disk(db, request
     done("backup", "restore")
     hold(1, 0, 9)
     db.call("start")
+
+
+def test_a_description_reaches_the_running_guest_and_every_definition(two):
+    text = "Shop <b> & für\nalle"
+    define(two)
+    two.start("n1")
+    two.resize(f"--description= {text} ")
+    assert two.live("//description/text()") == [text]
+    two.start("n2")
+    assert two.live("//description/text()") == [text]
+    two.resize("--description=")
+    assert two.live("//description") == []

@@ -84,6 +84,14 @@ class DevicePlanner:
             self._remove(name, asked.removed_disks, order)
         for name in asked.attached_disks:
             self._attach(name, user_of)
+        if asked.description is not None:
+            self._describe(asked.description)
+
+    def _describe(self, text: str) -> None:
+        places = [*self._live, *self._defined]
+        if old := [node for node, has, _ in places if has.description is None]:
+            raise Refused(f"vmha on {old[0]} is too old for this: {SAME_VERSION}")
+        self._set(places, kinds.DESCRIPTION, "", text)
 
     def _refuse(self, code: str, text: str, override: str = "") -> None:
         refusal = Refusal(code, text, override)
@@ -308,4 +316,6 @@ def as_json(edits: Sequence[Edit]) -> dict[str, object]:
     }
     for edit in distinct(edits, kinds.BOOT):
         facts["boot"] = {"before": edit.before.split(), "after": edit.after.split()}
+    for edit in distinct(edits, kinds.DESCRIPTION):
+        facts["new_description"] = edit.after
     return facts

@@ -25,13 +25,23 @@ BOOT_KINDS = ("hd", "cdrom", "network", "fd")  # of <os><boot dev>
 
 def read(root: etree._Element) -> Devices:
     """Return the devices of a definition, or of a running guest."""
-    has = hardware.of(Document(root, "", "the definition"))
+    document = Document(root, "", "the definition")
+    has = hardware.of(document)
     bridges = {mac: name for mac, c in cards(root).items() if (name := bridge_of(c))}
-    return Devices(has.firmware, has.boot_order, has.disks, has.interfaces, bridges)
+    return Devices(
+        has.firmware,
+        has.boot_order,
+        has.disks,
+        has.interfaces,
+        bridges,
+        document.text_at("description"),
+    )
 
 
 def state(has: Devices, kind: str, name: str) -> str | None:
     """Return what an edit would have as ``before``; None without that card."""
+    if kind == kinds.DESCRIPTION:
+        return has.description
     if kind == kinds.BOOT:
         return " ".join(has.boot_order)
     if kind == kinds.ATTACHMENT:
@@ -48,6 +58,8 @@ def put(root: etree._Element, edit: Edit) -> None:
     """Change XML whose ``state`` is ``edit.before``; raises Refused."""
     if edit.kind == kinds.BOOT:
         _set_boot_order(root, edit.after.split())
+    elif edit.kind == kinds.DESCRIPTION:
+        _set_description(root, edit.after)
     elif edit.kind == kinds.LINK:
         _set_link(cards(root)[edit.name], edit.after)
     elif edit.kind == kinds.BRIDGE:
@@ -109,6 +121,15 @@ def _attach(root: etree._Element, name: str, source: str) -> None:
     else:
         drives.add(root, xml_of(disk))
     removed_disks.forget(root, name)
+
+
+def _set_description(root: etree._Element, text: str) -> None:
+    for former in root.findall("description"):
+        layout.remove(former)
+    if text:
+        description = etree.Element("description")
+        description.text = text
+        layout.insert(root, 1, description)
 
 
 def _set_link(card: etree._Element, link_state: str) -> None:

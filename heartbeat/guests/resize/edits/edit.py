@@ -22,7 +22,9 @@ ATTACHMENT = "attachment"  # a disk whose data stays; "" or its source
 LINK = "link"  # a card's hardware address; UP or DOWN
 BRIDGE = "bridge"  # the same; the name of its bridge, which has the VLAN tag
 BOOT = "boot order"  # nothing; the devices, with spaces between them
-OF_DEVICES = (ATTACHMENT, LINK, BRIDGE, BOOT)  # only for nodes that send ``devices``
+DESCRIPTION = "description"  # nothing; the text
+# Only for nodes that send ``devices``:
+OF_DEVICES = (ATTACHMENT, LINK, BRIDGE, BOOT, DESCRIPTION)
 UP, DOWN = "up", "down"
 # What a request asks for:
 LOOK, DO, UNDO, IS_TAKEN = "look", "do", "undo", "is-taken"
@@ -72,6 +74,7 @@ class Devices(NamedTuple):
     disks: tuple[DiskReport, ...]
     interfaces: tuple[InterfaceReport, ...]
     bridges: Mapping[str, str]
+    description: str | None = None  # an older vmha sends none
 
 
 class EditRequest(NamedTuple):

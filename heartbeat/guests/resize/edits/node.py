@@ -220,6 +220,8 @@ class Editor:
             drive = drives.elements(root)[edit.name]
             drives.load(drive, edit.after)
             live.load(etree.tostring(drive, encoding="unicode"))
+        elif edit.kind == kinds.DESCRIPTION:
+            live.describe(edit.after)
         elif edit.kind == kinds.ATTACHMENT:
             self._plug_kept(live, root, edit)
         elif edit.kind in (kinds.LINK, kinds.BRIDGE):
