@@ -282,6 +282,14 @@ def all_definitions(uri: str) -> str:
     return _connected(uri, 60) + _ALL_DEFINITIONS
 
 
+def networks() -> str:
+    """Return lines for ``sh -e`` that print network=NAME for each active one."""
+    lines = """active=$($virsh net-list --name)
+printf '%s\\n' "$active" | sed '/./s/^/network=/'
+"""
+    return _connected(SYSTEM, 20) + lines
+
+
 def offers() -> str:
     """Return lines that print capabilities, NUL, domcapabilities, NUL, network=."""
     return _connected(SYSTEM, 120) + _OFFERS

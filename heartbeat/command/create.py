@@ -60,6 +60,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     _add_hardware(parser)
     text = "for cloud-init: public keys of the image's user; can be repeated"
     parser.add_argument("--ssh-key", metavar="FILE", action="append", help=text)
+    text = "the same, with the public keys themselves instead of a file"
+    parser.add_argument("--ssh-key-text", metavar="KEY", action="append", help=text)
     text = "for cloud-init: user data"
     parser.add_argument("--user-data", action=Once, metavar="FILE", help=text)
     seed.add_address(parser)
@@ -124,12 +126,14 @@ def _source(arguments: argparse.Namespace, context: Context) -> Source:
     if arguments.foreign is None and (arguments.map or arguments.no_convert):
         raise BadUsage("--map and --no-convert need --from", "--from")
     keys = tuple(arguments.ssh_key or ())
+    pasted = tuple(arguments.ssh_key_text or ())
     network = seed.network(arguments)
     system = arguments.os or ""
     user_data = arguments.user_data or ""
     if arguments.image is not None:
-        return Image(arguments.image, system, cloud_init.read(keys, user_data, network))
-    if keys or user_data or network:
+        given = cloud_init.read(keys, user_data, network, pasted)
+        return Image(arguments.image, system, given)
+    if keys or pasted or user_data or network:
         raise BadUsage("--ssh-key, --user-data and --address need --image", "--image")
     if arguments.foreign is not None:
         mapped = dict(arguments.map or ())
@@ -162,7 +166,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         node=arguments.node or "",
         starts=not arguments.no_start,
     )
-    is_seeded = arguments.ssh_key or arguments.user_data or arguments.address
+    has_key = arguments.ssh_key or arguments.ssh_key_text
+    is_seeded = has_key or arguments.user_data or arguments.address
     wait_s = ANSWERS_S if arguments.wait is None and is_seeded else arguments.wait
     context = terminal.context(
         arguments, streams, lambda plan: _plan(plan.details, arguments.verbose, streams)

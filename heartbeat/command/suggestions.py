@@ -11,6 +11,7 @@ from difflib import get_close_matches
 HARMLESS = (
     *("plan", "whatif", "render", "diff", "import", "list", "show", "storage"),
     *("status", "check", "explain", "history", "sla", "report", "metrics", "alerts"),
+    *("networks", "choices"),
 )
 LEAST_SIMILARITY = 0.7
 
@@ -22,12 +23,14 @@ ELSEWHERE = {
     "domrename": "to give a guest another name: vmha rename GUEST NAME",
     "drbd": "to see the mirrored disks: vmha mirror",
     "failover": "to read how the second site takes over: vmha site failover --help",
+    "images": "to see the ISOs and disk images: vmha image list",
     "kill": POWER_OFF,
     "migrate": "to move a guest: vmha move GUEST NODE",
     "poweroff": POWER_OFF,
     "replica": "to see the replicas at a second site: vmha site",
     "restore": "to read how a backup is restored: vmha backup restore --help",
     "template": "to copy a guest: vmha clone GUEST NAME",
+    "upload": "to store an ISO or a disk image: vmha image add FILE",
 }
 """Daily tasks that have another name here."""
 

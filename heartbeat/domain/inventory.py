@@ -7,7 +7,7 @@ the cluster, and needs no vmha on the other nodes.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from typing import NamedTuple, TypeVar
 
@@ -17,6 +17,7 @@ from vmha.agents.domainxml.document import Document
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol.errors import AgentError, BadOnThisNode, Refused
+from vmha.heartbeat.cluster.ownership import is_away
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.domain.guest_details import query
 from vmha.heartbeat.operation.context import Context
@@ -68,18 +69,23 @@ def take(
     cib: Configuration,
     nodes: Iterable[str],
     needs_libvirt: bool = True,
+    only: Collection[str] | None = None,
 ) -> list[KnownDefinition]:
     """Return all definitions but those that cannot be read; raises Refused.
 
-    Without ``needs_libvirt``, a libvirt that does not answer adds no definition.
+    Without ``needs_libvirt``, a libvirt that does not answer adds no definition. For
+    ``only`` some resources, libvirt is not asked if all of them have a file.
     """
-    guests = {name: query(cib, name, False) for name in cib.of_agents(GUEST_AGENTS)}
+    names = cib.of_agents(GUEST_AGENTS) if only is None else only
+    guests = {name: query(cib, name, False) for name in names}
     configs = {name: given.config for name, given in guests.items() if given.config}
     script = "".join(
         f"cat {shlex.quote(path)} 2>/dev/null || :; printf '\\0'\n"
         for path in configs.values()
     )
     uris = {SYSTEM, *(given.hypervisor or SYSTEM for given in guests.values())}
+    if only is not None and len(configs) == len(guests):
+        uris.clear()
     for lines in map(virsh.all_definitions, sorted(uris)):
         script += lines if needs_libvirt else f"(\n{lines}) || :\n"
     definitions = []
@@ -104,3 +110,28 @@ def take(
             ]
             definitions += [known._replace(resource=name) for name in owners or [""]]
     return definitions
+
+
+def unread(cib: Configuration, known: Iterable[KnownDefinition]) -> list[str]:
+    """Return the guests of this site whose definition is not among these."""
+    lacking = {*cib.of_agents(GUEST_AGENTS)} - {guest.resource for guest in known}
+    return sorted(guest for guest in lacking if not is_away(cib, guest))
+
+
+def of_resources(
+    context: Context, cib: Configuration, nodes: Sequence[str]
+) -> tuple[list[KnownDefinition], list[str]]:
+    """Return one definition of each of the cluster's guests, and the ``unread`` ones.
+
+    It is cheap, and for lists only: other nodes are asked for what this one lacks.
+    """
+    own = context.nodes.own
+    known: dict[str, KnownDefinition] = {}
+    for asked in ([own], [node for node in nodes if node != own]):
+        if not (lacking := unread(cib, known.values())):
+            break
+        questions = {n: partial(take, context, cib, [n], False, lacking) for n in asked}
+        for reply in together(questions, context.deadline()).values():
+            if not isinstance(reply, AgentError):
+                known.update({g.resource: g for g in reply if g.resource})
+    return list(known.values()), unread(cib, known.values())

@@ -25,7 +25,7 @@ from vmha.heartbeat.text.sizes import size
 
 NO_NETWORK = "none"
 LIBVIRT_DEFAULT = "network=default"
-_OF_LIBVIRT = "bridge=virbr"  # each of its networks has such a bridge
+OF_LIBVIRT = "bridge=virbr"  # each of its networks has such a bridge
 KINDS = ("bridge", "network")
 _NOT_IN_XML = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
@@ -142,27 +142,40 @@ def require_new(machine: Machine, known: Sequence[KnownDefinition]) -> None:
                 raise CannotDo(f"{who} has the MAC address {card.mac} already")
 
 
-def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
-    """Return the one folder of all guests' disks, or else the cluster's one storage."""
-    used = {
+def disk_folders(known: Sequence[KnownDefinition]) -> list[str]:
+    """Return the folder of each image that a guest of the cluster writes to."""
+    return [
         os.path.dirname(disk.path)
         for guest in known
         for disk in devices.disks(guest.xml)
         if guest.resource and disk.kind == "file" and disk.is_written
-    }
-    mounted = {
+    ]
+
+
+def mounted(cib: Configuration) -> set[str]:
+    """Return the folders that the cluster mounts on all nodes."""
+    return {
         os.path.normpath((cib.parameters(name) or {}).get("directory", ""))
         for name in cib.of_agents(("Filesystem",))
         if any(outer.tag == "clone" for outer in cib.outer(name))
     } - {TPM_FOLDER, "."}
-    watched = {
+
+
+def watched(cib: Configuration) -> set[str]:
+    """Return the folders that have a StorageGuard."""
+    return {
         os.path.normpath((cib.parameters(name) or {}).get(DIRECTORY, ""))
         for name in cib.of_agents(("StorageGuard",))
     } - {TPM_FOLDER, "."}
-    for folders in (used, mounted, watched):
+
+
+def storage(cib: Configuration, known: Sequence[KnownDefinition]) -> str:
+    """Return the one folder of all guests' disks, or else the cluster's one storage."""
+    candidates = set()
+    for folders in (set(disk_folders(known)), mounted(cib), watched(cib)):
         if len(folders) == 1:
             return folders.pop()
-    candidates = used | mounted | watched
+        candidates |= folders
     in_use = f" (in use: {listed(candidates)})" if candidates else ""
     text = f"name a folder that all nodes share with --storage{in_use}"
     raise CannotDo(text, "--storage")
@@ -280,7 +293,7 @@ def _network(
     for candidates in (used, bridges):
         if len(candidates) == 1 and candidates <= common:
             return min(candidates)
-    if inner := {name for name in common - outer if not name.startswith(_OF_LIBVIRT)}:
+    if inner := {name for name in common - outer if not name.startswith(OF_LIBVIRT)}:
         # A routed bridge has no port to the outside either, and may be the one meant.
         remedy += f"; no port leads out of {listed(inner)}"
     elif len(outer) == 1:

@@ -34,6 +34,7 @@ _OTHER_KINDS = (
     "#ps1",
 )
 _TEMPLATE = "## template: jinja"
+_PASTED = "the pasted key"
 _MIME_WITHIN = 4096
 # PyYAML lets the errors of its conversions through, as for "!!bool maybe".
 _NOT_YAML = (
@@ -81,12 +82,17 @@ class CloudInit(NamedTuple):
 
 
 def read(
-    key_files: Sequence[str], user_data_file: str, network: seed.Network | None
+    key_files: Sequence[str],
+    user_data_file: str,
+    network: seed.Network | None,
+    key_texts: Sequence[str] = (),
 ) -> CloudInit | None:
     """Return None if nothing is given; raises CannotDo or AgentError."""
-    if not (key_files or user_data_file or network):
+    if not (key_files or key_texts or user_data_file or network):
         return None
-    keys = tuple(key for path in key_files for key in _keys(path))
+    texts = [(_text(path, "--ssh-key"), path) for path in key_files]
+    texts += [(text, _PASTED) for text in key_texts]
+    keys = tuple(key for text, path in texts for key in _keys(text, path))
     user_data = ""
     config: Mapping[object, object] | None = {}
     remarks: list[str] = []
@@ -127,9 +133,9 @@ def _text(path: str, option: str) -> str:
     return text
 
 
-def _keys(path: str) -> list[str]:
+def _keys(content: str, path: str) -> list[str]:
     keys = []
-    lines = ssh_keys.as_lines(_text(path, "--ssh-key")).split("\n")
+    lines = ssh_keys.as_lines(content).split("\n")
     for number, line in enumerate(map(str.strip, lines), 1):
         if not line or line.startswith("#"):
             continue
@@ -145,7 +151,7 @@ def _keys(path: str) -> list[str]:
 
 
 def _no_key(path: str) -> CannotDo:
-    text = f"{path} is not a public SSH key: give a file such as id_ed25519.pub"
+    text = f"{path} is not a public SSH key: use a file such as id_ed25519.pub"
     return CannotDo(text, "--ssh-key")
 
 

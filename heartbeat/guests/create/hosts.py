@@ -28,12 +28,14 @@ from vmha.heartbeat.guests.create.machine import BIOS, Q35, SECURE_BOOT, Machine
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.text.sizes import of_mib
 
-_LOOK = r"""
+BRIDGES = r"""
 for bridge in /sys/class/net/*/bridge; do
-    [ ! -e "$bridge" ] || echo "bridge=$(basename "${{bridge%/*}}")"
+    [ ! -e "$bridge" ] || echo "bridge=$(basename "${bridge%/*}")"
 done; printf '\0'
 for port in /sys/class/net/*/brif/*; do echo "$port"; done; printf '\0'
 grep -slx DEVTYPE=vlan /sys/class/net/*/uevent || :; printf '\0'
+"""
+_LOOK = r"""
 [ ! -d {folder} ] || findmnt -fno TARGET -T {folder}; printf '\0'
 findmnt -fno TARGET -T {tpm} || :; printf '\0'
 command -v swtpm_setup || :; printf '\0'
@@ -41,7 +43,7 @@ stat -Lc %s {iso} 2>/dev/null || :
 for file in /usr/share/qemu/firmware/*.json; do
     printf '\0'; [ ! -e "$file" ] || cat "$file"
 done"""
-_OWN_DISK = ("", "/", "/var")
+OWN_DISK = ("", "/", "/var")
 
 
 class Host(NamedTuple):
@@ -63,7 +65,7 @@ Hosts = Mapping[str, Host]
 def ask(context: Context, nodes: Iterable[str], folder: str, iso: str) -> Hosts:
     """Ask each node."""
     paths = {"folder": shlex.quote(folder), "iso": shlex.quote(iso), "tpm": TPM_FOLDER}
-    script = virsh.offers() + _LOOK.format(**paths)
+    script = virsh.offers() + BRIDGES + _LOOK.format(**paths)
 
     def of_node(node: str) -> Host:
         parts = map(str.strip, inventory.run(context, node, script).split("\0"))
@@ -73,13 +75,13 @@ def ask(context: Context, nodes: Iterable[str], folder: str, iso: str) -> Hosts:
             documents = etree.fromstring(host), etree.fromstring(guests)
         except etree.XMLSyntaxError as error:
             raise Refused(f"libvirt's capabilities are not XML: {error}") from error
-        networks = _networks(names, ports, vlans)
+        networks = networks_of(names, ports, vlans)
         return Host(*documents, networks, storage, tpm, bool(swtpm), iso_size, firmware)
 
     return inventory.of_each(context, nodes, of_node)
 
 
-def _networks(names: str, ports: str, vlans: str) -> Networks:
+def networks_of(names: str, ports: str, vlans: str) -> Networks:
     """``ports`` has lines .../BRIDGE/brif/PORT, and ``vlans`` .../NAME/uevent."""
     tagging = {path.split("/")[-2] for path in vlans.splitlines()}
     tagged = set()
@@ -96,7 +98,7 @@ def _networks(names: str, ports: str, vlans: str) -> Networks:
 
 def require_files(hosts: Hosts, own: str, machine: Machine, folder: str) -> None:
     """Refuse a folder or an ISO that not all nodes have."""
-    unshared = _OWN_DISK if len(hosts) > 1 else ("",)
+    unshared = OWN_DISK if len(hosts) > 1 else ("",)
     for node, host in hosts.items():
         if host.storage_mount in unshared:
             state = "on the node's own disk" if host.storage_mount else "missing"
@@ -116,7 +118,7 @@ def require_tpm(hosts: Hosts, needs_folder: bool) -> None:
     for node, host in hosts.items():
         if not host.has_swtpm:
             raise Refused(f"{node} cannot emulate a TPM: install swtpm-tools there")
-        if needs_folder and host.tpm_mount in _OWN_DISK:
+        if needs_folder and host.tpm_mount in OWN_DISK:
             raise Refused(
                 f"a failover would empty the guest's TPM, because {TPM_FOLDER} on "
                 f"{node} is not shared: mount it as docs/firmware.md shows, or choose "

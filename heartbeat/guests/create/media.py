@@ -188,6 +188,8 @@ class _ImageFacts(NamedTuple):
 
 
 def _head(path: str, option: str) -> bytes:
+    if "://" in path:
+        raise CannotDo("download it first: vmha image add URL", option)
     if not os.path.isfile(path):
         raise CannotDo(f"there is no file {path} on this node", option)
     with open(path, "rb") as file:

@@ -58,6 +58,16 @@ def alone(context: Context, nodes: Iterable[str], machine: Machine) -> Iterator[
         yield
 
 
+def creating(context: Context, nodes: Iterable[str]) -> list[str]:
+    """Return the nodes on which any guest is being made; raises Refused."""
+    is_held = '[ ! -e "$p" ] || flock -n "$p" true || echo held'
+    script = f"for p in {shlex.quote(LOCKS)}/create-*.lock; do {is_held}; done"
+    held = inventory.of_each(
+        context, nodes, lambda n: inventory.run(context, n, script)
+    )
+    return [node for node in held if held[node]]
+
+
 def require_shared(context: Context, nodes: Iterable[str], folder: Path) -> None:
     """Raise Refused unless every node sees the new folder, and may write there."""
     problem = (

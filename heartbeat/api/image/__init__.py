@@ -1,0 +1,1 @@
+"""``vmha image``: one module for each action."""

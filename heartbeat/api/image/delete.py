@@ -1,0 +1,125 @@
+"""``vmha image delete``: deletes an added image that no guest is known to need."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.clusterfile.guesses import listed
+from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.guests import node_files, usage
+from vmha.heartbeat.guests.create import staging
+from vmha.heartbeat.guests.library import folders, names
+from vmha.heartbeat.guests.node_files import NodeFile
+from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.operation.refusal import Refusal
+from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
+from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.text.sizes import size
+
+Copies = list[NodeFile]
+
+
+def delete(context: Context, consent: Consent, image: str) -> Outcome[Copies, str]:
+    """Delete an image by its name or path; the result is its path."""
+    return runner.run(DeleteImage(image), context, consent)
+
+
+@dataclass
+class DeleteImage(Operation[Copies, str]):
+    """Takes no claim: a full storage must not wait for hours of maintenance.
+
+    A guest that gets the ISO after the second look later starts with an empty drive.
+    """
+
+    name = "image delete"
+    image: str
+
+    def plan(self, context: Context) -> Plan[Copies]:
+        """Find the file on all nodes, and whoever needs it."""
+        view = context.view()
+        online = [name for name, node in view.state.nodes.items() if node.is_online]
+        copies = self._copies(context, view, online)
+        path = copies[0].path
+        context.progress("asking every node whether a guest uses it")
+        return Plan(
+            copies,
+            f"Delete {os.path.basename(path)}?",
+            None,
+            list(_refusals(context, view, online, path)),
+            {"path": path, "size_bytes": copies[0].size_bytes},
+            loses=f"The file {path} ({size(copies[0].size_bytes)}) is deleted.",
+        )
+
+    def _copies(self, context: Context, view: ClusterView, online: list[str]) -> Copies:
+        known, _ = inventory.of_resources(context, view.cib, online)
+        tops = [folder.path for folder in folders.shared(context, view.cib, known)]
+        name = os.path.basename(self.image)
+        paths = {f"{top}/{folders.LIBRARY}/{name}" for top in (*tops, folders.LOCAL)}
+        if name != self.image:
+            paths &= {os.path.abspath(self.image)}
+        if not (paths and names.kind_of(name)):
+            text = (
+                f"{self.image} was not stored by vmha image add, so it is not deleted"
+            )
+            raise CannotDo(text, "IMAGE")
+        by_node = inventory.of_each(
+            context, online, lambda n: node_files.find(context, n, sorted(paths), False)
+        )
+        copies = [file for own in by_node.values() for file in own if file.is_regular]
+        if not copies:
+            text = f"no image {self.image} was added: see vmha image list"
+            raise CannotDo(text, "IMAGE")
+        if len(paths := {file.path for file in copies}) > 1:
+            raise CannotDo(f"give one of the paths {listed(paths)}", "IMAGE")
+        if len({file.size_bytes for file in copies}) > 1:
+            raise CannotDo(f"the nodes have different files as {min(paths)}", "IMAGE")
+        return copies
+
+    def look_again(self, context: Context, plan: Plan[Copies]) -> Sequence[Refusal]:
+        """Ask all of it again."""
+        now = self.plan(context)
+        if now.details != plan.details:
+            raise Refused(f"{self.image} has changed since the plan: try again")
+        return now.refusals
+
+    def execute(self, context: Context, plan: Plan[Copies]) -> str:
+        """Delete each node's file; on shared storage the first one is all of them."""
+        path = plan.details[0].path
+        folder = shlex.quote(os.path.dirname(path))
+        for file in plan.details:
+            node_files.each(context, file.node, f'rm -f -- "$p"; sync {folder}', [path])
+        return path
+
+
+def _refusals(
+    context: Context, view: ClusterView, online: list[str], path: str
+) -> Iterator[Refusal]:
+    name = os.path.basename(path)
+    for node in view.state.nodes.values():
+        if not node.is_online:
+            text = f"{node.name} is {node.word}, so a guest there may need {name}"
+            yield Refusal("not-whole", text, "" if node.is_unclean else "--force")
+    known = inventory.take(context, view.cib, online)
+    if unread := inventory.unread(view.cib, known):
+        text = f"no node can read the definition of {listed(unread)}"
+        yield Refusal("use-unknown", f"{text}, which may need {name}")
+    resources = {g.uuid: g.resource for g in known if g.resource and g.uuid}
+    known = [
+        g._replace(resource=g.resource or resources.get(g.uuid, "")) for g in known
+    ]
+    needed, unknown = usage.survey(context, online, known)
+    if unknown:
+        yield Refusal("use-unknown", unknown[0])
+    replicas = usage.of_replicas(context, "")
+    if user := usage.users(context, needed, replicas, [path]).get(path):
+        remedy = ": eject it first" if names.kind_of(name) == names.ISO else ""
+        yield Refusal("in-use", f"{user} uses {name}{remedy}", facts={"user": user})
+    for host in staging.creating(context, online):
+        text = f"{host} is creating a guest, perhaps from {name}: wait for its end"
+        yield Refusal("use-unknown", text)
