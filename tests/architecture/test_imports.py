@@ -48,6 +48,7 @@ CAPABILITIES = (
     "mirror",
     "recovery",
     "service",
+    "load",
 )
 
 # What they stand on: each imports only those that are named after it.

@@ -105,6 +105,7 @@ class Cluster:
         for lab in self._labs:
             timers = [timer.running(lab.members, name) for name in names]
             timers.append(timer.running(lab.nodes, "vmha-clock"))
+            timers.append(timer.running(lab.nodes, "vmha-load"))
             self.journals += map(self._stack.enter_context, timers)
 
     def keep_logs(self, folder):
