@@ -179,10 +179,10 @@ export function dialogView() {
     remark && message("warning", remark),
     isCutOff(operation) && message("bad", "The page has no connection to the cluster."),
     obstacle,
-    filled && [
-      operation.intro && h("p", null, operation.intro),
-      formView(filled.fields, filled.values, dialog.form),
-    ],
+    step === (operation.fields ? "form" : "plan") &&
+      operation.intro &&
+      h("div.intro", null, operation.intro),
+    filled && formView(filled.fields, filled.values, dialog.form),
     step === "plan" && plan && [planView(plan), risksView(dialog)],
     step === "task" && (task ? progressOf(task) : !remark && waiting("Starting…")),
     (step === "plan" || step === "task") &&

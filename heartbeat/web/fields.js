@@ -168,7 +168,10 @@ function sizeControl({ name, label, disabled, value }, props, set, { units }) {
       step: "any",
       value: amount,
       oninput: (/** @type {Typed} */ { target }) =>
-        change(target.value, units.get(name) ?? unit),
+        change(
+          target.value,
+          /** @type {HTMLSelectElement} */ (target.nextSibling).value,
+        ),
     }),
     h(
       "select",

@@ -3,6 +3,7 @@
 import { close, dialogView } from "./dialog.js";
 import { h, patch } from "./dom.js";
 import { closeMenu, menuView } from "./menu.js";
+import { navigation, problemsLink } from "./navigation.js";
 import { guestScreen } from "./screens/guest.js";
 import { guestsScreen } from "./screens/guests.js";
 import { historyScreen } from "./screens/history.js";
@@ -11,7 +12,7 @@ import { overviewScreen } from "./screens/overview.js";
 import { tasksScreen } from "./screens/tasks.js";
 import { noteVisibility, oldestShown, outdate, redraw, store, watch } from "./store.js";
 import { moment } from "./text.js";
-import { ago, message, tabs, waiting } from "./widgets.js";
+import { ago, message, waiting } from "./widgets.js";
 
 /** @type {[path: string, label: string, (cluster: Cluster, name: string) => View][]} */
 const SCREENS = [
@@ -31,7 +32,7 @@ const prefersDark = matchMedia("(prefers-color-scheme: dark)");
 function page() {
   const { cluster, failure } = store;
   const [path = "", name = ""] = cockpit.location.path;
-  const [shown, label, screen] = SCREENS.find(([own]) => own === path) ?? SCREENS[0];
+  const [shown, , screen] = SCREENS.find(([own]) => own === path) ?? SCREENS[0];
   const title = cluster?.cluster ? `Cluster ${cluster.cluster}` : "Cluster";
   const isAllowed = failure?.code !== "access-denied";
   const others = peers();
@@ -42,13 +43,10 @@ function page() {
       "header",
       null,
       h("h1", null, title),
+      navigation(SCREENS, shown),
+      problemsLink(),
       old_s !== null &&
         h("p.waiting.refreshing", null, "Refreshing what was read ", ago(old_s)),
-      tabs(
-        "Cluster",
-        SCREENS.map(([own, text]) => [text, own]),
-        label,
-      ),
     ),
     h(
       "main",
