@@ -65,3 +65,28 @@ class Week:
     def write_ledger(self):
         """Do what the timer does on the DC; the lab has no systemd."""
         self.shell("vmha metrics --write", self.lab.cluster.dc())
+
+
+def prepare(week):
+    """Make the folders and the bridge that a cluster has after its setup."""
+    week.shell(f"mkdir -p {STORAGE} {BACKUPS}")
+    for node in week.lab.nodes:
+        add = f"ip link show {BRIDGE} || ip link add {BRIDGE} up type bridge"
+        week.shell(add, node.name)
+
+
+def allow_migration(week):
+    """libvirt does not know that the lab's storage is shared."""
+    week.lab.cluster.pcs("resource", "update", GUEST, "migrate_options=--unsafe")
+    week.lab.wait_idle()
+
+
+def clean_up(week):
+    """Take away the week's guests and what ``prepare`` has made."""
+    cib = etree.fromstring(week.shell("cibadmin --query --scope resources"))
+    own = f"//primitive[*/nvpair[@name='config'][starts-with(@value, '{FOLDER}')]]/@id"
+    for guest in cib.xpath(own):
+        week.lab.cluster.pcs("resource", "delete", guest, timeout_s=STEP_S)
+    week.shell(f"rm -r {FOLDER}")
+    for node in week.lab.nodes:
+        node.run(["ip", "link", "delete", BRIDGE], check=False)
