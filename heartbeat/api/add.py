@@ -70,7 +70,10 @@ def add(
     size = f"processors: {guest.cpu}, memory: {of_mib(guest.memory_mib)}"
     more = "" if file.guests else ", and the agents that watch guests and nodes"
     context.stage(f"This adds {guest.name} ({size}){more}:")
-    return runner.run(change, context, consent)
+    outcome = runner.run(change, context, consent)
+    if outcome.state == runner.EXECUTED:
+        context.conclude(f"{guest.name} is in the cluster now.")
+    return outcome
 
 
 def _report_locks(guest: GuestEntry, context: Context, deadline: Deadline) -> None:

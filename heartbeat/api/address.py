@@ -172,7 +172,10 @@ class ReleaseAddress(Operation[AddressPlan, bool]):
         question = f"{old} is unused now. Remove it?"
         refusals = self._refusals(details.state)
         facts = {"guest": self.request.guest}
-        return Plan(details, question, Terms(MARGIN_S), refusals, facts)
+        summary = f"{old} is unused now, and will be removed from {self.request.guest}."
+        return Plan(
+            details, question, Terms(MARGIN_S), refusals, facts, summary=summary
+        )
 
     def look_again(self, context: Context, plan: Plan[AddressPlan]) -> list[Refusal]:
         """Ask again: a client may have connected meanwhile."""

@@ -127,5 +127,5 @@ class Balance(Operation[BalancePlan, tuple[Move, str]]):
         context.progress(f"{move.guest} is moving to {move.target}")
         problem = moving.make(context, move, plan.details.view.cib)
         if not problem:
-            context.stage(f"{move.guest} runs on {move.target}.\n", move)
+            context.conclude(f"{move.guest} runs on {move.target}.\n", move)
         return move, problem

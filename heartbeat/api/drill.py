@@ -75,6 +75,7 @@ class Drill(Operation[DrillPlan, Record]):
             ],
             {"subject": subject, "forecast": details.prediction._asdict()},
             loses=CRASHED.format(listed(crashed)) if crashed else "",
+            summary=self.fault.summary.format(subject),
         )
 
     def look_again(self, context: Context, plan: Plan[DrillPlan]) -> list[Refusal]:

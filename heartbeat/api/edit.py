@@ -101,7 +101,7 @@ class WorkingCopy:
         """Apply the text; if the cluster changes meanwhile, show it and ask again."""
         for _ in range(TRIES):
             if reading.read_text(str(self.path)) == self.base:
-                self.context.stage("The file was not changed.")
+                self.context.conclude("The file was not changed.")
                 return Outcome(runner.PLANNED, Plan(None, "", None, is_empty=True))
             self._merge()
             text = reading.read_text(str(self.path))

@@ -248,7 +248,7 @@ def cannot_stop(guest: str) -> Refusal:
     """Return the refusal for a guest that still runs in the forecast."""
     text = (
         f"Pacemaker would not stop {guest}: a blocked resource depends "
-        "on it, or a rule sets its target-role"
+        "on it, or a rule keeps it running"
     )
     return Refusal("cannot-stop", text)
 

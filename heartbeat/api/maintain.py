@@ -140,6 +140,7 @@ class Maintain(Operation[MaintenancePlan, MaintenanceResult]):
             CLAIM,
             [reason for reason in reasons if reason not in asked],
             {"forecast": {node.node: node.prediction._asdict() for node in nodes}},
+            summary=_summary(nodes, options),
         )
 
     def look_again(self, context: Context, plan: object) -> Sequence[Refusal]:
@@ -177,3 +178,24 @@ class Maintain(Operation[MaintenancePlan, MaintenanceResult]):
                     context.nodes.run(name, script, context.deadline(ASKS_S))
                     return result._replace(by=name)
         return result
+
+
+def _summary(nodes: Sequence[NodePlan], options: MaintenanceOptions) -> str:
+    lines = []
+    for node in nodes:
+        lines.append(f"{node.node} will be emptied.")
+        unable = node.unable()
+        ways: dict[str, list[str]] = {}
+        for guest, target in sorted(node.prediction.targets.items()):
+            way = "restarted on" if guest in unable else "moved live to"
+            ways.setdefault(f"{way} {target}", []).append(guest)
+        lines += [f"  {way}: {', '.join(guests)}" for way, guests in ways.items()]
+    if len(nodes) > 1:
+        lines.append("Only one node is out of service at a time.")
+    if options.command:
+        lines.append(f"The empty node then runs: {options.command}")
+    else:
+        lines.append("The empty node then waits until you resume the maintenance.")
+    if options.returns:
+        lines.append("Afterwards its guests move back.")
+    return "\n".join(lines)

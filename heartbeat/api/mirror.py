@@ -126,7 +126,10 @@ class KeepCopy(Operation[Repair, list[Copies]]):
             "mirrors": [copies.as_json()],
             "files": files,
         }
-        return Plan(way, question, CLAIM, way.refusals, facts, loses=way.loses)
+        summary = f"The copy of {self.guest} on {self.node} will replace the other one."
+        return Plan(
+            way, question, CLAIM, way.refusals, facts, loses=way.loses, summary=summary
+        )
 
     def _volumes(self, context: Context) -> list[str]:
         """Return the logical volumes with the data; both nodes have the same paths."""
@@ -192,7 +195,8 @@ class RebuildCopies(Operation[Names, list[Copies]]):
             refusals = list(self._without_group(context))
         question = f"Copy {listed(names)} from {peer} to {node}?"
         facts = {"node": node, "source": peer, "rebuilt": names}
-        return Plan(names, question, CLAIM, refusals, facts, is_empty=not names)
+        summary = f"The disks of {listed(names)} will be copied from {peer} to {node}."
+        return Plan(names, question, CLAIM, refusals, facts, not names, summary=summary)
 
     def _without_group(self, context: Context) -> Sequence[Refusal]:
         try:
@@ -240,7 +244,8 @@ class VerifyMirrors(Operation[list[Copies], Problems]):
             every = show(context, self.guests)
             chosen = [c for c in every if verification.is_due(c, context.now_s())]
         facts = {"guests": [copies.guest for copies in chosen]}
-        return Plan(chosen, "", None, (), facts, is_empty=not chosen)
+        summary = f"Both copies of {', '.join(facts['guests'])} will be compared."
+        return Plan(chosen, "", None, (), facts, not chosen, summary=summary)
 
     def look_again(self, context: Context, plan: object) -> Sequence[Refusal]:
         """Return nothing: each mirror is checked when its turn has come."""

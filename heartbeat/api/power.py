@@ -107,7 +107,9 @@ class Sleep(Power[float]):
         if refusals := list(proposal.objections(context, view, node)):
             return Plan(0.0, "", CLAIM, refusals, {"node": node})
         moving_s = estimate.moving_s(plan.look(context, node), returns=False)
-        return Plan(moving_s, f"Switch {node} off?", CLAIM, (), {"node": node})
+        question = f"Switch {node} off?"
+        summary = f"The guests of {node} will move away, and it will be switched off."
+        return Plan(moving_s, question, CLAIM, (), {"node": node}, summary=summary)
 
     def _switch(self, context: Context, _: float) -> None:
         shutdown.put_to_sleep(context, self.node)

@@ -52,6 +52,7 @@ class Reboot(Operation[ActiveGuest, Restart]):
         return Plan(
             details=guest,
             question=f"Restart {guest.name} on {guest.node}?",
+            summary=f"{guest.name} will restart in place on {guest.node}.",
             claim=Terms(longest_s=2 * self.attempt_s),
             refusals=list(running.against_reboot(guest)),
             facts={"guest": guest.name, "node": guest.node},

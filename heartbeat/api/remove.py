@@ -194,9 +194,11 @@ class Delete(Operation[DeletionPlan, str]):
             return f"its files were not all deleted ({error})"
         if files.is_repeat and files.kept:
             left = ", ".join(files.kept)
-            context.stage(f"{self.guest} is removed. This run has not deleted {left}.")
+            context.conclude(
+                f"{self.guest} is removed. This run has not deleted {left}."
+            )
         else:
-            context.stage(f"{self.guest} is removed, and its files are deleted.")
+            context.conclude(f"{self.guest} is removed, and its files are deleted.")
         return ""
 
     def _refusals(self, view: ClusterView) -> Iterator[Refusal]:

@@ -211,9 +211,12 @@ class ClusterStartup(Operation[Schedule, Started]):
             for warning in redundancy.warnings_without_nodes(cib):
                 context.notice(warning)
         question = "Start the guests?"
+        summary = "The shutdown of the cluster will end."
         if self.is_forced:
             question = "Start the guests, and let Pacemaker fence missing nodes?"
-        return Plan(schedule, question, claim, refusals, schedule._asdict())
+            summary += " Missing nodes will be fenced."
+        facts = schedule._asdict()
+        return Plan(schedule, question, claim, refusals, facts, summary=summary)
 
     def look_again(self, context: Context, plan: Plan[Schedule]) -> Sequence[Refusal]:
         """The power may have failed meanwhile."""

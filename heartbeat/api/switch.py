@@ -89,7 +89,9 @@ class Switch(Operation[Switches, None]):
         except agents.Unfit as error:
             return Plan([], "", CLAIM, [Refusal("unfit", str(error))])
         facts = {"agents": {resource.name: agent for resource, agent in wanted}}
-        return Plan(wanted, "", CLAIM, facts=facts, is_empty=not wanted)
+        names = ", ".join(resource.name for resource, _ in wanted)
+        summary = f"The agent of {names} will be replaced. No guest stops."
+        return Plan(wanted, "", CLAIM, (), facts, not wanted, summary=summary)
 
     def look_again(self, context: Context, plan: Plan[Switches]) -> Sequence[Refusal]:
         """Refuse a resource that has failed, is unmanaged or is busy."""

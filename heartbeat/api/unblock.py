@@ -49,7 +49,8 @@ class Unblock(Operation[Blocked, str]):
         against = refusals(blocked, self._seen_off)
         question = "" if against else f"Go on without {self._absent()}?"
         facts = {"absent": [node._asdict() for node in blocked.absent]}
-        return Plan(blocked, question, None, against, facts)
+        summary = question and f"The cluster will go on without {self._absent()}."
+        return Plan(blocked, question, None, against, facts, summary=summary)
 
     def look_again(self, context: Context, plan: Plan[Blocked]) -> Sequence[Refusal]:
         """Ask again after a question only: guests are down, and devices are slow."""

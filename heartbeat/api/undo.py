@@ -194,7 +194,7 @@ class Undo(ConfigurationChange):
         patch(context, proposal, former, deadline)
         if self.entry:
             journal(context).drop(self.entry)
-        context.stage(f"The apply of {self.file} is reverted.")
+        context.conclude(f"The apply of {self.file} is reverted.")
 
 
 def _apply_of_copy(revision: Revision) -> str:

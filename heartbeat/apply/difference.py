@@ -67,8 +67,9 @@ def differing(before: etree._Element, after: etree._Element) -> set[tuple[str, s
     return {(subject, name) for subject, name, _ in old ^ new}
 
 
-def _is_secret(name: str, *values: str) -> bool:
-    """Return whether a parameter's values are shown to nobody."""
+def hides(fact: str, *values: str) -> bool:
+    """Return whether a fact's values are shown to nobody."""
+    name = fact.rpartition(" ")[2]
     return is_secret(name) or any(may_tell(name, value) for value in values)
 
 
@@ -79,7 +80,7 @@ def _lines(old: Facts, new: Facts) -> tuple[str, ...]:
         becomes = new.get(name)
         if was == becomes:
             continue
-        if _is_secret(name.rpartition(" ")[2], was or "", becomes or ""):
+        if hides(name, was or "", becomes or ""):
             lines.append(f"{name} (another secret)")
         elif was is None:
             lines.append(f"{name} {becomes}")

@@ -144,4 +144,4 @@ class Apply(ConfigurationChange):
             raise CannotDo(f"{text}: {error.strerror}. {remedy}", "--file") from error
         ways = "To check the cluster: vmha status. To revert the change: vmha undo"
         if self.is_announced:
-            context.stage(f"Applied {path}. {ways}")
+            context.conclude(f"Applied {path}. {ways}")

@@ -55,7 +55,7 @@ def run(
             guests = [name for name in due if stores[name].up_to()]
         for guest in guests:
             done.append(_tried(stores[guest], engine, sign, context))
-            context.stage(f"{guest}: {done[-1].outcome}: {done[-1].text}", done[-1])
+            context.conclude(f"{guest}: {done[-1].outcome}: {done[-1].text}", done[-1])
     return done
 
 

@@ -102,21 +102,28 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     elif refused:
         terminal.refused(outcome.refusals, streams)
     elif arguments.dry_run:
-        unused = f"{old} is unused now. " if arguments.release else ""
-        streams.line(f"{unused}Nothing was changed (--dry-run).")
-    elif arguments.release:
-        streams.line(f"Done. {guest} no longer has {old}.")
-    elif answer["done"]:
+        streams.line("Nothing was changed (--dry-run).")
+    if not (refused or arguments.dry_run):
+        with streams.result():
+            _show_result(bool(answer["done"]), arguments, streams)
+    return 0 if answer["done"] or (arguments.dry_run and not refused) else terminal.NO
+
+
+def _show_result(
+    is_done: bool, arguments: argparse.Namespace, streams: Streams
+) -> None:
+    guest, old, new = arguments.guest, arguments.old, arguments.new
+    if arguments.release:
+        streams.line(f"{guest} no longer has {old}.")
+    elif is_done:
+        rest = duration(arguments.keep * MINUTE, exact=True)
         streams.line(
-            f"Done. {old} stays for {duration(rest_s, exact=True)}. Update other "
-            "references to it: in DNS, in /etc/hosts, in the settings of services."
+            f"{guest} has {new} now. {old} stays for {rest}. Update other references "
+            "to it: in DNS, in /etc/hosts, in the settings of services."
         )
-        streams.line(
-            f"To remove it sooner: vmha address {guest} {old} {arguments.new} --release"
-        )
+        streams.line(f"To remove it sooner: vmha address {guest} {old} {new} --release")
     else:
         streams.say(f"not confirmed: {guest} has {old} as before")
-    return 0 if answer["done"] or (arguments.dry_run and not refused) else terminal.NO
 
 
 def _show(

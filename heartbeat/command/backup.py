@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.api.backup.restore import RestoreResult
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.operation.context import Context
+    from vmha.heartbeat.operation.runner import Plan
     from vmha.heartbeat.records.copies import Copy
     from vmha.heartbeat.render.model import Backup
 
@@ -76,8 +77,8 @@ RESULTS = {
         "To delete them: vmha backup confirm {0}\n"
         "To undo the restore: vmha backup revert {0}"
     ),
-    CONFIRM: "the disks of {0} from before the restore are deleted",
-    REVERT: "{0} has its disks from before the restore again",
+    CONFIRM: "The disks of {0} from before the restore are deleted.",
+    REVERT: "{0} has its disks from before the restore again.",
 }
 ANEW = "{0} is restored from {1}.\nTo end the restore: vmha backup confirm {0}"
 STOPPED = "{0} is stopped. It gets the data of {1} while it runs: vmha start {0}"
@@ -169,9 +170,13 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     actions = {CREATE: _create, LIST: _list, VERIFY: _verify, DRILL: _drill}
     actions |= {SEND: _transfer, FETCH: _transfer, **dict.fromkeys(OF_ONE, _restore)}
     actions |= {FILES: backup_files.run_files, EXTRACT: backup_files.run_extract}
-    context = terminal.context(
-        arguments, streams, lambda plan: disks.show_files(plan, streams)
-    )
+
+    def show(plan: Plan[object]) -> None:
+        if arguments.dry_run:
+            disks.show_steps(plan, streams)
+        disks.show_files(plan, streams)
+
+    context = terminal.context(arguments, streams, show)
     return actions[arguments.action](context, arguments, streams)
 
 
@@ -188,12 +193,11 @@ def _create(context: Context, arguments: argparse.Namespace, streams: Streams) -
     attempts = []
     for attempt in create(context, arguments.guests, arguments.due, arguments.full):
         attempts.append(attempt)
-        if arguments.json:
-            continue  # the node that has asked would say it again
-        if attempt.copy:
-            streams.line(f"{attempt.guest}: {_summary(attempt.copy)}")
-        else:
-            streams.say(f"{attempt.guest}: {attempt.reason}")
+        with streams.result():
+            if attempt.copy:
+                streams.line(f"{attempt.guest}: backup {_summary(attempt.copy)}")
+            else:
+                streams.say(f"{attempt.guest}: {attempt.reason}")
     if arguments.json:
         copies = [attempt.copy.as_json() for attempt in attempts if attempt.copy]
         failures = {a.guest: a.reason for a in attempts if not a.copy}
@@ -207,11 +211,14 @@ def _verify(context: Context, arguments: argparse.Namespace, streams: Streams) -
     read, is_failed = verify(context, arguments.guests, arguments.due)
     if arguments.json:
         streams.json({"copies": [{**c.as_json(), "flaw": flaw} for c, flaw in read]})
-    elif read:
-        damaged = [(copy, flaw) for copy, flaw in read if flaw]
-        for copy, flaw in damaged:
-            streams.line(f"{copy.guest}: the backup {copy.name} is damaged: {flaw}")
-        streams.line(f"{len(read) - len(damaged)} of {len(read)} backups are intact")
+    with streams.result():
+        if read:
+            damaged = [(copy, flaw) for copy, flaw in read if flaw]
+            for copy, flaw in damaged:
+                streams.line(f"{copy.guest}: the backup {copy.name} is damaged: {flaw}")
+            streams.line(
+                f"{len(read) - len(damaged)} of {len(read)} backups are intact"
+            )
     return int(is_failed)
 
 
@@ -291,19 +298,8 @@ def _restore(context: Context, arguments: argparse.Namespace, streams: Streams) 
 
 def _restored(
     result: RestoreResult, arguments: argparse.Namespace, streams: Streams
-) -> None:
+) -> dict[str, object]:
     guest, copy, notes, took_s, is_anew, unfinished = result
-    if arguments.json:
-        answer: dict[str, object] = {
-            "guest": guest,
-            "copy": copy,
-            "notes": notes,
-            "took_s": took_s,
-        }
-        if unfinished:
-            answer["live_restore"] = unfinished.as_json(guest)
-        streams.json(answer)
-        return
     if unfinished and unfinished.problem:
         streams.line(unfinished.text(guest))
     elif unfinished:
@@ -314,6 +310,15 @@ def _restored(
         )
     for note in notes:
         streams.say(f"warning: {note}")
+    answer: dict[str, object] = {
+        "guest": guest,
+        "copy": copy,
+        "notes": notes,
+        "took_s": took_s,
+    }
+    if unfinished:
+        answer["live_restore"] = unfinished.as_json(guest)
+    return answer
 
 
 def _list(context: Context, arguments: argparse.Namespace, streams: Streams) -> int:

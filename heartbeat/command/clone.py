@@ -148,7 +148,7 @@ def _ended(
     if arguments.json:
         answers = [_answer(result) for result in outcome.result]
         streams.json({"done": is_done, **answers[0], "guests": answers})
-    else:
+    with streams.result():
         _report(outcome.result, arguments.connected, streams)
     return int(not is_done)
 

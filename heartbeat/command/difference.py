@@ -48,7 +48,10 @@ def add_output(parser: argparse.ArgumentParser) -> None:
     """Declare the form of the answer and its time limit."""
     parser.add_argument("--json", action="store_true", help="print JSON")
     parser.add_argument(
-        "-v", "--verbose", action="store_true", help="show all details of what is added"
+        "-v",
+        "--verbose",
+        action="store_true",
+        help="show the whole change in Pacemaker's terms",
     )
     add_timeout(parser)
 
@@ -87,18 +90,23 @@ def request(
     """Return the first arguments of each function that changes the configuration."""
     from vmha.heartbeat.apply.change import Limits
 
-    def show_plan(plan: Plan[Proposal | None]) -> None:
+    def show_change(plan: Plan[Proposal | None]) -> None:
         if (proposal := plan.details) is None:
             return
         is_text_only = not (proposal.changes or plan.is_empty)
         if proposal.file_changes and (shows_text or is_text_only):
-            for line in ("In the cluster's file:", *proposal.file_changes, ""):
-                streams.line(line)
-            streams.line("In the cluster:")
-        show(proposal, streams, arguments.verbose)
+            streams.line("In the cluster's file:")
+            for line in proposal.file_changes:
+                streams.line(f"    {line}")
+            streams.line()
+        if is_text_only and proposal.file_changes and not plan.refusals:
+            streams.line("Only the file changes.")
+            _show_notes(proposal, streams)
+        else:
+            show_plan(proposal, streams)
 
     return (
-        terminal.context(arguments, streams, show_plan),
+        terminal.context(arguments, streams, show_change),
         Limits(arguments.timeout, arguments.wait),
         terminal.consent(arguments, streams),
     )
@@ -109,13 +117,20 @@ def ended(
     key: str,
     arguments: argparse.Namespace,
     streams: Streams,
+    sentence: str = "",
 ) -> int:
-    """Report the end of a change; ``key`` says in JSON whether it is in place."""
+    """Report the end of a change; ``key`` says in JSON whether it is in place.
+
+    ``sentence`` says what is now so, unless the operation has said that itself.
+    """
     if not arguments.json:
         terminal.refused(outcome.refusals, streams)
     problem = outcome.result or ""
     if problem:
         streams.say(f"the change was made, but {problem}: see vmha status and crm_mon")
+    if sentence and outcome.result is not None:
+        with streams.result():
+            streams.line(sentence)
     is_made = outcome.result is not None or outcome.plan.is_empty
     if arguments.json:
         result = {key: is_made, "done": is_made and not problem, "problem": problem}
@@ -123,8 +138,27 @@ def ended(
     return terminal.NO if outcome.refusals or problem else 0
 
 
+def show_plan(proposal: Proposal, streams: Streams, described: str = "") -> None:
+    """Say in sentences what will happen; the CIB's difference is the plan's details.
+
+    The size and the files of the new guest ``described`` have been shown already.
+    """
+    from vmha.heartbeat.command import change_sentences
+
+    for change in proposal.changes:
+        streams.detail(f"{SIGNS[change.kind]} {change.subject}")
+        for detail in change.details:
+            streams.detail(f"    {detail}")
+    for action in proposal.actions:
+        streams.detail(f"Pacemaker would {told(action)}")
+    streams.detail()
+    for line in change_sentences.of_proposal(proposal, described):
+        streams.line(line)
+    _show_notes(proposal, streams)
+
+
 def show(proposal: Proposal, streams: Streams, verbose: bool = False) -> None:
-    """Tell a person what would change and what Pacemaker would do.
+    """Print the difference and the forecast in Pacemaker's terms, for ``diff``.
 
     Of what is added only the essence, unless ``verbose``.
     """
@@ -148,6 +182,12 @@ def show(proposal: Proposal, streams: Streams, verbose: bool = False) -> None:
     else:
         streams.line()
         streams.line("Pacemaker would then start, stop or move no guest.")
+    _show_notes(proposal, streams)
+
+
+def _show_notes(proposal: Proposal, streams: Streams) -> None:
+    from vmha.heartbeat.command.tables import paragraph
+
     for title, lines in notes(proposal).items():
         if lines:
             streams.line()

@@ -37,15 +37,13 @@ def show_files(plan: Plan[Any], streams: Streams) -> None:
         streams.line(f"Any snapshots in {path} go too: it cannot be read")
 
 
-def _show_steps(plan: Plan[Any], streams: Streams) -> None:
+def show_steps(plan: Plan[Any], streams: Streams) -> None:
     """Print what a dry run would have done; a real run has its question for that."""
     facts: dict[str, Any] = dict(plan.facts)
     node, words = plan.details
-    for note in facts.get("unrestored", ()):
-        streams.line(f"The {note}.")
+    if node:
+        streams.detail(f"{node} checks the disks, and runs: vmha {shlex.join(words)}")
     if "steps" not in facts:
-        where = f"{node} would check the disks and" if node else "This node would"
-        streams.line(f"{where} run: vmha {shlex.join(words)}")
         return
     streams.line(
         f"Steps on {node}, which first checks the disks:" if node else "Steps:"
@@ -65,11 +63,15 @@ def dry_run(plan: Plan[Any], arguments: argparse.Namespace, streams: Streams) ->
 
 def ended(
     outcome: DiskOutcome[Result],
-    show: Callable[[Result, argparse.Namespace, Streams], None],
+    show: Callable[[Result, argparse.Namespace, Streams], dict[str, object]],
     arguments: argparse.Namespace,
     streams: Streams,
 ) -> int:
-    """Print an outcome, and return the exit code; ``show`` prints a local result."""
+    """Print an outcome, and return the exit code.
+
+    ``show`` prints a local result for people, and returns it for programs. Its
+    ``sentence`` is added for the node that has relayed the command.
+    """
     from vmha.heartbeat.domain.relay import Relayed
     from vmha.heartbeat.operation.runner import DECLINED
 
@@ -79,15 +81,21 @@ def ended(
         raise Refused(outcome.refusals[0].text)  # these subcommands exit with 2
     result = outcome.result
     if result is None:
-        if not arguments.json:
-            _show_steps(outcome.plan, streams)
         return dry_run(outcome.plan, arguments, streams)
     if not isinstance(result, Relayed):
-        show(result, arguments, streams)
+        with streams.result() as transcript:
+            answer = show(result, arguments, streams)
+        if arguments.json:
+            streams.json({**answer, "sentence": transcript.text})
         return 0
     try:
-        streams.json(json.loads(result.answer))
+        relayed = json.loads(result.answer)
     except ValueError:  # an answer for people, or none
-        for line in result.answer.splitlines():
+        text = result.answer
+    else:
+        streams.json(relayed)
+        text = relayed.get("sentence", "") if isinstance(relayed, dict) else ""
+    with streams.result():
+        for line in str(text).splitlines():
             streams.line(line)
     return result.exit_code

@@ -97,7 +97,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if record := outcome.result:
         if arguments.json:
             streams.json({"done": not record.differences, **record._asdict()})
-        else:
+        with streams.result():
             _outcome(record, streams)
         return terminal.NO if record.differences else 0
     if not arguments.json:

@@ -52,8 +52,11 @@ class EventStreams(Streams):
             self.event(Event(events.PROGRESS, events.STAGE, facts={"answer": answer}))
 
     def say(self, sentence: str) -> None:
-        """Write a notice."""
-        self.event(Event(events.PROGRESS, events.NOTICE, sentence))
+        """Write a notice, unless it is part of a plan or a result."""
+        if self._transcript is None:
+            self.event(Event(events.PROGRESS, events.NOTICE, sentence))
+        else:
+            self.transcribe(sentence)
 
     def progress(self, sentence: str) -> None:
         """Write what is being done now."""
@@ -66,5 +69,6 @@ class EventStreams(Streams):
             code = REFUSED
         self.result_code = code
         facts = {"exit_code": EXIT_CODES[code], "answer": self._answer}
-        self.event(Event(events.RESULT, code, self._text.getvalue(), facts))
+        text = self._text.getvalue() + "\n".join(self.results)
+        self.event(Event(events.RESULT, code, text, facts))
         return EXIT_CODES[code]

@@ -24,12 +24,6 @@ if TYPE_CHECKING:
 EXIT_CODES = """\
 Exit codes: 0 done, or nothing to do; 1 refused, or it went otherwise; 2 an unknown
 name, its turn did not come, or the cluster does not answer."""
-FORECASTS = {
-    "start": "{0} will start on {2}.",
-    "stop": "{0} will stop.",
-    "restart": "{0} will stop on {1}, and start on {2}.",
-    "migrate": "{0} will move live from {1} to {2}.",
-}
 
 
 def add(parser: argparse.ArgumentParser, forced: str) -> None:
@@ -65,8 +59,7 @@ def run(
         outcome = operation(context, arguments.guests[0], allowed)
         if arguments.json:
             streams.json(_answer(outcome))
-        else:
-            _show_outcome(outcome, streams)
+        _show_outcome(outcome, streams)
         return terminal.NO if _has_failed(outcome) else 0
     if not (arguments.guests or selection.is_used(arguments)):
         raise BadUsage("name a GUEST, or give --class or --tag")
@@ -74,9 +67,8 @@ def run(
     context.names = guests
     if together:
         outcomes = together(context, guests, allowed)
-        if not arguments.json:
-            for outcome in outcomes[:1] if outcomes[0].refusals else outcomes:
-                _show_outcome(outcome, streams)
+        for outcome in outcomes[:1] if outcomes[0].refusals else outcomes:
+            _show_outcome(outcome, streams)
     else:
         outcomes = _in_turn(operation, context, guests, arguments, streams)
     skipped = guests[len(outcomes) :]
@@ -84,8 +76,9 @@ def run(
         answers = [_answer(outcome) for outcome in outcomes]
         is_done = not skipped and all(answer["done"] for answer in answers)
         streams.json({"done": is_done, "guests": answers, "skipped": skipped})
-    elif skipped:
-        streams.line(f"Not begun: {', '.join(skipped)}.")
+    with streams.result():
+        if skipped:
+            streams.line(f"Not begun: {', '.join(skipped)}.")
     return terminal.NO if any(map(_has_failed, outcomes)) else 0
 
 
@@ -105,8 +98,7 @@ def _in_turn(
             streams.say(f"not finished: {', '.join(guests[len(outcomes) :])}")
             raise
         outcomes.append(outcome)
-        if not arguments.json:
-            _show_outcome(outcome, streams)
+        _show_outcome(outcome, streams)
         is_only_down = [refusal.code for refusal in outcome.refusals] == ["not-running"]
         if _has_failed(outcome) and not (is_only_down or allowed.is_dry_run):
             break
@@ -116,13 +108,13 @@ def _in_turn(
 def _show_plan(
     plan: Plan[GuestPlan | list[GuestPlan]], allowed: Consent, streams: Streams
 ) -> None:
+    from vmha.heartbeat.command import guest_sentences
+
     if plan.is_empty or any(r.override not in allowed.overrides for r in plan.refusals):
         return
-    for own in plan.details if isinstance(plan.details, list) else [plan.details]:
-        for name, action, source, target in own.effects:
-            if action:
-                place = target or "a free node, and stop again"
-                streams.line(FORECASTS[action].format(name, source, place))
+    plans = plan.details if isinstance(plan.details, list) else [plan.details]
+    for sentence in guest_sentences.of_plans(plans):
+        streams.line(sentence)
     if plan.loses:
         streams.line(plan.loses)
 
@@ -153,13 +145,14 @@ def _show_outcome(outcome: GuestOutcome, streams: Streams) -> None:
     guest = plan.details.guest
     node = _node(outcome)
     state = f"{guest} runs on {node}" if node else f"{guest} is stopped"
-    if outcome.refusals:
-        terminal.refused(outcome.refusals, streams)
-    elif result and result.problem:
-        streams.line(f"{result.problem}: vmha status {guest} says more.")
-    elif result and node and plan.details.powers_off:
-        streams.line(f"{guest} has stopped, and starts again on {node}.")
-    elif result:
-        streams.line(f"{state}, after {duration(result.took_s)}.")
-    elif plan.is_empty:
-        streams.line(f"{state} already.")
+    with streams.result():
+        if outcome.refusals:
+            terminal.refused(outcome.refusals, streams)
+        elif result and result.problem:
+            streams.line(f"{result.problem}: vmha status {guest} says more.")
+        elif result and node and plan.details.powers_off:
+            streams.line(f"{guest} has stopped, and starts again on {node}.")
+        elif result:
+            streams.line(f"{state} now, after {duration(result.took_s)}.")
+        elif plan.is_empty:
+            streams.line(f"{state} already.")

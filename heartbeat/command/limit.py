@@ -62,10 +62,14 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     report = outcome.result or outcome.plan.details
     if arguments.json:
         streams.json(report.as_json())
-    else:
+    with streams.result():
         for reason in dict.fromkeys(report.failed.values()):
             names = [name for name, why in report.failed.items() if why == reason]
             streams.say(f"not limited: {', '.join(names)}: {reason}")
-        if arguments.dry_run:
-            streams.line("Nothing was changed (--dry-run).")
+        if changed := [
+            name for name in outcome.plan.details.pending if name in report.done
+        ]:
+            streams.line(f"The new limits of {', '.join(changed)} apply now.")
+    if arguments.dry_run and not arguments.json:
+        streams.line("Nothing was changed (--dry-run).")
     return terminal.NO if report.failed else 0

@@ -25,7 +25,7 @@ from vmha.heartbeat.clusterfile.errors import BadClusterFile, Problem
 from vmha.heartbeat.clusterfile.errors import lines as lines_of
 from vmha.heartbeat.command import json_lines, offline, table
 from vmha.heartbeat.command.recording import Recording
-from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.command.streams import Streams, harmless
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.records import unproven
 from vmha.heartbeat.text import times
@@ -98,14 +98,14 @@ def _asks_help(words: Sequence[str]) -> bool:
 def _as_task(ident: str, streams: Streams) -> int:
     from vmha.heartbeat.operation import tasks
 
-    def written(words: Sequence[str], lines: TextIO) -> tuple[str, int]:
+    def written(words: Sequence[str], lines: TextIO) -> tasks.TaskEnd:
         streams.out = lines
         streams.environ = {**streams.environ, caller.USER: tasks.user_of(ident)}
         events = json_lines.EventStreams(streams, words[0])
         code = _recorded(words, events, is_detached=True)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # too late to cancel
         code = events.end(code)
-        return events.result_code, code
+        return tasks.TaskEnd(events.result_code, code, "\n".join(events.results))
 
     return tasks.execute(ident, written)
 
@@ -115,7 +115,7 @@ def _recorded(words: Sequence[str], streams: Streams, is_detached: bool = False)
     recording = Recording(words, is_detached)
     streams.recording = recording
     code = _caught(words, streams)
-    recording.end(code)
+    recording.end(code, "\n".join(streams.results))
     return code
 
 
@@ -202,6 +202,8 @@ def _run_subcommand(
     if isinstance(streams, json_lines.EventStreams):
         arguments.json = True
         streams.is_repeating = bool(getattr(arguments, "watch", None))
+    streams.is_json = getattr(arguments, "json", False)
+    streams.is_verbose = getattr(arguments, "verbose", False)
     action = getattr(arguments, "action", None) or ""
     only_reads = command.saved == table.READING and module.only_reads(arguments)
     streams.environ = offline.admitted(command, action, streams.environ, only_reads)
@@ -315,10 +317,10 @@ def _refuse(
 ) -> int:
     """Tell every problem, to a person or to a program."""
     streams.end_progress()
+    streams.results.insert(0, harmless("\n".join(shown)) + "\n")
     if "--json" in words or streams.has_events:
         if isinstance(streams, json_lines.EventStreams):
             streams.is_repeating = False  # an error is no further round of a watch
-            streams.line("\n".join(shown))
         streams.json({"errors": [_fields(problem) for problem in problems]})
         return BAD_INPUT
     for line in shown:

@@ -167,15 +167,16 @@ def _ended(
     if end is None:
         if arguments.json:
             streams.json({"done": False, "problem": result.problem, "stages": stages})
-        else:
+        with streams.result():
             streams.say(f"stopped: {result.problem}\nNothing further was done. {hint}")
         return terminal.NO
     sentence = _sentence(end, result, arguments.undo)
     if arguments.json:
         more = {"by": result.by, "stages": stages, "sentence": sentence}
         streams.json({"done": end.kind == "done", **end._asdict(), **more})
-    elif sentence:
-        streams.line(sentence)
+    with streams.result():
+        if sentence:
+            streams.line(sentence)
     if end.kind == "own" and not result.by:
         streams.say(f"{end.node} is not done, and no other node could continue")
         return terminal.NO
@@ -200,4 +201,6 @@ def _sentence(end: End, result: MaintenanceResult, is_undo: bool) -> str:
         )
     if is_undo:
         return "Taken back. A command that had failed was not run again."
-    return "Done." if result.stages else "Nothing to do: no maintenance is open."
+    if nodes := ", ".join(dict.fromkeys(stage.node for stage in result.stages)):
+        return f"The maintenance of {nodes} is finished."
+    return "Nothing to do: no maintenance is open."

@@ -99,12 +99,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.json({**plan.facts, **ending, **now})
     elif outcome.refusals:
         terminal.refused(outcome.refusals, streams)
-    elif after is not None:
-        _show(after, streams)
-    elif plan.is_empty:
-        streams.line(f"No mirror lacks its disk on {arguments.node}.")
-    else:
-        streams.line(f"Without --dry-run, vmha would ask: {plan.question}")
+    with streams.result():
+        if after is not None:
+            _show(after, streams)
+        elif plan.is_empty and not outcome.refusals:
+            streams.line(f"No mirror lacks its disk on {arguments.node}.")
     return terminal.NO if outcome.refusals else 0
 
 
@@ -138,11 +137,9 @@ def _verified(
     problems = outcome.result or {}
     if arguments.json:
         streams.json({**outcome.plan.facts, "problems": problems})
-    elif problems:
+    with streams.result():
         for guest, problem in problems.items():
             streams.line(f"{problem or f'Both copies of {guest} are equal'}.")
-    elif guests := [copies.guest for copies in outcome.plan.details]:
-        streams.line(f"vmha would verify {', '.join(guests)}.")
-    elif not arguments.timer:
-        _show((), streams)
+        if not (outcome.plan.details or arguments.timer):
+            _show((), streams)
     return terminal.NO if any(problems.values()) else 0

@@ -11,6 +11,7 @@ from vmha.heartbeat.operation.errors import BadUsage
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.move_storage import MoveReport
+    from vmha.heartbeat.operation.runner import Plan
 
 MOST_MIB_PER_S = 1_000_000
 DESCRIPTION = f"""\
@@ -87,7 +88,9 @@ def _of_disks(arguments: argparse.Namespace, streams: Streams) -> int:
     if not guest or arguments.node or arguments.to or selection.is_used(arguments):
         raise BadUsage("--storage, --confirm and --abort take one GUEST, and no NODE")
     consent = terminal.consent(arguments, streams)
-    context = terminal.context(arguments, streams, lambda p: _plan(p.details, streams))
+    context = terminal.context(
+        arguments, streams, lambda p: _plan(p, arguments, streams)
+    )
     if arguments.confirm:
         outcome = move_storage.confirm(context, guest, consent)
     elif arguments.abort:
@@ -101,16 +104,22 @@ def _of_disks(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         refusals = [refusal.as_json() for refusal in outcome.refusals]
         streams.json({**move_storage.REPORT.as_json(report), "refusals": refusals})
-    elif outcome.refusals:
-        terminal.refused(outcome.refusals, streams)
-    elif report.problem:
-        streams.say(f"the move of {guest} has not succeeded: {report.problem}")
-    elif report.done:
-        streams.line(_result(report, arguments))
+    with streams.result():
+        if outcome.refusals:
+            terminal.refused(outcome.refusals, streams)
+        elif report.problem:
+            streams.say(f"the move of {guest} has not succeeded: {report.problem}")
+        elif report.done:
+            streams.line(_result(report, arguments))
     return terminal.NO if report.problem else 0
 
 
-def _plan(report: MoveReport, streams: Streams) -> None:
+def _plan(
+    plan: Plan[MoveReport], arguments: argparse.Namespace, streams: Streams
+) -> None:
+    report = plan.details
+    if not report.done and all(refusal.can_force for refusal in plan.refusals):
+        streams.line(_forecast(report, arguments))
     sections = {
         "Moves": [f"{old} -> {new}" for old, new in report.moves.items()],
         "Stays": [f"{what}: {why}" for what, why in report.keeps.items()],
@@ -121,6 +130,18 @@ def _plan(report: MoveReport, streams: Streams) -> None:
             streams.line(f"{title}:")
         for line in lines:
             streams.line(f"  {line}")
+
+
+def _forecast(report: MoveReport, arguments: argparse.Namespace) -> str:
+    guest = report.guest
+    if arguments.confirm:
+        return f"{guest} will keep only its disks on {report.storage}."
+    if arguments.abort:
+        return f"The interrupted move of {guest} to {report.storage} will be ended."
+    return (
+        f"The disks of {guest} will be copied to {report.storage}. If it runs, it "
+        "pauses for a moment at the end. The old disks stay until you confirm the move."
+    )
 
 
 def _result(report: MoveReport, arguments: argparse.Namespace) -> str:

@@ -111,8 +111,9 @@ def _announce(plan: Plan[Any], arguments: argparse.Namespace, streams: Streams) 
         streams.line(f"It takes about {duration(plan.details)}, and {node}'s shutdown.")
     elif arguments.what == WAKE:
         limit = f"vmha waits up to {duration(BOOT_S)}"
+        streams.line(f"{node} will be switched on.")
         streams.line(f"It takes as long as {node}'s boot; {limit}.")
-    elif not arguments.dry_run:
+    elif arguments.json or not arguments.dry_run:
         streams.line(_sentence(plan.details.answer))
 
 
@@ -120,12 +121,17 @@ def _ended(problem: str, arguments: argparse.Namespace, streams: Streams) -> int
     node = arguments.node
     if arguments.json:
         streams.json({"done": not problem, "problem": problem})
-    elif problem:
-        streams.say(f"stopped: {problem}")
-    elif arguments.what == SLEEP:
-        streams.line(f"{node} is asleep. To wake it: vmha power wake {node}")
-    elif arguments.what == WAKE:
-        streams.line(f"{node} is awake. To move guests there: vmha balance --spread")
+    with streams.result():
+        if problem:
+            streams.say(f"stopped: {problem}")
+        elif arguments.what == SLEEP:
+            streams.line(f"{node} is asleep. To wake it: vmha power wake {node}")
+        elif arguments.what == WAKE:
+            streams.line(
+                f"{node} is awake. To move guests there: vmha balance --spread"
+            )
+        else:  # the timer's log has the plan
+            streams.transcribe("The step is done: vmha power shows the nodes.")
     return terminal.NO if problem else 0
 
 

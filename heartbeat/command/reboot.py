@@ -56,6 +56,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         if not plan.refusals:
             limit = f"vmha waits up to {duration(arguments.wait, exact=True)}"
             streams.say(f"It takes as long as the guest's shutdown and boot; {limit}.")
+            if arguments.force:
+                streams.say("If it has not rebooted by then, it is reset.")
 
     context = terminal.context(arguments, streams, show)
     allowed = terminal.consent(arguments, streams)
@@ -70,10 +72,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         ending = restart._asdict() if restart else {"done": False}
         streams.json({**plan.facts, **ending})
-    elif restart:
-        streams.line(f"{guest.name} {_result(restart, arguments.wait, guest.answers)}")
-    else:
-        streams.line(f"{guest.name} can restart in place on {guest.node}.")
+    with streams.result():
+        if restart:
+            streams.line(
+                f"{guest.name} {_result(restart, arguments.wait, guest.answers)}"
+            )
     return terminal.NO if restart and restart.restarted_s is None else 0
 
 

@@ -47,6 +47,7 @@ class Recording:
         self._is_detached = is_detached
         self._has_begun = False
         self._task: ForegroundTask | None = None
+        self._plan: events.Event | None = None
 
     def attach(self, context: Context, arguments: Namespace) -> None:
         """Begin when this context does."""
@@ -75,16 +76,22 @@ class Recording:
             self._task = context.foreground_task(self._words)
         except (AgentError, OSError) as error:
             context.notice(f"warning: vmha tasks will not list this command: {error}")
+        if self._plan:
+            self.add(self._plan)
 
     def add(self, event: events.Event) -> None:
         """Keep an event for those who follow the task."""
         if self._task:
             self._task.write(line_of(self._words[0], event))
+        elif event.kind == events.PLAN:  # the task begins after the consent
+            self._plan = event
 
-    def end(self, exit_code: int) -> None:
-        """Keep how it has ended; its answer went to its terminal only."""
+    def end(self, exit_code: int, text: str) -> None:
+        """Keep how it has ended; its JSON answer went to its own output only."""
         if self._task:
+            from vmha.heartbeat.operation.tasks import TaskEnd
+
             code = result_code(exit_code)
             facts = {"exit_code": exit_code, "answer": None}
-            self.add(events.Event(events.RESULT, code, "", facts))
-            self._task.end(code, exit_code)
+            self.add(events.Event(events.RESULT, code, text, facts))
+            self._task.end(TaskEnd(code, exit_code, text))

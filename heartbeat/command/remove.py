@@ -10,6 +10,7 @@ from vmha.heartbeat.text.sizes import size
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from vmha.heartbeat.api.remove import DeletionPlan
+    from vmha.heartbeat.apply.proposal import Proposal
     from vmha.heartbeat.command.streams import Streams
     from vmha.heartbeat.guests.deletion import Deletion
     from vmha.heartbeat.guests.node_files import NodeFile
@@ -44,14 +45,17 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     """Change cluster and file."""
     from vmha.heartbeat.api.remove import delete, remove
 
-    context, limits, consent = difference.request(arguments, streams)
+    _, limits, consent = difference.request(arguments, streams)
     request = (limits, consent, arguments.file, arguments.guest)
     if not arguments.delete_disks:
-        return difference.ended(
-            remove(context, *request), "applied", arguments, streams
+        context = terminal.context(
+            arguments, streams, lambda plan: _plan_keeping(plan.details, streams)
         )
+        sentence = f"{arguments.guest} is removed from the cluster. Its disks are kept."
+        removed = remove(context, *request)
+        return difference.ended(removed, "applied", arguments, streams, sentence)
     context = terminal.context(
-        arguments, streams, lambda plan: _plan(plan.details, arguments.verbose, streams)
+        arguments, streams, lambda plan: _plan(plan.details, streams)
     )
     outcome = delete(context, *request)
     if arguments.json and not streams.has_events:
@@ -59,9 +63,15 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     return difference.ended(outcome, "applied", arguments, streams)
 
 
-def _plan(plan: DeletionPlan, is_verbose: bool, streams: Streams) -> None:
+def _plan_keeping(proposal: Proposal | None, streams: Streams) -> None:
+    if proposal:
+        difference.show_plan(proposal, streams)
+        streams.line("No disk is deleted.")
+
+
+def _plan(plan: DeletionPlan, streams: Streams) -> None:
     if plan.change.details:
-        difference.show(plan.change.details, streams, is_verbose)
+        difference.show_plan(plan.change.details, streams)
     kept = [f"{path}: {why}" for path, why in plan.files.kept.items()]
     deleted = [
         f"{path} ({_places(plan.files, path)})" for path in plan.files.everything

@@ -51,10 +51,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         refusals = [refusal.as_json() for refusal in outcome.refusals]
         streams.json({**outcome.plan.facts, "done": is_done, "refusals": refusals})
-    elif outcome.plan.is_empty:
-        streams.line(f"{old} is already renamed to {new}.")
-    elif is_done:
-        streams.line(f"{old} is now {new}. To start it: vmha start {new}")
+    with streams.result():
+        if outcome.plan.is_empty:
+            streams.line(f"{old} is already renamed to {new}.")
+        elif is_done:
+            streams.line(f"{old} is now {new}. To start it: vmha start {new}")
     return terminal.refused(outcome.refusals, streams) if outcome.refusals else 0
 
 

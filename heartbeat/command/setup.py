@@ -247,8 +247,9 @@ def _set_up(arguments: argparse.Namespace, streams: Streams) -> int:
             answer["watchdog_failover_s"] = watchdog.failover_s(site)
         shares = [share._asdict() for share in site.locking]
         streams.json({**answer, "tie_break_s": wait_s, "shares": shares})
-    elif not (unproven or without_bridge):
-        _outcome(site, wait_s, arguments, streams)
+    with streams.result():
+        if not (unproven or without_bridge):
+            _outcome(site, wait_s, arguments, streams)
     return terminal.NO if unproven or without_bridge else 0
 
 
@@ -308,7 +309,8 @@ class Dialogue:
         if outcome.state == EXECUTED:
             if self._arguments.json:
                 streams.json({"done": plan.facts["missing"]})
-            self._paragraph(success)
+            with streams.result():
+                self._paragraph(success)
             return 0
         if outcome.refusals and not refusals:  # the answer was no
             streams.say("nothing was changed")
@@ -349,7 +351,9 @@ class Dialogue:
     def _paragraph(self, text: str, indent: str = "") -> None:
         from vmha.heartbeat.command.tables import paragraph
 
-        if not self._arguments.json:
+        if self._arguments.json:
+            self._streams.transcribe(indent + text)
+        else:
             paragraph(self._streams, text, indent)
 
 

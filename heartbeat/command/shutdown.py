@@ -80,7 +80,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         refusals = [refusal.as_json() for refusal in outcome.refusals]
         streams.json({**outcome.plan.facts, "done": is_done, "refusals": refusals})
-    elif is_done:
-        first = "switch one node on, and " if arguments.power_off else ""
-        streams.line(f"The cluster is shut down. To start it, {first}run vmha startup.")
+    with streams.result():
+        if is_done:
+            first = "switch one node on, and " if arguments.power_off else ""
+            streams.line(
+                f"The cluster is shut down. To start it, {first}run vmha startup."
+            )
     return terminal.refused(outcome.refusals, streams)

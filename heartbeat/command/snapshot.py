@@ -103,9 +103,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api import snapshot as api
 
     def show(plan: Plan[object]) -> None:
-        if arguments.dry_run and arguments.action == CREATE:
+        if arguments.action == CREATE:
             kept = duration(int(str(plan.facts["kept_h"])) * HOUR, exact=True)
-            streams.line(f"{_effect(plan.facts)}. The snapshot is kept for {kept}.")
+            write = streams.line if arguments.dry_run else streams.transcribe
+            write(f"{_effect(plan.facts)}. The snapshot is kept for {kept}.")
         if arguments.action == REVERT and plan.facts["is_copy"] and plan.facts["files"]:
             streams.line(
                 f"The snapshot is a copy: {arguments.guest} is stopped while its "
@@ -159,57 +160,53 @@ def _effect(facts: Mapping[str, object]) -> str:
 
 def _created(
     made: NewSnapshot, arguments: argparse.Namespace, streams: Streams
-) -> None:
+) -> dict[str, object]:
     guest = arguments.guest
     snapshot = made.snapshot
-    if arguments.json:
-        state = {"stood_s": round(made.stood_s, 2), "is_frozen": made.is_frozen}
-        state["was_stopped"] = made.was_stopped
-        streams.json({"guest": guest, **snapshot._asdict(), **state})
-        return
     memory = " with its memory" if snapshot.has_memory else ""
-    text = f"{guest}: snapshot {snapshot.name}{memory}, until {moment(snapshot.ends_s)}"
+    text = f"{guest} has the snapshot {snapshot.name}{memory}"
+    text += f", until {moment(snapshot.ends_s)}"
     if snapshot.is_copy:
         text += "; it is a verified copy in the folder for backups"
     elif not made.was_stopped:
         text += f"; the guest was paused for {duration(made.stood_s)}"
-    streams.line(text)
+    streams.line(f"{text}.")
+    state = {"stood_s": round(made.stood_s, 2), "is_frozen": made.is_frozen}
+    state["was_stopped"] = made.was_stopped
+    return {"guest": guest, **snapshot._asdict(), **state}
 
 
 def _deleted(
     snapshot: Snapshot, arguments: argparse.Namespace, streams: Streams
-) -> None:
-    if arguments.json:
-        streams.json({"guest": arguments.guest, "deleted": snapshot.name})
-    else:
-        streams.line(f"{arguments.guest}: snapshot {snapshot.name} is deleted")
+) -> dict[str, object]:
+    streams.line(f"The snapshot {snapshot.name} of {arguments.guest} is deleted.")
+    return {"guest": arguments.guest, "deleted": snapshot.name}
 
 
 def _released(was_held: bool, arguments: argparse.Namespace, streams: Streams) -> None:
     guest = arguments.guest
     if arguments.json:
         streams.json({"guest": guest, "released": was_held})
-    elif was_held:
-        streams.line(f"{guest} can start again")
-    else:
-        of_node = f" of {arguments.node}" if arguments.node else ""
-        streams.line(f"no snapshot create or delete{of_node} holds {guest}")
+    with streams.result():
+        if was_held:
+            streams.line(f"{guest} can start again")
+        else:
+            of_node = f" of {arguments.node}" if arguments.node else ""
+            streams.line(f"no snapshot create or delete{of_node} holds {guest}")
 
 
 def _reverted(
     result: Reverted, arguments: argparse.Namespace, streams: Streams
-) -> None:
+) -> dict[str, object]:
     guest = arguments.guest
     before = result.before.name
     took_s = result.took_s
-    if arguments.json:
-        answer = {"guest": guest, "before": before, "took_s": round(took_s, 1)}
-        streams.json({**answer, "memory": result.memory or None})
-        return
-    streams.line(f"{guest} is reverted to {arguments.name}, after {duration(took_s)}")
+    streams.line(f"{guest} is reverted to {arguments.name}, after {duration(took_s)}.")
     if result.memory in MEMORY_RESULTS:
         streams.line(MEMORY_RESULTS[result.memory])
     streams.line(f"To undo that: vmha snapshot revert {guest} {before}")
+    answer = {"guest": guest, "before": before, "took_s": round(took_s, 1)}
+    return {**answer, "memory": result.memory or None}
 
 
 def _list(

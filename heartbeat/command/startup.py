@@ -46,8 +46,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         refusals = [refusal.as_json() for refusal in outcome.refusals]
         ending = {"done": outcome.result is not None, "refusals": refusals}
         streams.json({**outcome.plan.facts, **started._asdict(), **ending})
-    elif outcome.result:
-        _show(started, outcome.plan.details, streams)
+    with streams.result():
+        if outcome.result:
+            _show(started, outcome.plan.details, streams)
     return terminal.NO if started.down else terminal.refused(outcome.refusals, streams)
 
 

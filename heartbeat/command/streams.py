@@ -12,8 +12,9 @@ import errno
 import io
 import json
 import shutil
-from collections.abc import Callable, Mapping
-from typing import TextIO
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import NamedTuple, TextIO
 
 from vmha.agents.protocol.text import printable
 from vmha.heartbeat.operation import events
@@ -32,13 +33,28 @@ def harmless(text: str) -> str:
     return "\n".join(printable(line) for line in text.split("\n"))
 
 
+class Transcript(NamedTuple):
+    """What the printer of a plan or a result has written, for events and tasks."""
+
+    lines: list[str]
+    details: list[str]
+
+    @property
+    def text(self) -> str:
+        """Return the lines as one text."""
+        return "\n".join(self.lines).strip("\n")
+
+
 class Streams:
     """Standard output, standard error and the environment, as one argument.
 
     ``make_context`` replaces ``Context``, for a run on another than the real cluster.
+    ``results`` are the sentences that say what an operation has achieved.
     """
 
     has_events = False
+    is_json = False
+    is_verbose = False
     recording: Recording | None = None
 
     def __init__(
@@ -52,6 +68,8 @@ class Streams:
         self.out = out
         self.err = err
         self.environ = environ
+        self.results: list[str] = []
+        self._transcript: Transcript | None = None
         self._is_progress_shown = False
 
     @property
@@ -78,21 +96,49 @@ class Streams:
                 if error.errno != errno.EIO:  # nor must a terminal that has closed
                     raise
 
-    def line(self, text: str = "") -> None:
-        """Write one line of the answer."""
-        self.end_progress()
-        print(harmless(text), file=self.out, flush=True)
+    def line(self, text: str = "", wrapped: str = "") -> None:
+        """Write one line of the answer; ``wrapped`` is its form for this terminal."""
+        self.transcribe(text)
+        self._print(wrapped or text, self.out)
 
-    def captured(self, printer: Callable[[], None]) -> str:
-        """Return the lines that a printer would add to the answer."""
-        out = self.out
-        text = io.StringIO()
-        self.out = text
+    def detail(self, text: str = "") -> None:
+        """Write a line of a plan in Pacemaker's or libvirt's terms, for --verbose."""
+        if self._transcript is not None:
+            self._transcript.details.append(harmless(text))
+        if self.is_verbose:
+            self._print(text, self.out)
+
+    def transcribe(self, text: str) -> None:
+        """Add a line to the present plan or result, without printing it."""
+        if self._transcript is not None:
+            self._transcript.lines.append(harmless(text))
+
+    @contextmanager
+    def transcribed(self) -> Iterator[Transcript]:
+        """Keep the text for people that is written; with --json it is only kept."""
+        out, outer = self.out, self._transcript
+        self._transcript = Transcript([], [])
+        if self.is_json:
+            self.out = io.StringIO()  # also for rich, which writes to it directly
         try:
-            printer()
+            yield self._transcript
         finally:
-            self.out = out
-        return text.getvalue().strip("\n")
+            self._transcript = outer
+            if self.is_json:
+                self.out = out
+
+    @contextmanager
+    def result(self) -> Iterator[Transcript]:
+        """Take what is written as the result, for a person, an event and the task."""
+        with self.transcribed() as transcript:
+            yield transcript
+        if transcript.text:
+            self.results.append(transcript.text)
+
+    def _print(self, text: str, file: TextIO) -> None:
+        if self._transcript is None or not self.is_json:
+            self.end_progress()
+            print(harmless(text), file=file, flush=True)
 
     def json(self, answer: object) -> None:
         """Write an answer for programs."""
@@ -104,8 +150,8 @@ class Streams:
 
     def say(self, sentence: str) -> None:
         """Write one line beside the answer: a warning, a reason."""
-        self.end_progress()
-        print(harmless(sentence), file=self.err)
+        self.transcribe(sentence)
+        self._print(sentence, self.err)
 
     def progress(self, sentence: str) -> None:
         """Show how far a long work is, to a person only; the next one replaces it."""

@@ -57,8 +57,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         raise BadUsage("name the resources, or give --undo alone", "RESOURCE")
     if arguments.json:
         streams.json({"result": result, "text": text, "exit_code": code})
-    elif code:
-        streams.say(f"{result}: {text}")
-    else:
-        streams.line(f"{result}: {text}")
+    with streams.result():
+        if code:
+            streams.say(f"{result}: {text}")
+        else:
+            streams.line(f"{result}: {text}")
     return code

@@ -34,7 +34,9 @@ def show(streams: Streams, table: Table) -> None:
         return
     rows = [[harmless(cell) for cell in row] for row in table.rows]
     table = table._replace(title=harmless(table.title), rows=rows)
-    if not (streams.out.isatty() and _rich(streams, table)):
+    if streams.out.isatty() and _rich(streams, table):
+        streams.transcribe("\n".join(plain(table)))
+    else:
         for line in plain(table):
             streams.line(line)
     streams.line()
@@ -108,6 +110,7 @@ def headline(streams: Streams, verdict: str, style: str, rest: str = "") -> None
         paragraph(streams, f"{verdict} {rest}".rstrip())
         return
     streams.end_progress()
+    streams.transcribe(f"{verdict} {rest}".rstrip())
     line = text.Text.assemble((harmless(verdict), style), f" {harmless(rest)}")
     console.Console(file=streams.out, width=streams.width, highlight=False).print(line)
 
@@ -120,12 +123,13 @@ def paragraph(streams: Streams, words: str, indent: str = "") -> None:
         streams.line(indent + words)
         return
     hanging = f"{indent}  "
-    for line in textwrap.wrap(
+    lines = textwrap.wrap(
         re.sub(PRINTED, lambda found: found[0].replace(" ", UNBROKEN), words),
         streams.width,
         initial_indent=indent,
         subsequent_indent=hanging,
         break_long_words=False,
         break_on_hyphens=False,
-    ):
-        streams.line(line.replace(UNBROKEN, " "))
+    )
+    if lines:
+        streams.line(indent + words, "\n".join(lines).replace(UNBROKEN, " "))

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from vmha.heartbeat.command import table, tables, terminal
 from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.operation.errors import BadUsage
-from vmha.heartbeat.operation.events import REFUSAL, Event
+from vmha.heartbeat.operation.events import PLAN, REFUSAL, Event
 from vmha.heartbeat.text.times import moment
 
 DESCRIPTION = """\
@@ -68,9 +68,16 @@ def _follow(arguments: argparse.Namespace, streams: Streams) -> int:
 
     from vmha.heartbeat.api import tasks
 
+    shown: set[str] = set()
+
     def show(event: Event) -> None:
         if event.kind == REFUSAL:
             streams.say(f"refused: {event.text}")
+            shown.add(f"refused: {event.text}")
+        elif event.kind == PLAN and event.facts.get("description"):
+            streams.line(str(event.facts["description"]))
+        elif event.facts.get("is_result"):
+            shown.update(event.text.splitlines())
         streams.event(event)
 
     context = terminal.context(arguments, streams)
@@ -79,7 +86,9 @@ def _follow(arguments: argparse.Namespace, streams: Streams) -> int:
     task, result = tasks.follow(context, arguments.task)
     answer = result.facts.get("answer")
     if result.text and (streams.has_events or not arguments.json):
-        streams.line(result.text.rstrip("\n"))
+        for line in result.text.rstrip("\n").split("\n"):
+            if line not in shown:
+                streams.line(line)
     if arguments.json:
         streams.json(answer)
     else:

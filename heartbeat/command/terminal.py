@@ -8,6 +8,7 @@ from __future__ import annotations
 from vmha.heartbeat.cluster import caller
 from vmha.heartbeat.command.consent import is_given
 from vmha.heartbeat.command.recording import names_in
+from vmha.heartbeat.command.streams import harmless
 from vmha.heartbeat.operation import events
 
 TYPE_CHECKING = False
@@ -37,21 +38,20 @@ def context(
     from vmha.heartbeat.operation.context import Context
 
     is_json = getattr(arguments, "json", False)
-    is_described = streams.has_events and getattr(arguments, "dry_run", False)
+    is_dry_run = getattr(arguments, "dry_run", False)
 
     is_service = any(getattr(arguments, name, None) is True for name in OF_SERVICES)
     is_service |= getattr(arguments, "action", None) == "expire"  # of snapshots
     recording = None if is_service else streams.recording
 
     def show(event: events.Event) -> None:
+        if event.kind == events.PLAN and event.subject is not None:
+            event = _described(event, show_plan, is_dry_run, streams)
+        if event.facts.get("is_result") and event.at_s is None:
+            streams.results.append(harmless(event.text).strip())
         if recording:
             recording.add(event)
-        if event.kind == events.PLAN and not is_json:
-            show_plan(event.subject)
-        elif event.kind == events.PLAN and is_described:
-            text = streams.captured(lambda: show_plan(event.subject))
-            streams.event(event._replace(facts={**event.facts, "description": text}))
-        elif not (is_json and event.code == events.STAGE) or streams.has_events:
+        if not (is_json and event.code == events.STAGE) or streams.has_events:
             streams.event(event)
 
     made = (streams.make_context or Context)(streams.environ, show)
@@ -61,6 +61,32 @@ def context(
     if recording:
         recording.attach(made, arguments)
     return made
+
+
+def _described(
+    event: events.Event,
+    show_plan: Callable[[Plan[Any]], None],
+    is_dry_run: bool,
+    streams: Streams,
+) -> events.Event:
+    """Print a plan, and return its event with the same sentences."""
+    plan: Plan[Any] = event.subject
+    is_possible = all(refusal.can_force for refusal in plan.refusals)
+    with streams.transcribed() as transcript:
+        if plan.summary and is_possible and not plan.is_empty:
+            write = streams.line if is_dry_run else streams.transcribe
+            write(plan.summary)
+        show_plan(plan)
+    if plan.loses and plan.loses in transcript.lines:
+        transcript.lines.remove(plan.loses)  # it is a fact of its own
+    elif plan.loses and is_possible and is_dry_run and not streams.is_json:
+        streams.line(f"Lost: {plan.loses}")
+    described = {
+        "description": transcript.text,
+        "details": "\n".join(transcript.details).strip("\n"),
+        "is_empty": plan.is_empty,
+    }
+    return event._replace(facts={**event.facts, **described})
 
 
 def consent(arguments: Namespace, streams: Streams) -> Consent:

@@ -47,7 +47,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.unblock import unblock
 
     def show(plan: Plan[Blocked]) -> None:
-        if plan.refusals or arguments.dry_run:
+        if plan.refusals:
             return
         for node in plan.details.absent:
             by = "read just now" if node.power == "off" else "you have seen it"
@@ -62,17 +62,21 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         absent = [node._asdict() for node in outcome.plan.details.absent]
         answer = {"absent": absent, "refused": problem, "done": is_done}
         streams.json({**answer, "stranded": [guest._asdict() for guest in stranded]})
-    elif outcome.refusals:
-        terminal.refused(outcome.refusals, streams)
-    elif problem:
-        streams.say(problem)
-    elif stranded:
-        streams.line("The cluster has quorum, but mirrored guests need your decision.")
-    elif is_done:
-        streams.line("The cluster has quorum and starts its guests: vmha status.")
-    else:
-        streams.line("The absent nodes are off: vmha unblock would go on without them.")
-    if not arguments.json:
+    with streams.result():
+        if outcome.refusals:
+            terminal.refused(outcome.refusals, streams)
+        elif problem:
+            streams.say(problem)
+        elif stranded:
+            streams.line(
+                "The cluster has quorum, but mirrored guests need your decision."
+            )
+        elif is_done:
+            streams.line("The cluster has quorum and starts its guests: vmha status.")
+        else:
+            streams.line(
+                "The absent nodes are off: vmha unblock would go on without them."
+            )
         for guest in stranded:
             streams.line(f"{guest.text}\n  {guest.command}")
     return terminal.NO if problem else 0

@@ -102,15 +102,16 @@ def _of_exchange(guest: Resource, _: ObservedPlacement) -> str:
 def _of_role(guest: Resource, now: ObservedPlacement) -> str:
     if not _has_stopped_role(guest, now):
         return ""
-    whose = "its" if "target-role" in guest.meta else "the default"
-    return f"{whose} target-role is Stopped"
+    if "target-role" in guest.meta:
+        return "it is switched off on purpose, until somebody starts it"
+    return "the cluster's default keeps guests stopped: vmha check says how to end that"
 
 
 def _of_all(guest: Resource, now: ObservedPlacement) -> str:
     """Say what stops, or leaves alone, everything."""
     state = now.observed.resources.get(guest.id)
     if is_true(now.cib.option("stop-all-resources")):
-        return "stop-all-resources is true, so Pacemaker stops everything"
+        return "the cluster is set to stop everything: vmha check says how to end that"
     if not now.observed.has_quorum:
         return "this part of the cluster has no quorum, and runs nothing"
     if state is not None and not state.is_managed:
@@ -181,7 +182,7 @@ def _of_halves(guest: Resource, now: ObservedPlacement) -> str:
         return ""
     failed = [f for f in now.observed.failures if f.resource == guest.id][-1:]
     why = "".join(f"; {failure.sentence}" for failure in failed)
-    return f"Pacemaker has promoted none of its lockstep instances{why}"
+    return f"none of its lockstep instances has become the primary{why}"
 
 
 def _of_fencing(guest: Resource, now: ObservedPlacement) -> str:

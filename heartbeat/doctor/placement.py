@@ -67,11 +67,7 @@ def why_here(guest: str, node: str, now: ObservedPlacement) -> str:
     score = now.rules.score(guest, node)
     better = [name for name in free if now.rules.score(guest, name) > score]
     if better:
-        stickiness = now.rules.cib.meta(guest).get("resource-stickiness", "")
-        why = "Pacemaker leaves it where it runs"
-        if stickiness:
-            why = f"its stickiness is {stickiness}"
-        return f"its constraints prefer {', '.join(better)}, but {why}"
+        return f"it prefers {', '.join(better)}, but is left where it runs"
     if score > max((now.rules.score(guest, name) for name in elsewhere), default=0):
-        return f"it prefers this node (score {score})"
+        return "it prefers this node"
     return "no rule prefers another node that could run it"

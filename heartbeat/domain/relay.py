@@ -95,10 +95,15 @@ class DiskOperation(Operation[Route, Union[Result, Relayed]]):
         return self.consent.is_dry_run or "--yes" not in self.consent.overrides
 
     def _planned(
-        self, route: Route, question: str = "", loses: str = "", **facts: object
+        self,
+        route: Route,
+        question: str = "",
+        loses: str = "",
+        summary: str = "",
+        **facts: object,
     ) -> Plan[Route]:
         facts = {"guest": self.guest, "relayed_to": route.node or None, **facts}
-        return Plan(route, question, None, facts=facts, loses=loses)
+        return Plan(route, question, None, facts=facts, loses=loses, summary=summary)
 
     def _warn_of_stop(self, context: Context, node: str) -> None:
         """Name the resources that Pacemaker stops or moves with the guest."""

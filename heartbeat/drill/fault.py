@@ -10,13 +10,14 @@ NODE, GUEST = "NODE", "GUEST"
 class Fault(NamedTuple):
     """One kind of fault.
 
-    ``question`` asks for consent, with the node or guest for ``{}``. ``proves`` names
-    the stages that the drill covers. ``subject`` is what the fault is done to;
-    ``loses_node``: the cluster then fences the node.
+    ``question`` asks for consent, with the node or guest for ``{}``, and ``summary``
+    states the same. ``proves`` names the stages that the drill covers. ``subject`` is
+    what the fault is done to; ``loses_node``: the cluster then fences the node.
     """
 
     name: str
     question: str
+    summary: str
     proves: str
     subject: str = NODE
     loses_node: bool = True
@@ -25,43 +26,51 @@ class Fault(NamedTuple):
 CUT = Fault(
     "cut",
     "Cut the cluster network of {} for real?",
+    "This will really cut the cluster network of {}.",
     "detection, fencing, start",
 )
 POWER = Fault(
     "power",
     "Switch {} off for real?",
+    "This will really switch {} off.",
     "detection, fencing of a node that is off already, start",
 )
 FREEZE = Fault(
     "freeze",
     "Freeze the cluster software on {} for real?",
+    "This will really freeze the cluster software on {}.",
     "detection, fencing of a node that still runs, start",
 )
 CONTROLLER = Fault(
     "controller",
     "Make the controller of {} silent and cut the node off for real?",
+    "This will really make the controller of {} silent and cut the node off.",
     "the second way to fence the node",
 )
 STORAGE = Fault(
     "storage",
     "Let the storage of {} hang for real?",
+    "This will really let the storage of {} hang.",
     "StorageGuard, fencing, start",
 )
 LIBVIRTD = Fault(
     "libvirtd",
     "Kill libvirt's daemon on {} for real?",
+    "This will really kill libvirt's daemon on {}.",
     "guests run on without libvirt, and nothing is restarted",
     loses_node=False,
 )
 LIBVIRTD_HANG = Fault(
     "libvirtd-hang",
     "Let libvirt's daemon hang on {} for real?",
+    "This will really let libvirt's daemon hang on {}.",
     "guests run on without libvirt, and nothing is restarted",
     loses_node=False,
 )
 CRASH = Fault(
     "crash",
     "Kill {} for real?",
+    "This will really kill {}.",
     "detection of a dead guest, start",
     GUEST,
     loses_node=False,
@@ -69,6 +78,7 @@ CRASH = Fault(
 HANG = Fault(
     "hang",
     "Let {} hang for real?",
+    "This will really let {} hang.",
     "detection of a hung guest (monitor with OCF_CHECK_LEVEL=10), start",
     GUEST,
     loses_node=False,

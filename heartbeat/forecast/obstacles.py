@@ -38,6 +38,7 @@ FAIL_COUNT = "fail-count-"
 CAPACITY = "capacity"
 DEFAULT = "default"
 """The placement strategy that counts no utilization."""
+UNITS = {"cpu": "processors", "hv_memory": "MiB of memory"}
 
 
 class Obstacle(NamedTuple):
@@ -285,7 +286,10 @@ class ClusterPlacement:
         for name, needs in sorted(self.rules.utilization.get(resource, {}).items()):
             free = self.free(node, name) + (needs if is_here else 0)
             if needs > free:
-                said = f"it needs {needs} {name}, and {max(0, free)} are free"
+                unit = UNITS.get(name, name)
+                if (name, needs) == ("cpu", 1):
+                    unit = "processor"
+                said = f"it needs {needs} {unit}, and {max(0, free)} are free"
                 yield Obstacle(CAPACITY, said)
 
     def _alike(self, node: str, attribute: str) -> str:

@@ -238,6 +238,11 @@ class Context:
         facts = {} if stage is None else stage._asdict()
         self.report(Event(PROGRESS, STAGE, text, facts, stage))
 
+    def conclude(self, text: str, stage: NamedTuple | None = None) -> None:
+        """Report a stage that says what is now so; it is also part of the result."""
+        facts = {} if stage is None else stage._asdict()
+        self.report(Event(PROGRESS, STAGE, text, {**facts, "is_result": True}, stage))
+
     def notice(self, text: str) -> None:
         """Report something that the caller should know beside the answer."""
         self.report(Event(PROGRESS, NOTICE, text))

@@ -53,6 +53,8 @@ class Plan(Generic[Details]):
     ``question`` no consent is needed. ``claim`` is None only for an operation that may
     run beside any other, or uses ``claimed``. ``is_empty``: there is nothing to do.
     ``loses`` is a sentence that names the data which it destroys or replaces.
+    ``summary`` says what will happen, where no question is asked: in a dry run, on the
+    web page. It must have whatever only the question says.
     """
 
     details: Details
@@ -62,6 +64,7 @@ class Plan(Generic[Details]):
     facts: Mapping[str, object] = field(default_factory=dict)
     is_empty: bool = False
     loses: str = ""
+    summary: str = ""
 
 
 @dataclass(frozen=True)

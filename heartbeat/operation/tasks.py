@@ -41,7 +41,10 @@ ALONE = "env -u SSH_AUTH_SOCK setsid --fork {command} </dev/null >/dev/null 2>&1
 
 
 class Task(NamedTuple):
-    """``id`` is NODE:KEY. Once it has ended, ``state`` is the code of its result."""
+    """``id`` is NODE:KEY. Once it has ended, ``state`` is the code of its result.
+
+    ``sentence`` is then the first line of that result, for lists.
+    """
 
     id: str
     command: list[str]
@@ -53,11 +56,20 @@ class Task(NamedTuple):
     exit_code: int | None = None
     user: str = ""
     is_detached: bool = True
+    sentence: str = ""
 
     @property
     def is_active(self) -> bool:
         """Return whether more events may come."""
         return self.state in (STARTING, RUNNING)
+
+
+class TaskEnd(NamedTuple):
+    """The code, exit code and text of a task's result."""
+
+    state: str
+    exit_code: int
+    text: str
 
 
 class TaskEvent(NamedTuple):
@@ -108,6 +120,13 @@ def _new(node: str, command: Sequence[str], user: str) -> Task:
     return task
 
 
+def _save_end(task: Task, end: TaskEnd) -> None:
+    first, _, more = end.text.strip().partition("\n")
+    sentence = f"{first} …" if more else first
+    task = task._replace(state=end.state, exit_code=end.exit_code, sentence=sentence)
+    TASK.save(path_of(task.id), task._replace(ended_s=time.time()))
+
+
 class ForegroundTask:
     """This process as a task. Once it is made, no failed write raises."""
 
@@ -123,11 +142,10 @@ class ForegroundTask:
         with suppress(OSError):
             self._lines.write(line.encode())
 
-    def end(self, state: str, exit_code: int) -> None:
+    def end(self, end: TaskEnd) -> None:
         """Record the result; if that fails, the task counts as lost."""
-        task = self._task._replace(state=state, exit_code=exit_code)
         with suppress(OSError), self._lines:
-            TASK.save(path_of(task.id), task._replace(ended_s=time.time()))
+            _save_end(self._task, end)
 
 
 def start(
@@ -150,8 +168,8 @@ def start(
     return _current(path_of(task.id))
 
 
-def execute(ident: str, run: Callable[[Sequence[str], TextIO], tuple[str, int]]) -> int:
-    """Be the task's process. ``run`` writes events, and returns state and exit code."""
+def execute(ident: str, run: Callable[[Sequence[str], TextIO], TaskEnd]) -> int:
+    """Be the task's process. ``run`` writes its events."""
     path = path_of(ident)
     _load(path)
     with path_of(ident, ".lines").open("a", encoding="utf-8") as lines:
@@ -161,10 +179,10 @@ def execute(ident: str, run: Callable[[Sequence[str], TextIO], tuple[str, int]])
         os.chdir(task.directory)
         task = task._replace(state=RUNNING, pid=os.getpid())
         TASK.save(path, task)
-        state, code = run(task.command, lines)
+        end = run(task.command, lines)
         os.fsync(lines)
-        TASK.save(path, task._replace(state=state, ended_s=time.time(), exit_code=code))
-    return code
+        _save_end(task, end)
+    return end.exit_code
 
 
 def user_of(ident: str) -> str:

@@ -49,7 +49,7 @@ def send(context: Context, guests: Sequence[str], only_due: bool = False) -> Tra
             continue
         sent.guests[guest] = names
         done = f"{names[0]} is off site" if names else "no new verified backup to send"
-        context.stage(f"{guest}: {done}")
+        context.conclude(f"{guest}: {done}")
     for guest, copies in here.items():
         if tidying.owed(copies):
             is_all_sent = _is_all_sent(context, stores, settings[guest].offsite_file)
@@ -88,7 +88,7 @@ def fetch(
             context.notice(f"{guest}: {failure}")
         if copy:
             state = "back in the folder" if names else "in the folder already"
-            context.stage(f"{guest}: {copy} is {state}, and verified")
+            context.conclude(f"{guest}: {copy} is {state}, and verified")
     return fetched
 
 

@@ -161,14 +161,14 @@ class _Ending(_RestoreOperation):
     """A confirm or a revert; the work reads the journal again under its lock."""
 
     def _ending(
-        self, context: Context, route: Route, question: str, loses: str
+        self, context: Context, route: Route, question: str, loses: str, summary: str
     ) -> Plan[Route]:
         node = self._node(context, route)
         self._shown = self._machine.state() if node else None
         if self._shown is None:
             if self._is_reviewed:
                 raise Refused(f"there is no restore to {self.name.split()[1]}")
-            return self._planned(route, question, loses)
+            return self._planned(route, question, loses, summary)
         lost = self._losses(context, node, self._shown)
         loses += f" It was restored from {self._shown.copy}."
         if lost.of_snapshots:
@@ -179,7 +179,7 @@ class _Ending(_RestoreOperation):
         disks, firmware = self._needed(self._shown)
         are_folders = any(p.kind is restores.Kind.FOLDER for p in self._shown.parts)
         self._files = GuestFiles(self.guest, uuid, disks, firmware, are_folders)
-        plan = self._planned(route, question, loses, **lost.as_json())
+        plan = self._planned(route, question, loses, summary, **lost.as_json())
         return replace(plan, refusals=self._in_use(context))
 
     @abstractmethod
@@ -210,7 +210,8 @@ class ConfirmRestore(_Ending):
         """Find the node that deletes the previous disks."""
         question = f"Delete the disks that {self.guest} had before the restore?"
         loses = f"What {self.guest} had written between the backup and the restore."
-        return self._ending(context, self._open(context), question, loses)
+        summary = f"The disks that {self.guest} had before the restore will be deleted."
+        return self._ending(context, self._open(context), question, loses, summary)
 
     def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
         if restore.is_open:
@@ -246,7 +247,10 @@ class RevertRestore(_Ending):
             "lost."
         )
         loses = f"What {self.guest} has written since the restore."
-        return self._ending(context, route, question, loses)
+        summary = (
+            f"{self.guest} will be stopped, and get its disks from before the restore."
+        )
+        return self._ending(context, route, question, loses, summary)
 
     def _losses(self, context: Context, node: str, restore: restores.Restore) -> Losses:
         return losses.of_revert(context.nodes, node, restore)
@@ -303,6 +307,7 @@ class Restore(_RestoreOperation):
                 return Plan(route, "", None, [Refusal("unfinished", why, facts=facts)])
             self._name = before.copy
             question = f"Finish the interrupted restore of {guest} from {before.copy}?"
+            summary = f"The restore of {guest} from {before.copy} will be finished."
         else:
             self._copy = selection.named_backup(self._store, *self.wanted)
             if node := self._node(context, route):
@@ -310,6 +315,8 @@ class Restore(_RestoreOperation):
                 self._files = self._replaced(self._copy)
             self._name = self._copy.name
             question = self._question(context, self._copy)
+            summary = f"{guest} will be restored from the backup {self._name}."
+            summary += self._cautions(self._copy)
             if self._is_reviewed and not (route.node or self._is_forced):
                 for note in self._machine.plan(self._copy).notes:
                     if note not in self._lost.unrestored:
@@ -329,7 +336,9 @@ class Restore(_RestoreOperation):
         shown = {**self._lost.as_json(), "unrestored": list(self._lost.unrestored)}
         if is_checked and self._copy:
             shown["steps"] = self._steps(context, self._copy)
-        plan = self._planned(route, question, self._loses(), copy=self._name, **shown)
+        plan = self._planned(
+            route, question, self._loses(), summary, copy=self._name, **shown
+        )
         return replace(plan, refusals=refusals)
 
     def look_again(self, context: Context, plan: Plan[Route]) -> Sequence[Refusal]:
@@ -443,6 +452,13 @@ class Restore(_RestoreOperation):
 
     def _question(self, context: Context, copy: Copy) -> str:
         age = duration(context.now_s() - copy.at_s)
+        return (
+            f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
+            f"{self._cautions(copy)}\n"
+            f"Stop {self.guest} and restore its disks from it?"
+        )
+
+    def _cautions(self, copy: Copy) -> str:
         is_own = self._store.owner.owns(copy)
         foreign = "" if is_own else f" It is a backup of {whose(copy)}."
         snapshots = self._lost.of_snapshots
@@ -452,11 +468,7 @@ class Restore(_RestoreOperation):
             others += (
                 f"\n{self.guest} depends on its storage until all data are copied."
             )
-        return (
-            f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
-            f"{foreign}{dropped}{others}\n"
-            f"Stop {self.guest} and restore its disks from it?"
-        )
+        return f"{foreign}{dropped}{others}"
 
     def _work(self, context: Context) -> RestoreResult:
         began_s = time.monotonic()

@@ -74,7 +74,9 @@ class SiteDrill(Operation[Candidates, DrillReport]):
             }
             for candidate in chosen
         ]
-        return Plan(chosen, "", None, _against(context, chosen), {"guests": guests})
+        refusals = _against(context, chosen)
+        summary = "The replicas will be booted for a test, in an isolated network."
+        return Plan(chosen, "", None, refusals, {"guests": guests}, summary=summary)
 
     def look_again(self, context: Context, plan: Plan[Candidates]) -> list[Refusal]:
         """Return nothing: no question came between."""

@@ -138,6 +138,7 @@ class SiteFailover(Operation[FailoverPlan, Report]):
             refusals,
             facts,
             loses=" ".join(loss(i, paired.site) for i in ready if not i.is_ours),
+            summary=names and f"{names} will start at site {paired.own}.",
         )
 
     def _examined(self, context: Context, paired: Pairing) -> list[Incoming]:

@@ -107,7 +107,10 @@ class ForgetGuest(Forgetting):
         }
         question = f"Forget that {self.guest} is replicated with site {paired.site}?"
         loses = " ".join(notes)
-        return Plan(details, question, None, refusals, facts, loses=loses)
+        summary = f"{self.guest} will no longer be replicated with site {paired.site}."
+        return Plan(
+            details, question, None, refusals, facts, loses=loses, summary=summary
+        )
 
     def _against(self, owners: Owners, paired: Pairing) -> Iterator[Refusal]:
         guest = self.guest
@@ -227,7 +230,9 @@ class ForgetSite(Forgetting):
             )
             refusals.append(Refusal("shared", text))
         question = f"Remove the keys for site {self.site} from all nodes?"
-        return Plan(Forgotten(paired), question, None, refusals, {"site": self.site})
+        summary = f"The keys for site {self.site} will be removed from all nodes."
+        facts = {"site": self.site}
+        return Plan(Forgotten(paired), question, None, refusals, facts, summary=summary)
 
     def execute(self, context: Context, plan: Plan[Forgotten]) -> None:
         """Without the mark, the key is useless also on a node that is off now."""

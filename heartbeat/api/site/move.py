@@ -380,7 +380,9 @@ class AbortMove(Operation[list[str], None]):
             elif guest not in held:
                 refusals.append(Refusal("not-moving", f"no move has stopped {guest}"))
         terms = Terms(STOPS_S * len(guests))
-        return Plan(guests, "", terms, refusals, {"starts": guests}, not guests)
+        summary = f"The move of {', '.join(guests)} will be undone."
+        facts = {"starts": guests}
+        return Plan(guests, "", terms, refusals, facts, not guests, summary=summary)
 
     def look_again(self, context: Context, plan: Plan[list[str]]) -> Sequence[Refusal]:
         """A move that was still running may have ended."""

@@ -108,16 +108,20 @@ class ResumeSite(Operation[Steps, Result]):
         steps = [
             s for p in pairings.values() for s in self._steps(context, p, refusals)
         ]
-        question = loses = ""
+        question = loses = summary = ""
         if names := ", ".join(s.guest for s in steps if s.action == TAKE):
             question = (
                 f"Run {names} here, without what the other site may have written?"
             )
+            summary = f"{names} will lack what the other site may have written."
         if names := ", ".join(s.guest for s in steps if s.action == GIVE_UP):
             question = f"Stop {names} here, in favour of the other site?"
+            summary = f"{names} will stop here."
             loses = "Changes that were never sent remain only in a copy of the disks."
         facts = {"steps": [step._asdict() for step in steps]}
-        return Plan(steps, question, None, refusals, facts, loses=loses)
+        return Plan(
+            steps, question, None, refusals, facts, loses=loses, summary=summary
+        )
 
     def _steps(
         self, context: Context, paired: Pairing, refusals: list[Refusal]

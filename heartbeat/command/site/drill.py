@@ -67,7 +67,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         guests = [recovery._asdict() for recovery in report.guests]
         streams.json({**report._asdict(), "guests": guests, "done": True})
-    else:
+    with streams.result():
         for recovery in report.guests:
             streams.line(f"{recovery.guest}: {recovery.outcome}: {recovery.text}")
         streams.line(_verdict(report))

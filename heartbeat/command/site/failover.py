@@ -73,7 +73,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             streams.line(loss(guest, paired.site))
             shown.extend(f"{guest.guest}: {warning}" for warning in guest.warnings)
         for warning in dict.fromkeys(shown):
-            streams.say(f"warning: {warning}")
+            context.notice(f"warning: {warning}")
         if ready:
             terminal.refused([p for i in incoming for p in i.problems], streams)
 
@@ -84,8 +84,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     if arguments.json:
         facts = REPORT.as_json(report) if report else outcome.plan.facts
         streams.json({**facts, "done": report is not None})
-    elif report:
-        say_started(report.site, report.guests, shown, streams)
+    with streams.result():
+        if report:
+            say_started(report.site, report.guests, shown, streams)
     is_whole = not any(guest.problems for guest in outcome.plan.details.guests)
     return terminal.refused(outcome.refusals, streams) or int(not is_whole)
 

@@ -50,8 +50,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         return terminal.refused(outcome.refusals, streams)
     if arguments.json:
         streams.json({**outcome.plan.facts, "done": not arguments.dry_run})
-    elif not arguments.dry_run:
-        paired = outcome.plan.details.paired
-        same = f"vmha site forget {arguments.guest or f'--site {paired.own}'}"
-        streams.line(f"Forgotten here. Site {paired.site} needs the same: {same}")
+    with streams.result():
+        if not arguments.dry_run:
+            paired = outcome.plan.details.paired
+            same = f"vmha site forget {arguments.guest or f'--site {paired.own}'}"
+            streams.line(f"Forgotten here. Site {paired.site} needs the same: {same}")
     return 0

@@ -40,7 +40,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     def show(plan: Plan[MovePlan]) -> None:
         shown.extend(plan.details.warnings)
         for warning in shown:
-            streams.say(f"warning: {warning}")
+            context.notice(f"warning: {warning}")
         if plan.refusals:
             return
         for guest in plan.details.leaving:
@@ -61,7 +61,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         return terminal.refused(outcome.refusals, streams)
     if arguments.json:
         streams.json({**outcome.plan.facts, "done": True, **RESULT.as_json(result)})
-    else:
+    with streams.result():
         failover.say_started(result.site, result.guests, shown, streams)
     if down := " ".join(guest.guest for guest in result.guests if guest.problems):
         streams.say(f"To finish, run at site {result.site}: vmha site failover {down}")
@@ -80,10 +80,10 @@ def _abort(arguments: argparse.Namespace, streams: Streams) -> int:
         return terminal.refused(outcome.refusals, streams)
     if arguments.json:
         streams.json({**outcome.plan.facts, "done": not arguments.dry_run})
-    else:
-        verb = "would be" if arguments.dry_run else "is"
-        lines = [
-            f"The move of {guest} {verb} undone." for guest in outcome.plan.details
-        ]
-        streams.line("\n".join(lines) or "No move has left a guest stopped.")
+    with streams.result():
+        if outcome.plan.is_empty:
+            streams.line("No move has left a guest stopped.")
+        elif not arguments.dry_run:
+            for guest in outcome.plan.details:
+                streams.line(f"The move of {guest} is undone.")
     return 0

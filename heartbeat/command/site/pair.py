@@ -61,7 +61,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         return terminal.refused(outcome.refusals, streams)
     if arguments.json:
         streams.json({**outcome.plan.facts, "done": not arguments.dry_run})
-    elif not arguments.dry_run:
-        site = outcome.plan.facts["site"]
-        streams.line(f"Paired with {site}. The line works in both directions.")
+    with streams.result():
+        if not arguments.dry_run:
+            site = outcome.plan.facts["site"]
+            streams.line(f"Paired with {site}. The line works in both directions.")
     return 0

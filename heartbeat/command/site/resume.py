@@ -71,15 +71,16 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     owners = outcome.result or []
     if arguments.json:
         streams.json({**outcome.plan.facts, "guests": [o._asdict() for o in owners]})
-    elif not outcome.plan.details and not owners:
-        streams.line("No guest is replicated yet.")
-    elif outcome.result is None:
-        for step in outcome.plan.details:
-            streams.line(f"{step.guest} {_ACTIONS[step.action].format(step.peer)}.")
-    else:
-        for owner in owners:
-            text = owner.problem or f"site {owner.site} owns it"
-            streams.line(f"{owner.guest}: {text}")
+    with streams.result():
+        if not outcome.plan.details and not owners:
+            streams.line("No guest is replicated yet.")
+        elif outcome.result is None:
+            for step in outcome.plan.details:
+                streams.line(f"{step.guest} {_ACTIONS[step.action].format(step.peer)}.")
+        else:
+            for owner in owners:
+                text = owner.problem or f"site {owner.site} owns it"
+                streams.line(f"{owner.guest}: {text}")
     return terminal.NO if any(owner.problem for owner in owners) else 0
 
 

@@ -53,12 +53,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     newest = {}
     for attempt in attempts:
         newest[attempt.guest] = attempt
-        if arguments.json:
-            continue
-        if attempt.sent is None:
-            streams.say(f"{attempt.guest}: {attempt.reason}")
-        elif attempt.sent.compared or not arguments.due:  # no log line each minute
-            streams.line(_summary(attempt.sent))
+        with streams.result():
+            if attempt.sent is None:
+                streams.say(f"{attempt.guest}: {attempt.reason}")
+            elif attempt.sent.compared or not arguments.due:  # no log line each minute
+                streams.line(_summary(attempt.sent))
     if arguments.json:
         cycles = tuple(a.sent for a in newest.values() if a.sent)
         failures = {a.guest: a.reason for a in newest.values() if not a.sent}
@@ -75,14 +74,15 @@ def _announce(
     ]
     if arguments.json:
         streams.json({"dry_run": True, "verify": arguments.verify, "guests": guests})
-        return int(not chosen)
     what = (
         "compares its whole disks with" if arguments.verify else "sends its changes to"
     )
-    for guest, (outgoing, node) in chosen.items():
-        streams.line(f"{guest}: {node or 'this node'} {what} site {outgoing.how.site}.")
-    if not chosen:
-        streams.line("This site has no guest to send.")
+    with streams.result():
+        for guest, (outgoing, node) in chosen.items():
+            site = outgoing.how.site
+            streams.line(f"{guest}: {node or 'this node'} {what} site {site}.")
+        if not chosen:
+            streams.line("This site has no guest to send.")
     return int(not chosen)
 
 

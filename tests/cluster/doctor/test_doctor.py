@@ -285,7 +285,7 @@ def test_status_and_explain_tell_where_guests_are_and_why(
     lab.cluster.pcs("resource", "disable", GUEST)
     try:
         lab.wait_idle()
-        assert "target-role is Stopped" in _shown(healthy, "explain", GUEST)
+        assert "switched off on purpose" in _shown(healthy, "explain", GUEST)
     finally:
         lab.cluster.pcs("resource", "enable", GUEST)
     wait_healthy(healthy)

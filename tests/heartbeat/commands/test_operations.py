@@ -5,6 +5,7 @@ import inspect
 import itertools
 import json
 import pkgutil
+import re
 from pathlib import Path
 
 import jsonschema
@@ -30,6 +31,11 @@ OPERATIONS = {
     for name, kind in inspect.getmembers(module, inspect.isclass)
     if issubclass(kind, Operation) and not inspect.isabstract(kind)
 }
+OF_PACEMAKER = re.compile(
+    r"target-role|hv_memory|utilization|INFINITY|stonith|meta[ _]|constraint|stickiness"
+    r"|^[-+~] (resource|clone|option)",
+    re.MULTILINE,
+)
 pytestmark = pytest.mark.parametrize("name", sorted({*OPERATIONS, *CASES}))
 
 
@@ -39,7 +45,10 @@ def fresh(name, tmp_path_factory, monkeypatch):
 
 
 def run(case, *flags):
-    """Return the kind and code of each event, all of which must fit the schema."""
+    """Return the kind and code of each event.
+
+    All must fit the schema. Each plan and each success must have its sentences.
+    """
     words = list(case.words)
     at = words.index("--") if "--" in words else len(words)
     code, out, err = case.context.vmha(*words[:at], "--json-lines", *flags, *words[at:])
@@ -49,7 +58,23 @@ def run(case, *flags):
         jsonschema.Draft7Validator(SCHEMA).validate(event)
     assert [e for e in events if e["event"] == "result"] == events[-1:]
     assert (code, err) == (events[-1]["facts"]["exit_code"], "")
+    if events[-1]["code"] != "refused":
+        check_sentences(events, has_succeeded=not (code or "--dry-run" in flags))
     return [(event["event"], event["code"]) for event in events]
+
+
+def check_sentences(events, has_succeeded):
+    plans = [event["facts"] for event in events if event["event"] == "plan"]
+    plans = [plan for plan in plans if not plan["is_empty"]]
+    texts = [plan["description"] for plan in plans]
+    if plans and has_succeeded:
+        texts.append(events[-1]["text"])
+    for text in texts:
+        assert len(text.split()) >= 3, "see 'Add an operation' in CONTRIBUTING.md"
+        assert not OF_PACEMAKER.search(text)
+        assert "?" not in text
+    for plan in plans:
+        assert not (plan.get("loses") and plan["loses"] in plan["description"])
 
 
 def test_a_dry_run_shows_the_plan_and_changes_nothing(fresh):

@@ -120,7 +120,7 @@ def test_with_only_an_unpromoted_instance_it_is_down(tmp_path):
     del cib.find("status/node_state[@uname='node1']")[:]
     cib.getroottree().write(str(vmha.cib))
     assert vmha("status") == 1
-    assert "Guest ledger is down: Pacemaker has promoted none" in vmha.said
+    assert "Guest ledger is down: none of its lockstep instances" in vmha.said
 
 
 def test_what_would_touch_only_one_half_is_refused(tmp_path):

@@ -31,21 +31,21 @@ def test_a_default_role_stops_a_guest_that_sets_none_itself() -> None:
     ill = Patient()
     default(ill, "target-role", "Stopped")
     now = situation(ill, DOWN)
-    assert down(now, "web1").startswith("the default target-role is Stopped")
+    assert down(now, "web1").startswith("the cluster's default keeps guests stopped")
     states = {
         row.name: row.state
         for row in overview.of(now.cib, now.observed, None, {}).guests
     }
     assert states["web1"] == "stopped"
     ill.meta("web1", "target-role", "Started")
-    assert "target-role" not in down(situation(ill, DOWN), "web1")
+    assert "keeps guests stopped" not in down(situation(ill, DOWN), "web1")
 
 
 def test_a_cluster_that_is_told_to_stop_everything_is_named_first() -> None:
     ill = Patient()
     ill.option("stop-all-resources", "true")
     now = situation(ill, DOWN, has_quorum=False)
-    assert down(now, "web1").startswith("stop-all-resources is true")
+    assert down(now, "web1").startswith("the cluster is set to stop everything")
 
 
 def test_a_guest_of_a_lost_node_is_not_known_to_run() -> None:

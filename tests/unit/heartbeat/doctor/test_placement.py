@@ -161,7 +161,7 @@ def test_capacity_names_what_is_needed_and_what_is_free() -> None:
     path = ".//node[@uname='n2']/utilization/nvpair[@name='hv_memory']"
     ill.one(path).set("value", "6000")
     found = keeps_away(situation(ill), "db1", "n2")
-    assert found["capacity"] == "it needs 4096 hv_memory, and 1904 are free"
+    assert found["capacity"] == "it needs 4096 MiB of memory, and 1904 are free"
 
 
 def test_a_guest_that_could_be_elsewhere_tells_why_it_is_here() -> None:
@@ -171,7 +171,7 @@ def test_a_guest_that_could_be_elsewhere_tells_why_it_is_here() -> None:
     assert "score 100" in here(situation(ill), "db1", "n1")
     ill.constraint("rsc_location", id="p2", rsc="db1", node="n2", score="200")
     now = situation(ill)
-    assert "its constraints prefer n2" in here(now, "db1", "n1")
+    assert "it prefers n2" in here(now, "db1", "n1")
     assert now.rules.score("db1", "n2") == 200
 
 
@@ -184,7 +184,7 @@ def test_a_guest_with_nowhere_else_to_go_says_so() -> None:
 def test_a_stopped_guest_was_told_to_stop() -> None:
     ill = Patient()
     ill.meta("web1", "target-role", "Stopped")
-    assert "target-role is Stopped" in down(situation(ill, DOWN), "web1")
+    assert "switched off on purpose" in down(situation(ill, DOWN), "web1")
 
 
 def test_without_quorum_nothing_runs() -> None:

@@ -41,7 +41,8 @@ def test_it_shows_the_forecast_and_each_stage(said):
     first, _, *stages = (line.partition(",")[0] for line in answer.splitlines())
     assert (code, first) == (0, "All 3 guests can move live.")
     states = ("empty", "a member again", "healthy", "done")
-    assert stages == [*(f"n2  is {state}" for state in states), "Done."]
+    assert stages[:-1] == [f"n2  is {state}" for state in states]
+    assert stages[-1] == "The maintenance of n2 is finished."
 
 
 @pytest.mark.parametrize(
