@@ -60,10 +60,18 @@ CEPH = ("ceph-mgr", "ceph-mon", "ceph-osd", "qemu-block-extra")
 DISKS = ("e2fsprogs", "fdisk", "mtools")
 
 # What packaging/build-deb builds with; the lab installs that package in its nodes.
-BUILD = ("debhelper", "dh-python", "dpkg-dev", "novnc")
+BUILD = ("debhelper", "dh-python", "dpkg-dev", "node-xterm", "novnc")
 
 # lab.browser and lab.cockpit. A tier with nodejs gets the tools of package.json too.
-WEB = ("chromium", "cockpit-system", "cockpit-ws", "dbus-daemon", "nodejs", "novnc")
+WEB = (
+    "chromium",
+    "cockpit-system",
+    "cockpit-ws",
+    "dbus-daemon",
+    "node-xterm",
+    "nodejs",
+    "novnc",
+)
 
 LAB = ("debian-archive-keyring", "debootstrap", "iproute2", "openipmi")
 
