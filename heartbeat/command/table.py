@@ -41,8 +41,8 @@ LONG = (
     *("start", "stop", "power-off", "restart", "move"),
     *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
     *("balance", "resize", "address", "limit", "power", "unblock", "drill"),
-    *("backup", "snapshot", "clone", "create", "rename", "setup"),
-    *("shutdown", "startup", "mirror", "site"),
+    *("backup", "snapshot", "clone", "create", "rename", "set", "setup"),
+    *("shutdown", "startup", "mirror", "site", "image"),
 )
 """These take DETACH and NO_QUEUE. The task's process is ``vmha --task ID``."""
 BEFORE_FENCING = ("setup", "install-agents")
@@ -74,6 +74,7 @@ GUESTS: tuple[Subcommand, ...] = (
     ),
     Subcommand("show", "one guest: disks, interfaces, firmware, load, policy, backups"),
     Subcommand("create", "make a guest from an image or an ISO, or bring one in"),
+    Subcommand("choices", "the storages, classes and host groups for a new guest"),
     Subcommand("clone", "make new guests from a template or another guest"),
     Subcommand("add", "add a guest that already has a libvirt definition"),
     Subcommand("rename", "give a stopped guest another name"),
@@ -86,6 +87,7 @@ GUESTS: tuple[Subcommand, ...] = (
     Subcommand("move", "move a guest live to another node or storage"),
     Subcommand("console", "open a guest's serial console or its screen"),
     Subcommand("resize", "give a running guest other processors, memory, disks, cards"),
+    Subcommand("set", "set a guest's tags, class, backup schedule, policy", "settings"),
     Subcommand("address", "give a running guest another IP address, on trial"),
     Subcommand("limit", "limit what running guests use, by class"),
 )
@@ -95,6 +97,7 @@ DIAGNOSIS: tuple[Subcommand, ...] = (
     Subcommand("check", "find faults, and what to do about them"),
     Subcommand("explain", "why a guest is down, or on its node"),
     Subcommand("history", "what happened to nodes and guests, how long, and why"),
+    Subcommand("load", "what nodes and guests use: now, and as graphs"),
     Subcommand("watch", "the verdict and what each node's loss does, on every change"),
 )
 
@@ -108,6 +111,7 @@ FORECASTS: tuple[Subcommand, ...] = (
 NODES: tuple[Subcommand, ...] = (
     Subcommand("setup", "make a cluster of bare Debian nodes, and prove its fencing"),
     Subcommand("nodes", "the nodes with their versions and processors"),
+    Subcommand("networks", "the bridges of each node, their VLANs and guests"),
     Subcommand("maintain", "work on one node at a time; the guests keep running"),
     Subcommand("balance", "move guests off overloaded nodes"),
     Subcommand("power", "switch idle nodes off, and on again when needed"),
@@ -120,6 +124,7 @@ NODES: tuple[Subcommand, ...] = (
 
 DATA: tuple[Subcommand, ...] = (
     Subcommand("storage", "where disks and backups are, and how much is free"),
+    Subcommand("image", "ISOs and disk images for new guests: list, add, delete"),
     Subcommand("snapshot", "keep a guest's disks before an update, and revert to them"),
     Subcommand("backup", "back up running guests; verify and restore the backups"),
     Subcommand("mirror", "mirrored disks: their state; repair and verify them"),
@@ -158,6 +163,7 @@ INTERNAL: tuple[Subcommand, ...] = (
     Subcommand("node-fence", "this node's part in the fencing of a guest"),
     Subcommand("node-guests", "print this node's data for vmha list"),
     Subcommand("node-ledger", "exchange the ledger of outages with another node"),
+    Subcommand("node-load", "record or print this node's data for vmha load"),
     Subcommand("node-lvm", "activate or deactivate volumes of a shared volume group"),
     Subcommand("node-mirror", "one step of vmha mirror on this node"),
     Subcommand("node-recover", "retry failed starts, and probe the guests' services"),

@@ -97,6 +97,8 @@ FIXED = {
         "/usr/lib/systemd/system/vmha-clock.timer",
         "/usr/lib/systemd/system/vmha-ledger.service",
         "/usr/lib/systemd/system/vmha-ledger.timer",
+        "/usr/lib/systemd/system/vmha-load.service",
+        "/usr/lib/systemd/system/vmha-load.timer",
         "/usr/lib/systemd/system/vmha-backup.service",
         "/usr/lib/systemd/system/vmha-backup.timer",
         "/usr/lib/systemd/system/vmha-offsite.service",
@@ -201,9 +203,10 @@ def test_no_package_installs_lockstep(debs: dict[str, Path]) -> None:
             assert "lockstep" not in _field(debs[name], field), name
 
 
-def test_the_page_names_the_novnc_that_it_contains(debs: dict[str, Path]) -> None:
-    version = run(["dpkg-query", "-W", "-f", "${Version}", "novnc"], 60).stdout
-    assert _field(debs["vmha-cockpit"], "Built-Using") == f"novnc (= {version})"
+def test_the_page_names_the_scripts_that_it_contains(debs: dict[str, Path]) -> None:
+    query = ["dpkg-query", "-W", "-f", "${Package} (= ${Version})"]
+    used = [run([*query, name], 60).stdout for name in ("node-xterm", "novnc")]
+    assert _field(debs["vmha-cockpit"], "Built-Using") == ", ".join(used)
 
 
 def test_the_packages_of_one_build_go_together(debs: dict[str, Path]) -> None:
@@ -288,6 +291,7 @@ def page_files() -> set[str]:
     docs = ROOT / "docs"
     own += ["manual" / path.relative_to(docs) for path in docs.rglob("*.*")]
     needed = ("manifest.json", "novnc/copyright", "novnc/core/rfb.js")
+    needed += ("xterm/copyright", "xterm/xterm.css", "xterm/xterm.js")
     return {f"{PAGE}/{name}" for name in (*own, *copied, *needed)}
 
 

@@ -3,49 +3,86 @@
 import { h } from "../dom.js";
 import { query, redraw } from "../store.js";
 import { duration, moment } from "../text.js";
-import { answered, badge, button, card, gaps, note } from "../widgets.js";
+import {
+  answered,
+  badge,
+  button,
+  card,
+  empty,
+  gaps,
+  note,
+  select,
+} from "../widgets.js";
 
 const PAGE = 50;
-const PERIODS = { "7d": "7 days", "30d": "30 days", "365d": "1 year" };
+const PERIODS = {
+  "1d": "24 hours",
+  "7d": "7 days",
+  "30d": "30 days",
+  "365d": "1 year",
+};
 const KINDS = {
   "": "All incidents",
   failover: "Failovers",
+  guest: "Starts, stops, crashes",
+  move: "Moves",
   drill: "Drills",
   operation: "Who did what",
 };
-const shown = { since: "7d", kind: "", count: PAGE };
+const shown = { since: "7d", kind: "", search: "", count: PAGE };
 
 export function historyScreen() {
-  const filters = [filter("kind", "Kind", KINDS), filter("since", "Period", PERIODS)];
+  /** @param {Typed} event */
+  const oninput = ({ target }) => {
+    shown.search = target.value;
+    redraw();
+  };
+  const filters = [
+    h("input", {
+      type: "search",
+      placeholder: "Guest, node or user",
+      "aria-label": "Search",
+      value: shown.search,
+      oninput,
+    }),
+    select("Kind", Object.entries(KINDS), shown.kind, (kind) => (shown.kind = kind)),
+    select(
+      "Period",
+      Object.entries(PERIODS),
+      shown.since,
+      (since) => (shown.since = since),
+    ),
+  ];
   const history = query("history", `--since=${shown.since}`);
   return card(
     "History",
     filters,
-    answered(history, (answer) => timeline(answer, shown.kind)),
+    answered(history, (answer) => timeline(answer, shown.kind, shown.search)),
   );
 }
 
-/** @param {"since" | "kind"} name @param {string} label @param {Record<string, string>} choices */
-function filter(name, label, choices) {
-  /** @param {{target: HTMLSelectElement}} event */
-  const onchange = ({ target }) => {
-    shown[name] = target.value;
-    redraw();
-  };
-  const options = Object.entries(choices).map(([value, text]) =>
-    h("option", { value }, text),
-  );
-  return h("select", { "aria-label": label, value: shown[name], onchange }, options);
+/** @param {{sentence: string, guests?: string[], nodes?: string[]}} entry @param {string} search */
+function mentions({ sentence, guests = [], nodes = [] }, search) {
+  const text = [sentence, ...guests, ...nodes].join(" ").toLowerCase();
+  return search
+    .toLowerCase()
+    .split(/\s+/)
+    .every((word) => text.includes(word));
 }
 
 /** @param {IncidentList} history */
-export function timeline({ incidents, operations = [], unasked, unread }, kind = "") {
+export function timeline(
+  { incidents, operations = [], unasked, unread },
+  kind = "",
+  search = "",
+) {
   const newest = [
     ...incidents,
     ...operations.map((one) => ({ ...one, kind: "operation", stages: null })),
   ]
     .sort((one, other) => one.at_s - other.at_s)
     .filter((incident) => !kind || incident.kind === kind)
+    .filter((incident) => mentions(incident, search))
     .reverse();
   const failover = newest.find((incident) => incident.kind === "failover");
   const more = () => {
@@ -63,7 +100,11 @@ export function timeline({ incidents, operations = [], unasked, unread }, kind =
     gaps("Some events may be missing.", { ...unasked, ...unread }),
     items.length
       ? h("ol.timeline", null, items)
-      : note("Nothing is recorded in this period."),
+      : empty(
+          kind || search
+            ? "Nothing matches in this period."
+            : "Nothing is recorded in this period.",
+        ),
     newest.length > shown.count && h("div", null, button("Show older incidents", more)),
   ];
 }

@@ -1,23 +1,28 @@
-// Each node's health and fencing, its maintenance, and the drills.
+// The list of nodes, a maintenance that is under way, and the drills.
 
 import { offer } from "../dialog.js";
 import { h } from "../dom.js";
-import { drill, maintain, resumeMaintenance, undoMaintenance } from "../operations.js";
+import { loadNow } from "../graphs.js";
+import { list } from "../list.js";
+import {
+  balance,
+  maintain,
+  resumeMaintenance,
+  undoMaintenance,
+} from "../operations/cluster.js";
 import { query } from "../store.js";
 import { moment } from "../text.js";
-import {
-  ago,
-  answered,
-  badge,
-  card,
-  details,
-  message,
-  note,
-  table,
-} from "../widgets.js";
+import { answered, badge, card, gaps, link, message, note, table } from "../widgets.js";
+import { guestsOf, nodeActions, nodeScreen, uptimeOf, versionsOf } from "./node.js";
+import { loadOf, memoryMeter, processorMeter } from "./node_load.js";
 
-/** @param {Cluster} cluster */
-export function nodesScreen(cluster) {
+const MOST_NAMES = 6;
+
+/** @param {Cluster} cluster @param {string} name of the one node to show */
+export function nodesScreen(cluster, name) {
+  const maintenance =
+    cluster.maintenance.length > 0 && maintenanceView(cluster.maintenance);
+  if (name) return [maintenance, nodeScreen(cluster, name)];
   const drills = answered(query("drill", "--list"), (/** @type {Drill[]} */ records) =>
     table(
       ["Time", "Fault", "Of", "Result"],
@@ -26,10 +31,95 @@ export function nodesScreen(cluster) {
     ),
   );
   return [
-    cluster.maintenance.length > 0 && maintenanceView(cluster.maintenance),
-    cluster.nodes.map((node) => nodeView(cluster, node)),
+    maintenance,
+    card(
+      "Nodes",
+      offer(balance(cluster)),
+      listView(cluster),
+      gaps("The load of some nodes is unknown.", loadNow().unknown),
+    ),
     card(`Drills from ${cluster.node}`, null, drills),
   ];
+}
+
+/** @param {Cluster} cluster */
+const listView = (cluster) =>
+  list({
+    id: "nodes",
+    rows: cluster.nodes,
+    key: ({ name }) => name,
+    empty: "The cluster has no nodes.",
+    columns: [
+      {
+        label: "Node",
+        value: ({ name }) => name,
+        cell: ({ name }) => link(name, "nodes", name),
+      },
+      {
+        label: "State",
+        value: ({ state }) => state,
+        cell: (node) => stateView(cluster, node),
+        phone: "bare",
+      },
+      {
+        label: "Processors",
+        value: (node) => loadOf(node)?.cpu_percent,
+        cell: (node) => processorMeter(node, true),
+        descending: true,
+      },
+      {
+        label: "Memory",
+        value: (node) => loadOf(node)?.memory_bytes,
+        cell: (node) => memoryMeter(node, true),
+        descending: true,
+      },
+      {
+        label: "Guests",
+        value: ({ guests }) => guests,
+        cell: ({ name }) => namesView(cluster, name),
+        descending: true,
+      },
+      { label: "vmha", value: ({ name }) => versionsOf(name)("vmha") },
+      { label: "Uptime", value: (node) => loadOf(node)?.uptime_s, cell: uptimeOf },
+      { label: "Actions", cell: (node) => nodeActions(cluster, node) },
+    ],
+    selected: (nodes) => offer(maintain(nodes, cluster)),
+  });
+
+/** @param {Cluster} cluster @param {ClusterNode} node */
+function stateView(
+  { fencing, unfenced, proofs, remote_hosts },
+  { name, state, health },
+) {
+  const fails = fencing.some(
+    ({ targets, is_well }) => targets.includes(name) && !is_well,
+  );
+  return h(
+    "div.remarked",
+    null,
+    badge(state),
+    health.word && health.word !== "good" && badge(`health: ${health.word}`),
+    fails && badge("fence device fails", "bad"),
+    unfenced.includes(name)
+      ? badge("no fence device", "bad")
+      : !proofs[name].holds && note("fencing not proven"),
+    remote_hosts?.[name] !== undefined && note("remote host"),
+  );
+}
+
+/** @param {Cluster} cluster @param {string} node */
+function namesView(cluster, node) {
+  const guests = guestsOf(cluster, node);
+  const rest = guests.length - MOST_NAMES;
+  if (!guests.length) return "none";
+  return h(
+    "span",
+    null,
+    guests
+      .slice(0, MOST_NAMES)
+      .map(({ name }, at) => [at > 0 && ", ", link(name, "guests", name)]),
+    rest > 0 && ` and ${rest} more`,
+  );
 }
 
 /** @param {Maintenance[]} records */
@@ -51,49 +141,6 @@ function maintenanceView(records) {
       ]),
       "",
     ),
-  );
-}
-
-/** @param {Cluster} cluster @param {ClusterNode} node */
-function nodeView(cluster, { name, state, guests, health }) {
-  const devices = cluster.fencing
-    .filter((device) => device.targets.includes(name))
-    .map(({ name, is_well, answer }) => [
-      badge(is_well ? "reachable" : "fails"),
-      note(`${name}: ${answer}`),
-    ]);
-  const none = cluster.unfenced.includes(name)
-    ? badge("no device", "bad")
-    : "no device names this node";
-  const proof = cluster.proofs[name];
-  const member = cluster.remote_hosts?.[name];
-  const connection = member ? `connected through ${member}` : "not connected";
-  return card(
-    [name, " ", badge(state)],
-    [offer(maintain(name)), offer(drill(name))],
-    member !== undefined && note(`A remote host without a vote, ${connection}.`),
-    details([
-      ["Guests", guests],
-      [
-        "Health",
-        [
-          badge(health.word || "not watched"),
-          health.reasons.map((reason) => h("p", null, reason)),
-          health.stays && note(`Its guests stay, because ${health.stays}.`),
-          health.unknown.length > 0 &&
-            note(`Not watched: ${health.unknown.join("; ")}`),
-        ],
-      ],
-      ["Fence devices", devices.length ? devices : none],
-      [
-        "Last proof of fencing",
-        [
-          proof.at_s ? h("p", null, "Switched off ", ago(proof.at_s)) : null,
-          !proof.holds && badge("not proven"),
-          note(proof.text),
-        ],
-      ],
-    ]),
   );
 }
 

@@ -1,74 +1,172 @@
-// The first screen: the verdict, the problems, and what the loss of a node would do.
+// The first screen: the verdict, the problems, the forecast, and the fullest storage.
 
+import { offer } from "../dialog.js";
 import { h } from "../dom.js";
-import { redraw, store } from "../store.js";
-import { counted, duration, mib } from "../text.js";
-import { run } from "../vmha.js";
+import { cited } from "../manual.js";
+import { menu } from "../menu.js";
+import { balance, shutdown, startup, undo } from "../operations/cluster.js";
+import { sparingQuery } from "../sparing.js";
+import { store } from "../store.js";
+import { counted, duration, size } from "../text.js";
 import {
-  address,
   ago,
   answered,
   badge,
-  button,
   card,
-  gaps,
   link,
   message,
+  meter,
   note,
   table,
-  toneOf,
 } from "../widgets.js";
+import { checkView } from "./findings.js";
+import { forecastView } from "./forecast.js";
 
-const MOST_CHIPS = 24;
-const MOST_REPLICAS = 10;
+const MOST_REPLICAS = 5;
+const MOST_SPACES = 6;
+const MOST_LINKS = 6;
+const RECENT_S = 86_400;
 const TONES = { healthy: "good", problems: "bad", unknown: "busy" };
-/** The node under the pointer or focus, and the one that was clicked. */
-const chosen = { pointed: "", pinned: "" };
-/** @type {(Pick<Query, "result" | "notices"> & {at_s: number}) | null} */
-let check = null;
 
 /** @param {Cluster} cluster */
 export function overviewScreen(cluster) {
-  const { verdict, sentence, problems, warnings, failover } = cluster;
-  const name = chosen.pointed || chosen.pinned;
-  const loss = cluster.losses?.[name];
+  const { problems, warnings } = cluster;
   return [
-    h(
-      "section.card.verdict",
-      { class: TONES[verdict] },
-      h(
-        "h2",
-        { "aria-live": "polite" },
-        store.failure ? "The present state is unknown." : sentence,
-      ),
-      failover &&
-        note(
-          "Last failover ",
-          ago(failover.at_s),
-          `: ${failover.sentence}. `,
-          link("History", "history"),
-        ),
-    ),
+    verdictView(cluster),
     problems.length + warnings.length > 0 &&
       card(
         problems.length ? "Problems" : "Warnings",
         null,
-        problems.map((problem) => problemView("bad", problem)),
-        warnings.map((warning) => problemView("warning", warning)),
+        problems.map((problem) => problemView(cluster, "bad", problem)),
+        warnings.map((warning) => problemView(cluster, "warning", warning)),
       ),
+    forecastView(cluster),
     card(
-      "What happens if a node dies now?",
-      null,
-      h(
-        "div.nodes",
-        null,
-        cluster.nodes.map((node) => nodeView(cluster, node, loss, node.name === name)),
-      ),
-      h("div.forecast", { "aria-live": "polite" }, forecast(cluster, name)),
+      "Storage",
+      link("All storage", "storage"),
+      answered(sparingQuery("storage"), storageView),
     ),
     cluster.replicas && replicasView(cluster.replicas),
-    checkView(),
+    checkView(cluster),
   ];
+}
+
+/** In place of the verdict while Pacemaker does not run because of a shutdown. */
+export const shutDownView = () =>
+  message(
+    "warning",
+    "The cluster is shut down.",
+    h(
+      "p",
+      null,
+      "Pacemaker does not run on this node. Switch the storage on before you start the cluster.",
+    ),
+    h("div", null, offer(startup, { class: "primary" })),
+  );
+
+/** @param {Cluster} cluster */
+function verdictView(cluster) {
+  const { verdict, sentence, forecast, nodes, guests } = cluster;
+  const online = nodes.filter(({ state }) => state === "online").length;
+  const running = guests.filter(({ state }) => state === "running").length;
+  const lines = [
+    h(
+      "h2",
+      { "aria-live": "polite" },
+      store.failure ? "The present state is unknown." : sentence,
+    ),
+    !store.failure && [
+      forecast !== sentence && h("p.lead", null, forecast),
+      note(
+        `${online} of ${counted(nodes.length, "node")} online · ${running} of ${counted(guests.length, "guest")} running`,
+      ),
+    ],
+  ];
+  const actions = [
+    cluster.shutdown && !store.failure && offer(startup, { class: "primary" }),
+    menu("Actions of the cluster", [balance(cluster), undo, "-", shutdown], "Actions"),
+  ];
+  return [
+    h(
+      "section.card.verdict",
+      { class: store.failure ? "plain" : TONES[verdict] },
+      h("div.head", null, h("div", null, lines), h("div.actions", null, actions)),
+    ),
+    failoverView(cluster),
+  ];
+}
+
+/** @param {Cluster} cluster */
+function failoverView({ failover, fenced }) {
+  const last = fenced ?? failover;
+  if (!last) return null;
+  const text = fenced
+    ? [`${fenced.node} was fenced `, ago(last.at_s), ". "]
+    : ["Last failover ", ago(last.at_s), `: ${failover?.sentence}. `];
+  const line = [text, link("See what happened", "history")];
+  return store.heard_s - last.at_s < RECENT_S ? message("warning", line) : note(line);
+}
+
+/** @param {Cluster} cluster @param {string} tone
+ * @param {{text: string, remedy: string, code?: string, subjects?: string[]}} problem */
+function problemView(cluster, tone, { text, remedy, code = "", subjects = [] }) {
+  const links = placesOf(cluster, code, subjects);
+  return message(
+    tone,
+    cited(text),
+    remedy && h("p", null, cited(remedy)),
+    links.length > 0 && h("div.places", null, links),
+  );
+}
+
+/** Links to the screens that deal with a problem.
+ * @param {Cluster} cluster @param {string} code @param {string[]} subjects */
+function placesOf({ nodes, guests }, code, subjects) {
+  if (code === "shut-down") return [];
+  if (code.startsWith("mirror-")) return [link("Open the mirrors", "mirrors")];
+  if (code.startsWith("replica-")) return [link("Open the replicas", "site")];
+  return Object.entries({ nodes, guests }).flatMap(([screen, members]) =>
+    subjects
+      .slice(0, MOST_LINKS)
+      .filter((subject) => members.some(({ name }) => name === subject))
+      .map((subject) => link(`Open ${subject}`, screen, subject)),
+  );
+}
+
+/** What is running out comes first, then the fullest. @param {StorageGlance} answer */
+function storageView({ storage, unknown, unmeasured, missing }) {
+  /** @param {SpaceGlance} space */
+  const rank = ({ stage, used_bytes, free_bytes }) =>
+    ["", "high", "urgent"].indexOf(stage) + used_bytes / (used_bytes + free_bytes || 1);
+  const fullest = [...storage].sort((a, b) => rank(b) - rank(a)).slice(0, MOST_SPACES);
+  const rest = storage.length - fullest.length;
+  const gaps = [...Object.keys(unknown), ...unmeasured];
+  if (missing.length) gaps.push(`the files of ${counted(missing.length, "guest")}`);
+  return [
+    fullest.length > 0 && h("div.spaces", null, fullest.map(spaceView)),
+    rest > 0 && note(`${rest} more are not shown.`),
+    gaps.length > 0 && message("warning", `Not measured: ${gaps.join(", ")}.`),
+    !storage.length && !gaps.length && note("No storage holds disks or backups yet."),
+  ];
+}
+
+/** @param {SpaceGlance} space */
+function spaceView(space) {
+  const { kind, name, storages, used_bytes, free_bytes, stage, full_in_s } = space;
+  const max = used_bytes + free_bytes;
+  const facts = [
+    `${size(free_bytes)} free of ${size(max)}`,
+    kind.startsWith("thin-") && kind.replace("-", " "),
+    !space.is_shared && `on ${space.nodes.join(", ")}`,
+    full_in_s !== null && `full in ${duration(full_in_s)}`,
+  ];
+  const tone = stage && (stage === "urgent" ? "bad" : "warning");
+  return h(
+    "div",
+    null,
+    meter({ label: storages.join(", ") || name, value: used_bytes, max, tone }),
+    note(facts.filter(Boolean).join(" · ")),
+  );
 }
 
 /** The worst first. At the second site they are not among the guests.
@@ -82,7 +180,7 @@ function replicasView(replicas) {
   const rest = replicas.length - worst.length;
   return card(
     "What is lost if a site dies now?",
-    null,
+    link("All replicas", "site"),
     table(
       ["Guest", "Replica", "State", "Lag", "Drill"],
       worst.map(({ guest, site, state, labels }) => [
@@ -95,171 +193,6 @@ function replicasView(replicas) {
       ]),
       "",
     ),
-    rest > 0 && note(`${rest} more: vmha site status`),
+    rest > 0 && note(`${rest} more are not shown.`),
   );
-}
-
-/** @param {string} tone @param {{text: string, remedy: string}} problem */
-const problemView = (tone, { text, remedy }) =>
-  message(tone, text, remedy && h("p", null, remedy));
-
-/** @param {Cluster} cluster @param {string} name */
-function forecast({ losses, verdict }, name) {
-  if (!name)
-    return note("Point at a node, or select it, to see where its guests would go.");
-  const loss = losses?.[name];
-  if (!loss) {
-    const isPending = !losses || verdict === "unknown";
-    return note(
-      isPending ? "The forecast is being made…" : `There is no forecast for ${name}.`,
-    );
-  }
-  return message(
-    loss.holds ? "busy" : "bad",
-    loss.sentence,
-    loss.notes.map((text) => h("p", null, text)),
-  );
-}
-
-/** @param {Partial<typeof chosen>} change */
-function choose(change) {
-  Object.assign(chosen, change);
-  redraw();
-}
-
-/** @param {Cluster} cluster @param {ClusterNode} node @param {Loss | undefined} loss
- * @param {boolean} isChosen */
-function nodeView(cluster, node, loss, isChosen) {
-  const { name } = node;
-  const [point, leave] = [
-    () => choose({ pointed: name }),
-    () => choose({ pointed: "" }),
-  ];
-  const isPinned = chosen.pinned === name;
-  const select = button(
-    name,
-    () => choose({ pinned: isPinned ? "" : name, pointed: "" }),
-    {
-      class: "quiet",
-      "aria-pressed": String(isPinned),
-      "aria-label": `If ${name} dies`,
-      onfocus: point,
-      onblur: leave,
-    },
-  );
-  const arriving = cluster.guests.filter(
-    (guest) => loss?.arrivals[guest.name] === name,
-  );
-  const own = cluster.guests.filter((guest) => guest.node === name);
-  const more = loss?.added[name] ?? { cpu: 0, memory_mib: 0 };
-  // Not onmouseenter: a card that grows must not put another one under the pointer.
-  const props = {
-    key: name,
-    class: isChosen && loss && "chosen",
-    onmousemove: isChosen ? null : point,
-    onmouseleave: leave,
-    mount: () => leave,
-  };
-  return h(
-    "div.node",
-    props,
-    h("div.head", null, h("h3", null, select), badge(node.state)),
-    bar("Memory", node.memory_used_mib, more.memory_mib, node.memory_mib, mib),
-    bar("Processors", node.cpu_used, more.cpu, node.cpu, String),
-    h(
-      "ul.chips",
-      { "aria-label": `Guests of ${name}` },
-      chips(own, (guest) => resident(guest, loss)),
-      chips(arriving, (guest) => newcomer(guest, loss)),
-    ),
-  );
-}
-
-/** @param {Guest[]} guests @param {(guest: Guest) => View} show */
-function chips(guests, show) {
-  const rest = guests.length - MOST_CHIPS;
-  return [
-    guests
-      .slice(0, MOST_CHIPS)
-      .map((guest) => h("li", { key: guest.name }, show(guest))),
-    rest > 0 && h("li.note", null, `and ${rest} more`),
-  ];
-}
-
-/** @param {Guest} guest @param {Loss} [loss] */
-function resident({ name, state }, loss) {
-  const isDown = loss?.down.includes(name);
-  const target = loss?.arrivals[name];
-  const fate = isDown
-    ? ": stays down"
-    : target
-      ? ` → ${target}`
-      : state !== "running" && `: ${state}`;
-  const tone = isDown ? "bad" : target ? "plain" : toneOf(state);
-  return h("a.badge", { class: tone, href: address("guests", name) }, name, fate);
-}
-
-/** @param {Guest} guest @param {Loss} [loss] */
-function newcomer({ name }, loss) {
-  const outage_s = loss?.outage_s[name];
-  return h(
-    "span.badge.busy.arriving",
-    null,
-    `+ ${name}`,
-    outage_s ? `, ${duration(Math.round(outage_s))}` : "",
-  );
-}
-
-/** @param {string} label @param {number} used @param {number} more
- * @param {number | null} capacity @param {(amount: number) => string} format */
-function bar(label, used, more, capacity, format) {
-  const added = more > 0 ? ` + ${format(more)}` : "";
-  const text = `${format(used)}${added} ${capacity === null ? "in use" : `of ${format(capacity)}`}`;
-  /** @param {number} amount */
-  const width = (amount) => ({
-    style: { width: `${capacity ? (100 * Math.max(amount, 0)) / capacity : 0}%` },
-  });
-  return h(
-    "div.bar",
-    null,
-    h("div.head", null, h("span", null, label), h("span.note", null, text)),
-    capacity !== null &&
-      h("div.track", null, h("span.used", width(used)), h("span.more", width(more))),
-  );
-}
-
-/** Only on request: it logs in to every management controller. */
-function checkView() {
-  const begin = async () => {
-    const own = (check = { result: null, notices: [], at_s: store.heard_s });
-    redraw();
-    Object.assign(own, { result: await run(["check"]) });
-    redraw();
-  };
-  return card(
-    "Full check",
-    button("Run all checks", begin, { disabled: check !== null && !check.result }),
-    check
-      ? answered(check, findings)
-      : note("Asks every node and every fence device, as vmha check does."),
-  );
-}
-
-/** @param {CheckReport} report */
-function findings({ findings, unknown, unasked, checks }) {
-  const unchecked = unknown.map((gap) => [`${gap.check}, ${gap.subject}`, gap.reason]);
-  return [
-    note(
-      `${counted(checks, "check")}, ${counted(findings.length, "finding")}; `,
-      check && ago(check.at_s),
-      ".",
-    ),
-    findings.map(({ severity, subject, text, remedy }) =>
-      problemView(toneOf(severity), { text: `${subject}: ${text}`, remedy }),
-    ),
-    gaps("This could not be checked.", {
-      ...unasked,
-      ...Object.fromEntries(unchecked),
-    }),
-  ];
 }
