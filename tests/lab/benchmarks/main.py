@@ -66,6 +66,7 @@ def _arguments() -> argparse.Namespace:
     moves = which.add_parser("move", help="a live move of disks, and virsh blockcopy")
     moves.add_argument("--mib", type=int, default=16384, help="the data on the disk")
     moves.add_argument("--runs", type=int, default=3, help="so many runs of each")
+    which.add_parser("load", help="what recording the load of 300 guests costs")
     which.add_parser("recovery", help="a guest crashes, hangs or lacks its disk")
     which.add_parser("forecast", help="vmha plan on large clusters")
     scale = which.add_parser("scale", help="large clusters: commands and failover")
@@ -118,6 +119,12 @@ def _failover(options: argparse.Namespace) -> int:
     from lab.benchmarks.failover.shown import run
 
     return run(options.only or USUAL, options.rounds, options.guests, options.json)
+
+
+def _load(options: argparse.Namespace) -> int:
+    from lab.benchmarks import load
+
+    return load.run(LONG_ROUNDS if options.long else ROUNDS, options.json)
 
 
 def _move(options: argparse.Namespace) -> int:
@@ -353,6 +360,7 @@ COMMANDS = {
     "fencing": _fencing,
     "fence-behaviour": _fence_behaviour,
     "forecast": _forecast,
+    "load": _load,
     "move": _move,
     "recovery": _recovery,
     "scale": _scale,
