@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from vmha.heartbeat.command import amounts, consent, terminal
-from vmha.heartbeat.command.streams import Streams
+from vmha.heartbeat.command.streams import Streams, harmless
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -127,9 +127,11 @@ def ended(
         terminal.refused(outcome.refusals, streams)
     problem = outcome.result or ""
     if problem:
-        streams.say(f"the change was made, but {problem}: see vmha status and crm_mon")
+        sentence = f"the change was made, but {problem}: see vmha status and crm_mon"
+        streams.say(sentence)
     if sentence and outcome.result is not None:
-        with streams.result():
+        streams.results.insert(0, harmless(sentence))  # before the hint at vmha undo
+        if not (problem or arguments.json):
             streams.line(sentence)
     is_made = outcome.result is not None or outcome.plan.is_empty
     if arguments.json:

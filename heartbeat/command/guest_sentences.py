@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 PACEMAKERS_TIMEOUT_S = 20.0  # of an operation for which none is configured
 FORECASTS = {
     START: "{0} will start on {2}.",
-    STOP: "{0} will stop.",
+    STOP: "{0} will stop on {1}.",
     RESTART: "{0} will stop on {1}, and start on {2}.",
     MIGRATE: "{0} will move live from {1} to {2}.",
 }
@@ -36,7 +36,7 @@ def _of_effect(plan: GuestPlan, effect: Effect) -> str:
     name, action, source, target = effect
     place = target or "a free node, and stop again"
     if action not in (STOP, RESTART) or name not in plan.view.guests:
-        return FORECASTS[action].format(name, source, place)
+        return FORECASTS[action].format(name, source or "its node", place)
     if source is None:
         return f"{name} is not seen on any node, and will be kept from starting."
     is_own = name == plan.guest

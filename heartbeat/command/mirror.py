@@ -101,6 +101,10 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         terminal.refused(outcome.refusals, streams)
     with streams.result():
         if after is not None:
+            if arguments.action == KEEP:
+                streams.line(f"The copy on {arguments.node} is kept.")
+            else:
+                streams.line(f"The copying to {arguments.node} has begun.")
             _show(after, streams)
         elif plan.is_empty and not outcome.refusals:
             streams.line(f"No mirror lacks its disk on {arguments.node}.")

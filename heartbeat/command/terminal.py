@@ -71,18 +71,19 @@ def _described(
 ) -> events.Event:
     """Print a plan, and return its event with the same sentences."""
     plan: Plan[Any] = event.subject
-    is_possible = all(refusal.can_force for refusal in plan.refusals)
+    is_due = not plan.is_empty and all(refusal.can_force for refusal in plan.refusals)
     with streams.transcribed() as transcript:
-        if plan.summary and is_possible and not plan.is_empty:
+        if plan.summary and is_due:
             write = streams.line if is_dry_run else streams.transcribe
             write(plan.summary)
         show_plan(plan)
-    if plan.loses and plan.loses in transcript.lines:
-        transcript.lines.remove(plan.loses)  # it is a fact of its own
-    elif plan.loses and is_possible and is_dry_run and not streams.is_json:
-        streams.line(f"Lost: {plan.loses}")
+    # What is lost is a fact of its own.
+    lines = [line for line in transcript.lines if not (line and line in plan.loses)]
+    is_unsaid = plan.loses and lines == transcript.lines
+    if is_unsaid and is_due and is_dry_run and not streams.is_json:
+        streams.line(f"What is lost: {plan.loses}")
     described = {
-        "description": transcript.text,
+        "description": "\n".join(lines).strip("\n"),
         "details": "\n".join(transcript.details).strip("\n"),
         "is_empty": plan.is_empty,
     }

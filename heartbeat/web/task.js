@@ -1,20 +1,23 @@
 // Follows a task and shows its progress. The task does not depend on the page.
 
 import { h } from "./dom.js";
+import { sentences, technical } from "./plan.js";
 import { outdate, pause, redraw, store } from "./store.js";
 import { duration } from "./text.js";
 import { run } from "./vmha.js";
 import { message, waiting } from "./widgets.js";
 
 const RETRY_MS = 30_000;
-/** @type {Record<string, [tone: string, text: string]>} */
+/** With these and without an answer, it may be the following that has failed. */
+const UNCERTAIN = ["lost", "access-denied", "not-found", "error"];
+/** @type {Record<string, [tone: string, title: string]>} */
 const ENDINGS = {
-  ok: ["good", "Done."],
   refused: ["warning", "Refused."],
   terminated: ["warning", "Cancelled."],
   interrupted: ["warning", "Cancelled."],
   lost: ["warning", "The outcome is unknown."],
   "access-denied": ["warning", "The outcome is unknown."],
+  error: ["bad", "vmha could not continue."],
 };
 /** @type {Map<string, Progress>} */
 const followed = new Map();
@@ -24,7 +27,7 @@ export function follow(id) {
   const known = followed.get(id);
   /** @type {Progress} */
   const progress = known ?? { events: [], working: "", result: null };
-  if (known || store.failure) return progress;
+  if (known) return progress;
   followed.set(id, progress);
   run(["tasks", id], (event) => {
     if (event.code === "working") progress.working = event.text;
@@ -34,9 +37,10 @@ export function follow(id) {
   }).then(async (result) => {
     progress.result = result;
     redraw();
-    if (result.answer) return outdate();
+    if (result.answer || !UNCERTAIN.includes(result.code)) return outdate();
     await pause(RETRY_MS); // its node may answer again
     followed.delete(id);
+    if (store.failure) redraw();
   });
   return progress;
 }
@@ -45,41 +49,52 @@ export function follow(id) {
 export function progressOf(id) {
   const { events, working, result } = follow(id);
   const steps = events
-    .filter(({ event, text }) => event !== "plan" && text)
+    .filter(({ event, text }) => event === "progress" && text)
+    .filter(({ text }) => !result?.text.includes(text.trim()))
     .map(({ at_s, text }) =>
       h(
         "li",
         null,
-        h("span.offset", null, `+${duration(at_s - events[0].at_s)}`),
-        h("span", null, text),
+        h("span.note", null, `+${duration(Math.round(at_s - events[0].at_s))}`),
+        h("span.lines", null, text.trim()),
       ),
     );
+  const refusals = events.filter(({ event }) => event === "refusal");
+  const isUnexplained = result?.code !== "ok" && !result?.text && !refusals.length;
   return [
-    steps.length > 0 && h("ol.stages", null, steps),
+    steps.length > 0 && h("ol.task-steps", null, steps),
     h(
       "div",
       { role: "status" },
-      result ? ending(result) : waiting(working || "Working…"),
+      result ? ending(result, refusals) : waiting(working || "Working…"),
     ),
+    result?.answer && technical(JSON.stringify(result.answer, null, 2), isUnexplained),
   ];
 }
 
-/** @param {Result} result */
-function ending({ code, text, answer }) {
+/** @param {Result} result @param {VmhaEvent[]} refusals */
+function ending({ code, text, answer }, refusals) {
+  const said = text || olderText(answer);
+  if (code === "ok") {
+    const [first, ...more] = said.split("\n");
+    return message("good", first || "Done.", sentences(more.join("\n")));
+  }
   const [tone, title] = ENDINGS[code] ?? ["bad", "It did not succeed."];
+  const reasons = refusals.filter((refusal) => !said.includes(refusal.text));
+  return message(
+    tone,
+    title,
+    reasons.map((refusal) => sentences(refusal.text)),
+    sentences(said),
+  );
+}
+
+/** A node with an older release has its sentences only in the answer. @param {any} answer */
+function olderText(answer) {
   const failures = Object.entries(answer?.failures ?? {}).map((pair) =>
     pair.join(": "),
   );
-  const lines = [text, answer?.problem, ...failures, ...(answer?.notes ?? [])].filter(
-    Boolean,
-  );
-  const sentence = answer?.sentence;
-  const whole = h("pre", null, JSON.stringify(answer, null, 2));
-  const open = code !== "ok" && code !== "refused" && !lines.length && !sentence;
-  return message(
-    tone,
-    sentence || title,
-    lines.map((line) => h("p.lines", null, line)),
-    answer && h("details", { open }, h("summary", null, "The command's answer"), whole),
-  );
+  return [answer?.sentence, answer?.problem, ...failures, ...(answer?.notes ?? [])]
+    .filter(Boolean)
+    .join("\n");
 }

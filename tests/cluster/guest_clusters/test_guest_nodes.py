@@ -197,7 +197,7 @@ def test_two_guests_share_the_load_and_one_takes_all_of_it(lab, figures):
 def test_nothing_is_left_of_a_removed_node(lab):
     unspread, boot = GUESTS.partition("rules:")[0], boots(lab)[1]
     apply(lab, unspread)
-    assert "stop pool on web1-node" in vmha(lab, "remove", "web1", *SETTLE).stdout
+    assert "pool will stop on web1-node" in vmha(lab, "remove", "web1", *SETTLE).stdout
     until(60, lambda: fetched(lab, 80) == "web2", "web2 does not serve")
     apply(lab, "guests:\n  web2: {config: /srv/vm/web2.xml}")
     status = answer(lab, "status")

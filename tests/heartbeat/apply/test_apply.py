@@ -120,7 +120,7 @@ def test_undo_goes_back_apply_by_apply(vmha: Vmha) -> None:
     first = vmha.configured()
     vmha.edit("memory_mib: 2048", "memory_mib: 3072")
     assert vmha.on_file("apply", "--yes") == 0
-    assert "utilization hv_memory 2048 -> 3072" in vmha.said
+    assert "memory that the cluster counts: 2 GiB → 3 GiB" in vmha.said
     assert vmha("undo", "--yes") == 0
     assert changes(first, vmha.configured()) == ()
 

@@ -78,6 +78,15 @@ def test_the_result_has_the_answer_of_the_guests_node(line, context):
     assert (context.effects, context.claims) == ([], [])
 
 
+def test_the_result_has_the_sentence_of_the_guests_node(context):
+    words = ("snapshot", "delete", "db1", "update")
+    answer = context.vmha(*words, "--json")[1]
+    context.home, context.answer = "n2", Result(0, answer, "")
+    result = json.loads(context.vmha(*words, "--json-lines")[1].splitlines()[-1])
+    assert context.calls
+    assert result["text"] == "The snapshot update of db1 is deleted."
+
+
 def test_a_backup_on_another_node_is_a_success_also_beside_an_operation(context):
     answer = json.dumps({"copies": [context.copy.as_json()], "failures": {}})
     context.home, context.answer, context.rival = "n2", Result(0, answer, ""), "drill"

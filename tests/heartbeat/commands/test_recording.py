@@ -3,6 +3,7 @@
 import pytest
 from lab.operations.lifecycle import Scheduled, guest
 
+from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import caller
 from vmha.heartbeat.history import operations
 from vmha.heartbeat.operation import tasks
@@ -42,6 +43,25 @@ def test_a_command_of_a_terminal_is_one_task_that_can_be_followed(context):
     assert (task.user, task.state, task.is_detached) == ("ops", "ok", False)
     assert task.command == ["restart", "a", "b", "--yes"]
     assert tasks.read(task.id, 0).events[-1].event == "result"
+
+
+@pytest.mark.parametrize("flags", [[], ["--json"], ["--json-lines"]])
+def test_its_task_has_the_plan_and_the_result_in_sentences(context, flags):
+    assert context.vmha("move", "a", "--yes", *flags)[0] == 0
+    (task,) = tasks.listed().tasks
+    plan, *_, result = tasks.read(task.id, 0).events
+    assert plan.facts["description"] == "a will move live from n1 to n2."
+    assert task.sentence == result.text
+    assert result.text.startswith("a runs on n2 now")
+
+
+def test_its_task_has_the_error_that_has_ended_it(context):
+    def refuse(*_):
+        raise Refused("the CIB is read-only")
+
+    context.cluster.amend = refuse
+    assert context.vmha("stop", "a", "--yes")[0] == 2
+    assert "the CIB is read-only" in tasks.listed().tasks[0].sentence
 
 
 def test_the_history_keeps_two_commands_of_one_moment_apart(context):

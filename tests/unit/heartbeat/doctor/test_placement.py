@@ -168,7 +168,7 @@ def test_a_guest_that_could_be_elsewhere_tells_why_it_is_here() -> None:
     ill = Patient()
     assert here(situation(ill), "db1", "n1").startswith("no rule prefers another node")
     ill.constraint("rsc_location", id="p1", rsc="db1", node="n1", score="100")
-    assert "score 100" in here(situation(ill), "db1", "n1")
+    assert "it prefers this node" in here(situation(ill), "db1", "n1")
     ill.constraint("rsc_location", id="p2", rsc="db1", node="n2", score="200")
     now = situation(ill)
     assert "it prefers n2" in here(now, "db1", "n1")

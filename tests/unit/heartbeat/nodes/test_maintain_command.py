@@ -84,10 +84,10 @@ def test_a_refusal_is_for_programs_as_well(town, said):
 
 def test_only_work_that_was_done_is_called_done(said):
     said("n2", "--yes")
-    assert "Done" in said("--resume")[1]
+    assert "is finished" in said("--resume")[1]
     said("n2", "--yes")
-    assert "Done" not in said("--undo")[1]
-    assert "Done" not in said("--resume")[1]
+    assert "is finished" not in said("--undo")[1]
+    assert "is finished" not in said("--resume")[1]
 
 
 def test_at_a_problem_it_says_how_to_go_on_and_begins_no_other(town, said):
