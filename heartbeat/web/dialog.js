@@ -3,6 +3,7 @@
 
 import { h } from "./dom.js";
 import { emptyForm, filledIn, formView } from "./fields.js";
+import { planView } from "./plan.js";
 import { outdate, redraw, store } from "./store.js";
 import { follow, progressOf } from "./task.js";
 import { commandLine, run, withFlags } from "./vmha.js";
@@ -262,27 +263,6 @@ function footer(dialog, fields = []) {
     }),
     task && !result && note("Closing this does not end the task."),
   );
-}
-
-/** @param {Rehearsal} plan */
-function planView({ events, working, result }) {
-  if (!result) return waiting(working || "Making the plan…");
-  const isRefused = events.some(({ event }) => event === "refusal");
-  const parts = events.map(({ event, code, text, facts }) => {
-    if (event === "refusal")
-      return !facts.override && message("bad", "Refused", h("p", null, text));
-    if (event !== "plan")
-      return code === "notice" ? message("warning", text) : h("p.lines", null, text);
-    return [
-      facts.description && h("p.lines", null, facts.description),
-      facts.loses && message("bad", "What is lost", h("p", null, facts.loses)),
-      text && !isRefused && h("p.lines.lead", null, text),
-    ];
-  });
-  const text = result.text || `The plan has failed (${result.code}).`;
-  if (result.code === "ok")
-    return [parts, h("p.lines", null, result.text || result.answer?.sentence)];
-  return [parts, !isRefused && message("bad", text)];
 }
 
 /** Refusals that a flag overrides stay in sight once they are accepted.

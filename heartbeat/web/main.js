@@ -37,6 +37,7 @@ function page() {
   const isAllowed = failure?.code !== "access-denied";
   const others = peers();
   const content = cluster && isAllowed && screen(cluster, name);
+  const dialog = dialogView();
   const old_s = oldestShown();
   return [
     h(
@@ -65,7 +66,7 @@ function page() {
       !failure &&
       h("footer.note", null, `Served by ${cluster.node}. `, others),
     menuView(),
-    dialogView(),
+    dialog,
   ];
 }
 

@@ -271,6 +271,7 @@ interface ListedGuest {
   backup_at_s: number | null;
   problem: string;
 }
+type GuestRow = { guest: Guest; listed?: ListedGuest; load?: Load };
 interface Mirror {
   guest: string;
   protected: boolean;

@@ -34,7 +34,7 @@ const TONES = Object.entries({
     "problems",
   ],
   busy: ["moving", "joining", "starting", "stopping", "migrating"],
-  plain: ["stopped", "asleep"],
+  plain: ["stopped", "asleep", "template"],
 });
 
 /** @param {string} word */
