@@ -2,14 +2,20 @@
 
 import json
 import threading
+from types import SimpleNamespace
 
 import pytest
 from lab.clusters import office
+from lab.clusters.context import FakeContext
 
 from vmha.agents.protocol.errors import AgentError, Unreachable
+from vmha.heartbeat.api.overview import Status
 from vmha.heartbeat.api.watch import losses
 from vmha.heartbeat.api.watch.following import watch
-from vmha.heartbeat.cluster import shares
+from vmha.heartbeat.cluster import shares, shutdown
+from vmha.heartbeat.cluster.live import ShutDown
+from vmha.heartbeat.cluster.observed import Fencing
+from vmha.heartbeat.history.incident import Incident
 from vmha.heartbeat.operation.context import Context
 
 
@@ -90,3 +96,32 @@ def test_an_outage_includes_detection_and_an_unknown_wait_for_locks(cib, monkeyp
     assert min(by_node["node2"].outage_s.values()) > 100
     assert [bool(loss.notes) for loss in by_node.values()] == [True, False, False]
     assert "at least" in by_node["node1"].sentence
+
+
+def test_the_forecast_stays_beside_a_problem_and_a_fencing_shows_at_once(cib):
+    reading = next(r for r in watch(Context({"CIB_file": str(cib)})) if r and r.losses)
+    at_s = 1_800_000_000
+    fencings = (
+        Fencing("node3", "reboot", "failed", "", "2027-01-15 09:00:00Z", ""),
+        Fencing("node2", "reboot", "success", "node1", "2027-01-15 08:00:00Z", ""),
+    )
+    overview = reading.status.overview._replace(alerts=("unsent",), fencings=fencings)
+
+    def answer(failover_s):
+        status = Status(overview, Incident(failover_s, "failover", "node2", ""))
+        return reading._replace(status=status).as_json()
+
+    unrecorded = answer(at_s - 3600)
+    assert unrecorded["verdict"] == "problems"
+    assert unrecorded["forecast"] == reading.sentence
+    assert unrecorded["fenced"] == {"node": "node2", "at_s": at_s}
+    assert answer(at_s - 10)["fenced"] is None
+
+
+def test_it_says_that_a_shutdown_is_why_pacemaker_does_not_answer():
+    def version(_deadline):
+        raise ShutDown(None, shutdown.Shutdown(shutdown.DOWN))
+
+    context = FakeContext(SimpleNamespace(version=version))
+    code, out, _ = context.vmha("watch", "--json-lines")
+    assert (code, json.loads(out.splitlines()[0])["facts"]) == (2, {"shut_down": True})
