@@ -1,4 +1,4 @@
-"""The page's command lines, carried out by the real operations on their fake clusters."""
+"""The page's command lines, carried out by the real operations on fake clusters."""
 
 import json
 import signal

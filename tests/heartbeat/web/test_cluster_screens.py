@@ -40,7 +40,7 @@ DIFFERENCES = """async pages => {
         const ours = outline(body);
         const theirs = outline(new DOMParser().parseFromString(html, "text/html").body);
         const at = theirs.findIndex((part, at) => part !== ours[at]);
-        return at < 0 ? [] : [[name, ours[at]?.slice(0, 200), theirs[at].slice(0, 200)]];
+        return at < 0 ? [] : [[name, ours[at]?.slice(0, 99), theirs[at].slice(0, 99)]];
     });
 }"""
 
