@@ -7,12 +7,15 @@ import { navigation, problemsLink } from "./navigation.js";
 import { guestScreen } from "./screens/guest.js";
 import { guestsScreen } from "./screens/guests.js";
 import { historyScreen } from "./screens/history.js";
+import { manualScreen } from "./screens/manual.js";
+import { mirrorsScreen } from "./screens/mirrors.js";
 import { nodesScreen } from "./screens/nodes.js";
-import { overviewScreen } from "./screens/overview.js";
+import { overviewScreen, shutDownView } from "./screens/overview.js";
+import { siteScreen } from "./screens/site.js";
 import { tasksScreen } from "./screens/tasks.js";
 import { noteVisibility, oldestShown, outdate, redraw, store, watch } from "./store.js";
 import { moment } from "./text.js";
-import { ago, message, waiting } from "./widgets.js";
+import { ago, link, message, waiting } from "./widgets.js";
 
 /** @type {[path: string, label: string, (cluster: Cluster, name: string) => View][]} */
 const SCREENS = [
@@ -23,6 +26,8 @@ const SCREENS = [
     (cluster, name) => (name ? guestScreen(cluster, name) : guestsScreen(cluster)),
   ],
   ["nodes", "Nodes", nodesScreen],
+  ["mirrors", "Mirrors", mirrorsScreen],
+  ["site", "Second site", siteScreen],
   ["history", "History", historyScreen],
   ["tasks", "Tasks", tasksScreen],
 ];
@@ -36,7 +41,10 @@ function page() {
   const title = cluster?.cluster ? `Cluster ${cluster.cluster}` : "Cluster";
   const isAllowed = failure?.code !== "access-denied";
   const others = peers();
-  const content = cluster && isAllowed && screen(cluster, name);
+  const isManual = path === "manual";
+  const content = isManual
+    ? manualScreen()
+    : cluster && isAllowed && screen(cluster, name);
   const dialog = dialogView();
   const old_s = oldestShown();
   return [
@@ -44,7 +52,7 @@ function page() {
       "header",
       null,
       h("h1", null, title),
-      navigation(SCREENS, shown),
+      navigation(SCREENS, isManual ? path : shown),
       problemsLink(),
       old_s !== null &&
         h("p.waiting.refreshing", null, "Refreshing what was read ", ago(old_s)),
@@ -62,9 +70,12 @@ function page() {
           content,
         ),
     ),
-    cluster &&
-      !failure &&
-      h("footer.note", null, `Served by ${cluster.node}. `, others),
+    h(
+      "footer.note",
+      null,
+      cluster && !failure && [`Served by ${cluster.node}. `, others, " "],
+      link("Manual", "manual"),
+    ),
     menuView(),
     dialog,
   ];
@@ -72,6 +83,7 @@ function page() {
 
 /** @param {Result} failure @param {View} others */
 function failureView({ code, text }, others) {
+  if (code === "shut-down") return shutDownView();
   if (code === "access-denied") {
     const way = "Select “Limited access” in Cockpit's top bar to turn it on.";
     return message(

@@ -57,7 +57,12 @@ export async function watch() {
   setInterval(outdate, OLDEST_MS);
   for (let wait = RETRY_MS.first; ; wait = Math.min(2 * wait, RETRY_MS.last)) {
     const before = store.heard_s;
-    store.failure = await run(["watch"], heard);
+    let isShutDown = false;
+    const result = await run(["watch"], (event) => {
+      isShutDown ||= Boolean(event.facts.shut_down);
+      heard(event);
+    });
+    store.failure = isShutDown ? { ...result, code: "shut-down" } : result;
     clearTimeout(silence);
     redraw();
     const isCheap = store.failure.code === "access-denied";
