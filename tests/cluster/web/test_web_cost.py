@@ -1,21 +1,28 @@
 """What the web page costs with 300 guests, in a running cluster of three nodes.
 
 Their agent is a script that starts no emulator, so Pacemaker's records are real.
+For their load, each has a copy of libvirt's record of the one real guest.
 """
 
+import json
 import os
 import statistics
 import time
+import uuid
 from pathlib import Path
 
 import pytest
 from lab import Lab
 from lab.browser import Browser
-from lab.embedded import web
+from lab.embedded import timer, web
+from lxml import etree
 from playwright.sync_api import expect
 
-pytestmark = [pytest.mark.bench, pytest.mark.timeout(1800)]
-GUESTS, ROUNDS, IDLE_S = 300, 5, 120
+from vmha.agents.vm.presence.record import FOLDER, Record, RecordStore
+
+pytestmark = [pytest.mark.bench, pytest.mark.timeout(3000)]
+GUESTS, ROUNDS, IDLE_S = 300, 5, 600
+DAEMONS = ("cockpit-ws", "pacemaker-based", "libvirtd")
 AGENT = """#!/bin/sh
 case $1 in
 meta-data) echo '<resource-agent name="VirtualDomain"/>' ;;
@@ -40,7 +47,9 @@ def crowded(debs):
     with Lab("web-cost", debs=debs, token_ms=3000, quick=True, cockpit=True) as lab:
         lab.configure(["web1"])
         add_guests(lab, GUESTS - 1)
-        yield lab
+        add_load(lab)
+        with timer.running(lab.nodes, "vmha-load"):
+            yield lab
 
 
 @pytest.fixture
@@ -59,6 +68,29 @@ def add_guests(lab, count):
     add = ["cibadmin", "--modify", "--scope=resources", "--xml-pipe"]
     lab.nodes[0].run(add, stdin=f"<resources>{guests}</resources>")
     lab.wait_idle(900)
+
+
+def add_load(lab):
+    (real,) = lab.cluster.where("web1")
+    status = etree.parse(lab.node(real).path("/run/libvirt/qemu/web1.xml"))
+    status.getroot().set("pid", "1")
+    for node in lab.nodes:
+        store = RecordStore(str(node.path(FOLDER)))
+        for name in (path.name for path in node.path("/run").glob("g[0-9]*")):
+            own = status.find("domain/uuid").text = str(uuid.uuid4())
+            status.write(node.path(f"/run/libvirt/qemu/{name}.xml"))
+            store.write(name, Record(name, own, "qemu", "qemu:///system", ""))
+    guests = json.loads(lab.nodes[0].run(["vmha", "load", "--json"], 300).stdout)[
+        "guests"
+    ]
+    assert sum(guest["cpu_percent"] is not None for guest in guests.values()) == GUESTS
+
+
+def idle_shares(parts):
+    """Return the share of a core that each group of processes takes."""
+    before_s = {name: processor_s(pids) for name, pids in parts.items()}
+    time.sleep(IDLE_S)
+    return {n: (processor_s(pids) - before_s[n]) / IDLE_S for n, pids in parts.items()}
 
 
 def processor_s(pids):
@@ -103,15 +135,13 @@ def test_the_list_is_quick_and_an_open_page_is_cheap(crowded, chromium):
     devtools = tab.page.context.browser.new_browser_cdp_session()
     processes = devtools.send("SystemInfo.getProcessInfo")["processInfo"]
     session = [process["id"] for process in processes if process["type"] == "browser"]
+    other = crowded.nodes[1]
     parts = {
-        "node": [*node.pids("cockpit-ws"), *node.pids("pacemaker-based")],
+        "node": [pid for name in DAEMONS for pid in node.pids(name)],
+        "another node": [*other.pids("sshd"), *other.pids("libvirtd")],
         "browser": session,
     }
-    before_s = {name: processor_s(pids) for name, pids in parts.items()}
-    time.sleep(IDLE_S)
-    shares = {
-        n: (processor_s(pids) - before_s[n]) / IDLE_S for n, pids in parts.items()
-    }
+    shares = idle_shares(parts)
     print(f"of a core: {shares}")
 
     node.run(
@@ -119,6 +149,14 @@ def test_the_list_is_quick_and_an_open_page_is_cheap(crowded, chromium):
     )
     follows_s = took_s(lambda: frame.evaluate(SEEN, "stopped"))
     print(f"from ordering a stop until the page shows it: {follows_s:.2f} s")
+
+    frame.evaluate("location.hash = '#/guests/web1/load'")
+    expect(frame.get_by_role("slider", name="Processor")).to_be_visible()
+    time.sleep(60)  # the page reads everything again after the stop
+    with_graphs = idle_shares(parts)
+    print(f"of a core, with graphs: {with_graphs}")
     assert ratio < 2
-    assert 0 < shares["node"] < 0.02
+    for measured in (shares, with_graphs):
+        assert 0 < measured["node"] < 0.02
+        assert 0 < measured["another node"] < 0.02
     assert follows_s < 2
