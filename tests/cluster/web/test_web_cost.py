@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from lab import Lab
 from lab.browser import Browser
-from lab.embedded import timer, web
+from lab.embedded import readme, timer, web
 from lxml import etree
 from playwright.sync_api import expect
 
@@ -46,6 +46,7 @@ SEEN = """text => new Promise(function look(resolve) {
 def crowded(debs):
     with Lab("web-cost", debs=debs, token_ms=3000, quick=True, cockpit=True) as lab:
         lab.configure(["web1"])
+        readme.prepare(lab)  # the nodes are asked over ssh
         add_guests(lab, GUESTS - 1)
         add_load(lab)
         with timer.running(lab.nodes, "vmha-load"):
