@@ -79,12 +79,13 @@ def test_the_result_has_the_answer_of_the_guests_node(line, context):
 
 
 def test_the_result_has_the_sentence_of_the_guests_node(context):
-    words = ("snapshot", "delete", "db1", "update")
+    words = ("backup", "restore", "db1", "--yes")
     answer = context.vmha(*words, "--json")[1]
+    assert context.vmha("backup", "confirm", "db1", "--yes")[0] == 0
     context.home, context.answer = "n2", Result(0, answer, "")
     result = json.loads(context.vmha(*words, "--json-lines")[1].splitlines()[-1])
     assert context.calls
-    assert result["text"] == "The snapshot update of db1 is deleted."
+    assert result["text"].startswith(f"db1 is restored from {NAME}.")
 
 
 def test_a_backup_on_another_node_is_a_success_also_beside_an_operation(context):
