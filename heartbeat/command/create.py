@@ -170,7 +170,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     is_seeded = has_key or arguments.user_data or arguments.address
     wait_s = ANSWERS_S if arguments.wait is None and is_seeded else arguments.wait
     context = terminal.context(
-        arguments, streams, lambda plan: _plan(plan.details, arguments.verbose, streams)
+        arguments, streams, lambda plan: _plan(plan.details, streams)
     )
     limits = api.Limits(arguments.timeout, wait_s)
     allowed = terminal.consent(arguments, streams)
@@ -195,12 +195,12 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         verdict = {"done": is_done, "survives": not risk, "risk": risk}
         facts = {**api.described(design), **seen._asdict(), "sentence": text}
         streams.json({**verdict, **facts, "mirrored_to": copies})
-    else:
+    with streams.result():
         (streams.line if is_done else streams.say)(text)
     return 0 if is_done else terminal.NO
 
 
-def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
+def _plan(plan: CreatePlan, streams: Streams) -> None:
     machine = plan.design.machine
     files = plan.design.files
     firmware = machine.firmware
@@ -221,9 +221,10 @@ def _plan(plan: CreatePlan, is_verbose: bool, streams: Streams) -> None:
         streams.line(f"  reads: {shown} on {plan.node}")
     for remark in filter(None, plan.remarks):
         streams.line(f"  note: {remark}")
-    streams.line(plan.design.xml if is_verbose else "")
+    streams.detail(plan.design.xml)
+    streams.line()
     if plan.proposal:
-        difference.show(plan.proposal, streams, is_verbose)
+        difference.show_plan(plan.proposal, streams, described=machine.name)
 
 
 def sentence(created: Created, has_waited: bool, expected: str = "") -> str:

@@ -130,7 +130,7 @@ def _add(arguments: argparse.Namespace, streams: Streams) -> int:
     text = f"{os.path.basename(path)} is stored ({size(size_bytes)})."
     if arguments.json:
         streams.json({"done": True, **outcome.result._asdict(), "sentence": text})
-    else:
+    with streams.result():
         streams.line(f"{text}\nSHA-{4 * len(checksum)}: {checksum}")
     return 0
 
@@ -146,11 +146,7 @@ def _plan(plan: AddPlan, streams: Streams) -> None:
 def _delete(arguments: argparse.Namespace, streams: Streams) -> int:
     from vmha.heartbeat.api.image.delete import delete
 
-    def show(loses: str) -> None:
-        if not streams.has_events:  # there it is a fact of the plan
-            streams.line(loses)
-
-    context = terminal.context(arguments, streams, lambda plan: show(plan.loses))
+    context = terminal.context(arguments, streams)
     outcome = delete(context, terminal.consent(arguments, streams), arguments.image)
     if outcome.refusals and arguments.json:
         refused = [refusal.as_json() for refusal in outcome.refusals]
@@ -163,6 +159,6 @@ def _delete(arguments: argparse.Namespace, streams: Streams) -> int:
     text = f"{os.path.basename(outcome.result)} is deleted."
     if arguments.json:
         streams.json({"done": True, "path": outcome.result, "sentence": text})
-    else:
+    with streams.result():
         streams.line(text)
     return 0

@@ -11,7 +11,7 @@ from difflib import get_close_matches
 HARMLESS = (
     *("plan", "whatif", "render", "diff", "import", "list", "show", "storage"),
     *("status", "check", "explain", "history", "sla", "report", "metrics", "alerts"),
-    *("networks", "choices"),
+    *("networks", "choices", "load"),
 )
 LEAST_SIMILARITY = 0.7
 

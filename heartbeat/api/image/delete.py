@@ -49,11 +49,12 @@ class DeleteImage(Operation[Copies, str]):
         context.progress("asking every node whether a guest uses it")
         return Plan(
             copies,
-            f"Delete {os.path.basename(path)}?",
+            f"Delete {path}?",
             None,
             list(_refusals(context, view, online, path)),
             {"path": path, "size_bytes": copies[0].size_bytes},
-            loses=f"The file {path} ({size(copies[0].size_bytes)}) is deleted.",
+            loses=f"The file {path} ({size(copies[0].size_bytes)}).",
+            summary="The image will be deleted. Guests made from it keep their disks.",
         )
 
     def _copies(self, context: Context, view: ClusterView, online: list[str]) -> Copies:
