@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from typing import NamedTuple
@@ -15,7 +15,8 @@ from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.guest_settings import KEYS
 from vmha.heartbeat.doctor import overview
 from vmha.heartbeat.doctor.cib import Cib
-from vmha.heartbeat.domain import guest_details
+from vmha.heartbeat.domain import guest_details, next_start
+from vmha.heartbeat.domain.guest_details import GuestDetails
 from vmha.heartbeat.domain.hardware import Hardware
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import unknown
@@ -29,6 +30,7 @@ from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.text.record import SAME_VERSION
 
 READ_S = 120.0
+DEFINED = "its next start"  # no resource has this name
 
 
 class GuestPolicy(NamedTuple):
@@ -47,6 +49,7 @@ class GuestSettings(NamedTuple):
 
     ``entry`` has the keys of ``vmha set`` in the cluster's file; None is unknown.
     ``classes`` has the limits of each class there. ``obstacles`` add to those of list.
+    ``next_start`` is what the running guest gets only then; None is unknown.
     """
 
     hardware: Hardware | None
@@ -58,6 +61,7 @@ class GuestSettings(NamedTuple):
     classes: Mapping[str, Mapping[str, object]] = {}
     move: StorageMove | None = None
     obstacles: Mapping[str, str] = {}
+    next_start: Sequence[str] | None = ()
 
     def as_json(self) -> dict[str, object]:
         """Return the keys that ``show`` adds to those of ``list``."""
@@ -65,7 +69,9 @@ class GuestSettings(NamedTuple):
             "hardware": self.hardware and self.hardware.as_json(),
             "hardware_problem": self.problem,
             "policy": self.policy._asdict(),
-            "backup_settings": self.backup and asdict(self.backup),
+            "backup_settings": self.backup
+            and {**asdict(self.backup), "interval_h": self.backup.interval_h},
+            "next_start": self.next_start,
             "storage": self.storage or None,
             "entry": self.entry,
             "class_limits": self.classes,
@@ -79,7 +85,8 @@ def settings(context: Context, guest: str) -> GuestSettings:
     view = context.view(READ_S)
     if guest not in view.guests:
         raise unknown("guest", guest, view.guests)
-    hardware, problem = _hardware(context, view, guest)
+    details, defined = _details(context, view, guest)
+    hardware = details.hardware
     backup = backed_up(view.cib).get(guest)
     disks = hardware.disks if hardware else ()
     written = [disk.source for disk in disks if disk.source and not disk.is_read_only]
@@ -96,7 +103,7 @@ def settings(context: Context, guest: str) -> GuestSettings:
         reasons["set"] = f"{NAME} has no guest {guest}"
     return GuestSettings(
         hardware,
-        problem,
+        details.problem,
         _policy(view, guest, entry.get("class", "")),
         backup,
         storage,
@@ -107,24 +114,29 @@ def settings(context: Context, guest: str) -> GuestSettings:
         },
         move,
         reasons,
+        next_start.changes(details, defined),
     )
 
 
-def _hardware(
+def _details(
     context: Context, view: ClusterView, guest: str
-) -> tuple[Hardware | None, str]:
+) -> tuple[GuestDetails, GuestDetails]:
+    """Return the guest as it is, and as it would start."""
     if context.is_saved:
-        return None, "no node is asked about a saved CIB"
+        return GuestDetails("no node is asked about a saved CIB"), GuestDetails()
     home = view.state.where(guest)
     if view.node_states.get(home or "") == "unclean":
         home = None
     node = home or _host_of_stopped(context, view, guest)
     query = guest_details.query(view.cib, guest, is_running=bool(home))
-    request = {node: {guest: query._replace(with_hardware=True)}}
-    details = guest_details.ask(context, request)[guest]
+    queries = {guest: query._replace(with_hardware=True)}
+    if home:
+        queries[DEFINED] = queries[guest]._replace(is_running=False)
+    answers = guest_details.ask(context, {node: queries})
+    details = answers[guest]
     if details.hardware is None and not details.problem:
-        return None, f"{node} has an older vmha: {SAME_VERSION}"
-    return details.hardware, details.problem
+        details = GuestDetails(f"{node} has an older vmha: {SAME_VERSION}")
+    return details, answers.get(DEFINED, details)
 
 
 def _host_of_stopped(context: Context, view: ClusterView, guest: str) -> str:

@@ -110,6 +110,8 @@ def _facts(guest: ListedGuest, own: GuestSettings) -> Iterator[tuple[str, str]]:
         yield "Boots from", ", ".join(own.hardware.boot_order)
         for name, source in own.hardware.removed_disks.items():
             yield "Removed", f"disk {name}, whose data was left in {source}"
+        changes = own.next_start
+        yield "Next start", UNKNOWN if changes is None else "; ".join(changes)
     yield "Storage", own.storage
     yield "Policy", ", ".join(_policy(own.policy))
     yield "Backups", _backup(own.backup) if own.backup else "not set up"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from vmha.agents.domainxml import allocation
 from vmha.agents.domainxml.document import Document
 from vmha.agents.network import vlan
 from vmha.heartbeat.domain import removed_disks
@@ -60,6 +61,7 @@ class Hardware(NamedTuple):
     disks: tuple[DiskReport, ...] = ()
     interfaces: tuple[InterfaceReport, ...] = ()
     removed_disks: Mapping[str, str] = {}  # where their data is, by their names
+    current_memory_mib: int | None = None  # only if its balloon holds memory back
 
     def as_json(self) -> dict[str, object]:
         """Return it for programs."""
@@ -75,6 +77,8 @@ def of(document: Document) -> Hardware:
     definition = Definition.of(document)
     secure = "os/firmware/feature[@name='secure-boot'][@enabled='yes']"
     removed = removed_disks.read(definition.root)
+    current_kib = allocation.current_kib(document)
+    is_ballooned = current_kib < allocation.memory_kib(document)
     return Hardware(
         machine="".join(document.attributes("os/type", "machine")),
         cpu_model=_cpu_model(document),
@@ -86,6 +90,7 @@ def of(document: Document) -> Hardware:
         disks=(*map(_disk, definition.disks), *map(_folder, definition.filesystems)),
         interfaces=tuple(map(_interface, definition.interfaces)),
         removed_disks={name: disk.source for name, disk in removed.items()},
+        current_memory_mib=current_kib // 1024 if is_ballooned else None,
     )
 
 

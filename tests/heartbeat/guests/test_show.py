@@ -1,6 +1,7 @@
 """vmha show of a stopped guest, with real images; vmha storage."""
 
 import json
+import re
 import subprocess
 from types import SimpleNamespace
 
@@ -8,9 +9,10 @@ import pytest
 from lab.clusters.examples import deadline
 from lab.operations.lifecycle import Scheduled, own_guest
 
+from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.doctor import spaces
-from vmha.heartbeat.domain import guest_details, measuring
+from vmha.heartbeat.domain import guest_details, measuring, next_start
 from vmha.heartbeat.domain.hardware import DiskReport, Hardware
 from vmha.heartbeat.records.outlook import Space
 
@@ -147,3 +149,18 @@ def test_only_shared_storage_is_listed_once():
         ("/", 8, (), ("n2",)),
         ("/nfs", 8, ("a", "b"), ("n1", "n2")),
     ]
+
+
+def test_what_waits_for_the_next_start_is_named():
+    def details(text):
+        return guest_details.described(document.parse(text, "a"), "", True)
+
+    running = details(DEFINITION)
+    edited = DEFINITION.replace(">512<", ">1024<").replace("'vdc'", "'vde'")
+    assert next_start.changes(running, details(edited.replace("'10'", "'1'"))) == [
+        *("memory 1 GiB", "boot order vda, sda", "with vde", "without vdc")
+    ]
+    # libvirt fills these in at the start.
+    terse = re.sub("<(boot|mac) [^>]*>", "", DEFINITION)
+    assert next_start.changes(running, details(terse)) == []
+    assert next_start.changes(running, guest_details.GuestDetails("lost")) is None

@@ -1,16 +1,20 @@
 // A guest's screen, by noVNC. vmha finds the node, and the stream ends when the guest
 // leaves it; so reconnecting is all that a migration needs.
 
-import { h } from "../dom.js";
-import { pause, redraw } from "../store.js";
-import { commandLine, screenAddress } from "../vmha.js";
-import { button, card, message, note, waiting } from "../widgets.js";
+import { h } from "../../dom.js";
+import { menu } from "../../menu.js";
+import { pause, query, redraw } from "../../store.js";
+import { screenAddress } from "../../vmha.js";
+import { button, message, note, waiting } from "../../widgets.js";
 
-const NOVNC = "../novnc/core/rfb.js"; // the package adds it
+const NOVNC = "../../novnc/core/rfb.js"; // the package adds it
 const RETRY_MS = { first: 500, last: 30_000 };
 const PATIENT_TRIES = 4;
 const KEY_MS = 50; // QEMU takes 40 ms for a key with Shift, and drops what piles up
 const SHIFT = 0xffe1;
+const CONTROL = 0xffe3;
+const ALT = 0xffe9;
+const F1 = 0xffbe;
 const SHIFTED = /[A-Z~!@#$%^&*()_+{}|:"<>?]/;
 /** @type {Record<string, number>} */
 const KEYSYMS = { "\n": 0xff0d, "\t": 0xff09 };
@@ -18,27 +22,35 @@ const KEYSYMS = { "\n": 0xff0d, "\t": 0xff09 };
 /** Only while it is connected. @type {Rfb | null} */
 let screen = null;
 let failedTries = 0;
-const typing = { guest: "", text: "", problem: "", isBusy: false };
+const typing = { guest: "", text: "", problem: "", isBusy: false, isOpen: false };
 
-/** @param {Guest} guest */
-export function consoleView({ name, node }) {
+/** @param {Guest} guest @param {View} chooser */
+export function vncView({ name, node }, chooser) {
   if (typing.guest !== name)
-    Object.assign(typing, { guest: name, text: "", problem: "" });
+    Object.assign(typing, { guest: name, text: "", problem: "", isOpen: false });
   const off = { disabled: !screen };
   /** @param {HTMLElement} element */
   const mount = (element) => connect(element, name);
-  return card(
-    "Screen",
-    [
-      button("Use the keyboard", () => screen?.focus(), { ...off, id: "keyboard" }),
-      button(
-        "Full screen",
-        () => document.querySelector(".console")?.requestFullscreen(),
-        off,
+  const enlarge = () => {
+    document.querySelector(".guest-screen")?.requestFullscreen();
+    screen?.focus();
+  };
+  return [
+    h(
+      "div.head",
+      null,
+      chooser,
+      h(
+        "div.actions",
+        null,
+        button("Use the keyboard", () => screen?.focus(), { ...off, id: "keyboard" }),
+        menu("Send to the screen", sendMenu, "Send"),
+        button("Full screen", enlarge, off),
       ),
-    ],
+    ),
+    typing.isOpen && textView(),
     // A dead node closes no stream: another node is another element, and connects anew.
-    h("div.console", {
+    h("div.guest-screen", {
       key: node,
       mount,
       role: "application",
@@ -47,8 +59,41 @@ export function consoleView({ name, node }) {
     screen
       ? note(`Connected to ${node}. Shift+Esc releases the keyboard.`)
       : connecting(name),
-    h("details", null, h("summary", null, "Send text or keys"), keysView()),
-  );
+  ];
+}
+
+/** @returns {MenuEntry[]} */
+function sendMenu() {
+  /** @param {string} verb @param {() => void} act */
+  const entry = (verb, act) => ({
+    verb,
+    title: verb,
+    act,
+    why: !screen && "Not connected",
+  });
+  return [
+    entry("Text", () => showText(true)),
+    "-",
+    entry("Ctrl+Alt+Del", () => screen?.sendCtrlAltDel()),
+    ...[1, 2, 3, 7].map((number) =>
+      entry(`Ctrl+Alt+F${number}`, () => switchTerminal(number)),
+    ),
+  ];
+}
+
+/** @param {number} number */
+function switchTerminal(number) {
+  screen?.sendKey(CONTROL, "ControlLeft", true);
+  screen?.sendKey(ALT, "AltLeft", true);
+  screen?.sendKey(F1 + number - 1, `F${number}`);
+  screen?.sendKey(ALT, "AltLeft", false);
+  screen?.sendKey(CONTROL, "ControlLeft", false);
+}
+
+/** @param {boolean} isOpen */
+function showText(isOpen) {
+  typing.isOpen = isOpen;
+  redraw();
 }
 
 /** The stream cannot carry the reason of a failure. @param {string} guest */
@@ -57,12 +102,11 @@ function connecting(guest) {
   return message(
     "warning",
     "The screen cannot be opened. The page keeps trying.",
-    h("p", null, "To see the reason in a terminal:"),
-    h("pre.command", null, commandLine(["console", guest, "--vnc"])),
+    h("p", null, query("console", guest, "--vnc").result?.text),
   );
 }
 
-function keysView() {
+function textView() {
   const off = { disabled: !screen || typing.isBusy };
   /** @param {{target: HTMLTextAreaElement}} event */
   const oninput = ({ target }) => {
@@ -76,6 +120,7 @@ function keysView() {
     h("textarea", {
       id: "keys",
       rows: 2,
+      mount: (/** @type {HTMLElement} */ field) => field.focus(),
       spellcheck: "false",
       value: typing.text,
       oninput,
@@ -86,7 +131,7 @@ function keysView() {
       "div.actions",
       null,
       button("Type it", type, off),
-      button("Send Ctrl+Alt+Del", () => screen?.sendCtrlAltDel(), off),
+      button("Close", () => showText(false), { class: "quiet" }),
     ),
   );
 }
