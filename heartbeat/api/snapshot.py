@@ -346,7 +346,8 @@ class DeleteSnapshot(_SnapshotOperation[Snapshot]):
             )
         files = self._affected(context, route) if self.consent.is_dry_run else []
         loses = f"The snapshot {self._name}. {self.guest} keeps its current data."
-        return self._planned(route, "", loses, name=self._name, files=files)
+        summary = f"The snapshot {self._name} of {self.guest} will be deleted."
+        return self._planned(route, "", loses, summary, name=self._name, files=files)
 
     def _affected(self, context: Context, route: Route) -> list[dict[str, str]]:
         own = self._readable()
@@ -410,7 +411,11 @@ class RevertSnapshot(_SnapshotOperation[Reverted]):
         )
         files = self._files(context, route, own.definition) if self._is_reviewed else []
         facts = {"is_copy": wanted.is_copy, "has_memory": resumes, "files": files}
-        return self._planned(route, question, loses, name=self._name, **facts)
+        summary = (
+            f"{guest} will be stopped, and {what} will be reverted to {self._name} "
+            f"({age} old)."
+        )
+        return self._planned(route, question, loses, summary, name=self._name, **facts)
 
     def _plan_memory(self, context: Context, own: GuestCatalog) -> bool:
         """Return whether the guest is to resume the snapshot's memory."""

@@ -160,7 +160,7 @@ def run_extract(
                 "deviations": [d._asdict() for d in result.written.deviations],
             }
         )
-    else:
+    with streams.result():
         _show_extraction(result, streams)
     return int(not result.is_complete)
 

@@ -10,6 +10,7 @@ from functools import partial
 
 from vmha.agents.network import vlan
 from vmha.heartbeat.command import amounts, consent, terminal
+from vmha.heartbeat.command.tables import paragraph
 from vmha.heartbeat.operation.errors import BadUsage
 from vmha.heartbeat.text.durations import duration
 from vmha.heartbeat.text.sizes import MEANT_AS_GIB, MIB, of_mib, size
@@ -58,9 +59,9 @@ MOST = 10**8  # MiB, as in a cluster file
 LONGEST_DESCRIPTION = 1000  # the journal in the CIB has it twice for each node
 MAC = r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}"  # an odd first byte is for a group
 _DONE = {
-    "now": "Done.",
-    "next-start": "Done. {0} gets it at its next start: vmha restart {0}",
-    "stopped": "Done. {0} gets it at its next start: vmha start {0}",
+    "now": "{0} runs with the change now.",
+    "next-start": "{0} gets the change at its next start: vmha restart {0}",
+    "stopped": "{0} gets the change at its next start: vmha start {0}",
 }
 _WORDS: Mapping[str, tuple[str, float]] = {
     "quota": ("{:g} % of a processor each", 1000),
@@ -348,8 +349,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         streams.json({**plan.facts, "done": is_done, "refused": refused, **end})
     elif is_refused:
         terminal.refused(outcome.refusals, streams)
-    elif not plan.is_empty:
-        streams.line(done if is_done else "Nothing was changed (--dry-run).")
+    elif not is_done:
+        streams.line("Nothing was changed (--dry-run).")
+    if is_done and not (outcome.result or plan.is_empty):
+        with streams.result():
+            streams.line(done)
     return terminal.NO if outcome.result or is_refused else 0
 
 
@@ -410,9 +414,9 @@ def _asked(arguments: argparse.Namespace) -> HardwareRequest:
 def _failed(arguments: argparse.Namespace, streams: Streams, failure: Failure) -> None:
     if arguments.json:
         streams.json({"done": False, **failure._asdict()})
-    else:
+    with streams.result():
         streams.say(f"the change has failed: {failure.error}")
-        _undone(arguments, streams, failure.not_undone)
+        _show_undone(arguments.guest, failure.not_undone, streams)
 
 
 def _undone(
@@ -420,12 +424,17 @@ def _undone(
 ) -> int:
     if arguments.json:
         streams.json({"undone": left == [], "not_undone": left or []})
-    elif left is None:
-        streams.say(f"no change of {arguments.guest} was interrupted")
+    with streams.result():
+        _show_undone(arguments.guest, left, streams)
+    return 0 if left == [] else terminal.NO
+
+
+def _show_undone(guest: str, left: list[str] | None, streams: Streams) -> None:
+    if left is None:
+        streams.say(f"no change of {guest} was interrupted")
     else:
         kept = "\n".join(f"not undone: {part}" for part in left)
-        streams.say(kept or f"{arguments.guest} is as it was before")
-    return 0 if left == [] else terminal.NO
+        streams.say(kept or f"{guest} is as it was before")
 
 
 def _show(streams: Streams, plan: Plan[ResizePlan]) -> None:
@@ -450,7 +459,7 @@ def _print(title: str, lines: list[str], takes_s: int, streams: Streams) -> None
     streams.line(f"{title}:")
     last = f"takes about {duration(takes_s)}" if takes_s else "nothing to change"
     for line in (*lines, last):
-        streams.line(f"  {line}")
+        paragraph(streams, line, "  ")
 
 
 def _edited(facts: Mapping[str, Any], is_later: bool) -> Iterator[str]:
@@ -469,8 +478,10 @@ def _edited(facts: Mapping[str, Any], is_later: bool) -> Iterator[str]:
     for name, disk in facts["new_disks"].items():
         yield f"new disk {name}: {size(disk['size_bytes'])} in {disk['path']}"
     if facts["new_disks"]:
-        yield "(a restore of an earlier backup leaves a new disk as it is; a revert to"
-        yield " an earlier snapshot needs --remove-disk first)"
+        yield (
+            "(a restore of an earlier backup leaves a new disk as it is; a revert to "
+            "an earlier snapshot needs --remove-disk first)"
+        )
 
 
 def _devices(facts: Mapping[str, Any]) -> Iterator[str]:
@@ -492,8 +503,10 @@ def _devices(facts: Mapping[str, Any]) -> Iterator[str]:
     for name, source in facts["removed_disks"].items():
         yield f"disk {name}: removed; its data and snapshots stay in {source}"
     if facts["removed_disks"]:
-        yield "(new backups and snapshots lack a removed disk, and a second site"
-        yield " deletes its replica; take the disk out of the guest's fstab)"
+        yield (
+            "(new backups and snapshots lack a removed disk, and a second site "
+            "deletes its replica; take the disk out of the guest's fstab)"
+        )
         if is_now:
             yield "(unmount it first: a guest also gives up a disk that it still uses)"
 

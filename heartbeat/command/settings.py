@@ -44,4 +44,5 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
     request = difference.request(arguments, streams, shows_text=True)
     outcome = change(*request, arguments.guest, dict(arguments.settings))
-    return difference.ended(outcome, "applied", arguments, streams)
+    sentence = f"{arguments.guest} has its new settings now."
+    return difference.ended(outcome, "applied", arguments, streams, sentence)

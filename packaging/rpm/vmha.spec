@@ -99,7 +99,7 @@ Requires:       diffutils, pacemaker-cli, python3-jsonschema, python3-lxml, pyth
 Requires:       python3-libnbd >= 1.14
 Recommends:     iproute, iputils, nftables, python3-jinja2, python3-rich, qemu-img
 Suggests:       corosync, pacemaker, pcs, restic, vmha-agents, vmha-fence
-Recommends:     xorriso
+Recommends:     rrdtool, xorriso
 Suggests:       guestfs-tools, virt-v2v, nut-client, booth-site
 Suggests:       python3-libguestfs
 Recommends:     tar
@@ -164,11 +164,12 @@ systemctl try-restart vmha-ups.service >/dev/null 2>&1 || :
 if systemctl --quiet is-active pacemaker 2>/dev/null; then
     systemctl restart vmha-alerts.service vmha-ledger.timer vmha-backup.timer \
         vmha-offsite.timer vmha-snapshots.timer vmha-recover.timer vmha-clock.timer \
-        vmha-restore-drill.timer vmha-mirror-verify.timer >/dev/null 2>&1 || :
+        vmha-restore-drill.timer vmha-mirror-verify.timer vmha-load.timer \
+        >/dev/null 2>&1 || :
 elif systemctl --quiet is-active pacemaker_remote 2>/dev/null; then
     systemctl restart vmha-ledger.timer vmha-backup.timer vmha-offsite.timer \
         vmha-snapshots.timer vmha-restore-drill.timer vmha-clock.timer \
-        >/dev/null 2>&1 || :
+        vmha-load.timer >/dev/null 2>&1 || :
 fi
 
 %post agents
@@ -199,7 +200,7 @@ if [ $1 -eq 0 ]; then
         vmha-restore-drill.timer vmha-restore-drill.service \
         vmha-mirror-verify.timer vmha-mirror-verify.service \
         vmha-recover.timer vmha-recover.service \
-        vmha-clock.timer vmha-clock.service \
+        vmha-clock.timer vmha-clock.service vmha-load.timer vmha-load.service \
         vmha-backup.service vmha-offsite.service vmha-snapshots.service \
         vmha-verify.service vmha-replica.service vmha-site-agree.service \
         >/dev/null 2>&1 || :
@@ -286,6 +287,8 @@ fi
 %{_unitdir}/vmha-clock.timer
 %{_unitdir}/vmha-ledger.service
 %{_unitdir}/vmha-ledger.timer
+%{_unitdir}/vmha-load.service
+%{_unitdir}/vmha-load.timer
 %{_unitdir}/vmha-verify.service
 %{_unitdir}/vmha-backup.service
 %{_unitdir}/vmha-backup.timer

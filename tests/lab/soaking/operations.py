@@ -25,6 +25,7 @@ COMMANDS = {
     "storage-move": "vmha move {guest} --storage {folder} --yes",
     "live-restore": "vmha backup restore {guest} --live --yes",
     "set": "vmha set {guest} tags={host} --yes",
+    "image": "vmha image add /var/tmp/soak.iso",
 }
 # The judge holds these to the same rules.
 JUDGED_AS = {"live-restore": "restore"}
@@ -38,6 +39,8 @@ PREPARATIONS = {
     "apply": "vmha edit --print | grep -v guest_overhead_mib | "
     "sed 's/^policy:/&\\n  guest_overhead_mib: {new}/' >/var/tmp/changed.yaml",
     "storage-move": "mkdir -p {folder}",
+    "image": "vmha image delete soak.iso --yes; "
+    "printf %32774s CD001 >/var/tmp/soak.iso; truncate -s 8M /var/tmp/soak.iso",
 }
 # After the verdict, so that no unfinished work makes the next round's commands refuse.
 END_MAINTENANCE = "vmha maintain --undo --yes"
@@ -45,6 +48,7 @@ TIDYING = {
     "resize": "vmha resize {guest} --undo --yes",
     "restore": "vmha backup confirm {guest} --yes",
     "snapshot": "vmha snapshot delete {guest} soak",
+    "image": "vmha image delete soak.iso --yes",
     "clone": "vmha remove twin --delete-disks --yes",
     "storage-move": "vmha move {guest} --confirm --yes || "
     "vmha move {guest} --abort --yes",
