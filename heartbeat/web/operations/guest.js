@@ -1,10 +1,10 @@
 // What can be done with a guest as a whole. vmha says what is ruled out, and why.
 
 import { h } from "../dom.js";
-import { query } from "../store.js";
-import { mib, size, sizeValue } from "../text.js";
+import { storageField } from "../pickers.js";
+import { mib, sizeValue } from "../text.js";
 import { options } from "../vmha.js";
-import { address, pending } from "../widgets.js";
+import { address } from "../widgets.js";
 
 export const TEMPLATE = "template";
 // A name stands alone on the command line, so it must not look like an option.
@@ -40,11 +40,6 @@ export const changed = (values, present) =>
 /** @param {string} text @param {...string} path */
 export const onward = (text, ...path) =>
   h("a.button.primary", { href: address(...path) }, text);
-
-/** For `ready`: the form also opens if these fail, and then has less to offer.
- * @param {...Query} queries */
-export const tried = (...queries) =>
-  pending(...queries.filter(({ result, isOld }) => !result || isOld));
 
 /** Obstacles that were read in another state no longer hold.
  * @param {Guest} guest @param {ListedGuest} [listed] */
@@ -233,24 +228,9 @@ const snapshot = ({ name: guest, node }) => ({
   ],
 });
 
-/** The storages with their free space. @returns {Choice[]} */
-export function storageChoices() {
-  /** @type {{name: string, free_bytes: number | null, problem: string}[]} */
-  const storages = query("choices").result?.answer?.storages ?? [];
-  return storages.map(({ name, free_bytes }) => ({
-    value: name,
-    label: name,
-    hint: free_bytes === null ? "free space unknown" : `${size(free_bytes)} free`,
-  }));
-}
-
 /** Where a copy of a guest has its disks, and its cables. @param {string} guest @returns {Field[]} */
 export const copyFields = (guest) => [
-  {
-    name: "storage",
-    label: "Storage",
-    choices: [["", `As ${guest}`], ...storageChoices()],
-  },
+  storageField({ name: "storage", label: "Storage" }, `As ${guest}`),
   {
     name: "connect",
     label: "Plug in its network cables",

@@ -1,20 +1,11 @@
 // Changes of one guest's hardware and policy. Each form begins with the present values,
 // and only those that were changed get on the command line.
 
-import { query } from "../store.js";
+import { isoField, networkField, storageField } from "../pickers.js";
 import { size, sizeValue } from "../text.js";
 import { options } from "../vmha.js";
-import { changed, flags, plain, storageChoices, tried } from "./guest.js";
+import { changed, flags, plain } from "./guest.js";
 
-/** @type {Field} */
-const VLAN = {
-  name: "vlan",
-  label: "VLAN",
-  kind: "number",
-  min: 1,
-  max: 4094,
-  hint: "Empty: untagged",
-};
 export const RECOVERIES = [
   ["auto", "Automatic", "it is restarted, moved and retried"],
   ["service", "By its service", "also restarted if that stays silent"],
@@ -269,44 +260,13 @@ export const attachDisk = (guest, disk) =>
     fields: guest.node ? [when(guest)] : undefined,
   });
 
-/** A choice that ends with a text field for what is not listed.
- * @param {Field} field @param {string} other @returns {Field[]} */
-const orPath = ({ choices = [], ...field }, other) => [
-  { ...field, choices: [...choices, ["", other]], wide: true },
-  {
-    name: "path",
-    label: "Path",
-    hint: "The same on all nodes",
-    required: true,
-    wide: true,
-    when: (values) => !values[field.name],
-  },
-];
-
 /** @param {ShownGuest} guest @param {GuestDisk} drive */
 export const insertIso = (guest, { source }) =>
   resize(guest, {
     verb: "Insert",
     title: `Insert an ISO into ${guest.name}`,
-    ready: () => tried(query("image", "list")),
-    fields() {
-      /** @type {{name: string, path: string, kind: string, size_bytes: number}[]} */
-      const images = query("image", "list").result?.answer?.images ?? [];
-      const choices = images
-        .filter(({ kind }) => kind === "iso")
-        .map(({ path, name, size_bytes }) => [path, name, size(size_bytes)]);
-      return orPath(
-        {
-          name: "iso",
-          label: "ISO",
-          value: source || undefined,
-          choices,
-          hint: "Upload more under Storage",
-        },
-        "Another file",
-      );
-    },
-    words: ({ iso, path }) => [`--iso=${iso || path}`],
+    fields: () => [isoField({ name: "iso", label: "ISO", value: source })],
+    words: ({ iso }) => [`--iso=${iso}`],
   });
 
 /** @param {ShownGuest} guest */
@@ -319,16 +279,13 @@ export const moveDisks = ({ name, node, storage, obstacles }) => ({
   title: `Move the disks of ${name}`,
   why: obstacles["move --storage"],
   intro: "The old disks stay until you delete them.",
-  ready: () => tried(query("choices")),
   fields: () => [
-    ...orPath(
-      {
-        name: "to",
-        label: "To",
-        choices: storageChoices().filter(({ value }) => value !== storage),
-      },
-      "Another folder",
-    ),
+    storageField({
+      name: "to",
+      label: "To",
+      value: "",
+      hint: storage && `They are on ${storage} now`,
+    }),
     {
       name: "speed",
       label: "Copy at most",
@@ -339,10 +296,10 @@ export const moveDisks = ({ name, node, storage, obstacles }) => ({
       when: () => node,
     },
   ],
-  words: ({ to, path, speed }) => [
+  words: ({ to, speed }) => [
     "move",
     name,
-    ...options({ storage: to || path, "mib-per-s": speed }),
+    ...options({ storage: to, "mib-per-s": speed }),
   ],
 });
 
@@ -369,37 +326,10 @@ export const addCard = (guest) =>
   resize(guest, {
     verb: "Add a card",
     title: `Add a card to ${guest.name}`,
-    ready: () => tried(query("networks")),
-    fields({ network }) {
-      const { result } = query("networks");
-      /** @type {{name: string, kind: string, is_offered: boolean, is_default: boolean, takes_vlan: boolean}[]} */
-      const all = result?.answer?.networks ?? [];
-      const choices = all
-        .filter(({ is_offered }) => is_offered)
-        .map((one) => ({
-          ...one,
-          value: `${one.kind}=${one.name}`,
-          label: one.name,
-          hint: one.kind,
-        }));
+    fields() {
       const more = { section: "Model and address", folded: true };
       return [
-        {
-          name: "network",
-          label: "Network",
-          choices,
-          value: choices.find(({ is_default }) => is_default)?.value,
-          problem:
-            !choices.length &&
-            (result?.answer
-              ? "No network is on all nodes: see Networks."
-              : `The networks are unknown: ${result?.text}`),
-        },
-        {
-          ...VLAN,
-          when: () =>
-            choices.some(({ value, takes_vlan }) => value === network && takes_vlan),
-        },
+        networkField({ name: "network", label: "Network", wide: true }),
         when(guest),
         {
           name: "model",
@@ -419,8 +349,8 @@ export const addCard = (guest) =>
         },
       ];
     },
-    words({ network, vlan, model, mac }) {
-      const given = Object.entries({ vlan, model, mac }).filter(([, value]) => value);
+    words({ network, model, mac }) {
+      const given = Object.entries({ model, mac }).filter(([, value]) => value);
       return [`--add-card=${[network, ...given.map((pair) => pair.join("="))]}`];
     },
   });

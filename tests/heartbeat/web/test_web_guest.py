@@ -189,13 +189,25 @@ CHANGES = {
         {},
         "resize db1 --remove-disk=vdb",
     ),
-    "iso": ("hardware", "", "Insert", {}, "resize db1 --iso=/srv/tools.iso"),
-    "storage": ("hardware", "", "Move the disks", {}, "move db1 --storage=fast"),
+    "iso": (
+        "hardware",
+        "",
+        "Insert",
+        {"ISO": "/srv/tools.iso"},
+        "resize db1 --iso=/srv/tools.iso",
+    ),
+    "storage": (
+        "hardware",
+        "",
+        "Move the disks",
+        {"To": "fast"},
+        "move db1 --storage=fast",
+    ),
     "add-card": (
         "hardware",
         "",
         "Add a card",
-        {"VLAN": "30", "Model": "e1000e"},
+        {"Network: VLAN": "30", "Model": "e1000e"},
         "resize db1 --add-card=bridge=br0,vlan=30,model=e1000e",
     ),
     "vlan": (
