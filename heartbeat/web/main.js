@@ -9,9 +9,11 @@ import { guestsScreen } from "./screens/guests.js";
 import { historyScreen } from "./screens/history.js";
 import { manualScreen } from "./screens/manual.js";
 import { mirrorsScreen } from "./screens/mirrors.js";
+import { networksScreen } from "./screens/networks.js";
 import { nodesScreen } from "./screens/nodes.js";
 import { overviewScreen, shutDownView } from "./screens/overview.js";
 import { siteScreen } from "./screens/site.js";
+import { storageScreen } from "./screens/storage.js";
 import { tasksScreen } from "./screens/tasks.js";
 import { noteVisibility, oldestShown, outdate, redraw, store, watch } from "./store.js";
 import { moment } from "./text.js";
@@ -26,6 +28,8 @@ const SCREENS = [
     (cluster, name) => (name ? guestScreen(cluster, name) : guestsScreen(cluster)),
   ],
   ["nodes", "Nodes", nodesScreen],
+  ["storage", "Storage", storageScreen],
+  ["networks", "Networks", networksScreen],
   ["mirrors", "Mirrors", mirrorsScreen],
   ["site", "Second site", siteScreen],
   ["history", "History", historyScreen],

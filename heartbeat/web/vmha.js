@@ -34,15 +34,20 @@ export function commandLine(words) {
  * Never rejects. Without vmha's own result, the code is Cockpit's problem or "lost".
  * @param {string[]} words
  * @param {(event: VmhaEvent) => void} [onEvent] gets all events but the result
+ * @param {(command: Spawned) => void} [onSpawn] to send it bytes, or to end it
  * @returns {Promise<Result>}
  */
-export function run(words, onEvent) {
-  const command = cockpit.spawn(["vmha", ...withFlags(words, "--json-lines")], AS_ROOT);
+export function run(words, onEvent, onSpawn) {
+  const argv = ["vmha", ...withFlags(words, "--json-lines")];
+  const command = cockpit.spawn(argv, onSpawn ? { ...AS_ROOT, binary: true } : AS_ROOT);
+  const decoder = onSpawn && new TextDecoder();
+  onSpawn?.(command);
   /** @type {Result | undefined} */
   let result;
   let rest = "";
   command.stream((chunk) => {
-    const lines = (rest + chunk).split("\n");
+    const text = decoder ? decoder.decode(chunk, { stream: true }) : chunk;
+    const lines = (rest + text).split("\n");
     rest = lines.pop() ?? "";
     for (const event of lines.map(parsed)) {
       if (event.event !== "result") onEvent?.(event);

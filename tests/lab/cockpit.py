@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -113,6 +114,8 @@ def _furnish(home: Path, vmha: Path | None) -> dict[str, str]:
     shutil.copytree(PAGE, page)
     for folder in ("core", "vendor"):
         shutil.copytree(NOVNC / folder, page / "novnc" / folder)
+    xterm = [sys.executable, ROOT / "packaging/xterm.py", page / "xterm"]
+    subprocess.run(xterm, check=True, timeout=300)
     shutil.copytree(ROOT / "docs", page / "manual")
     # Cockpit's own pages would load unseen, and take processor time.
     (home / "cockpit").mkdir()
