@@ -5,12 +5,19 @@ import os
 import re
 import shlex
 
+from cluster.web.week.story import (
+    BRIDGE,
+    CLONES,
+    GUEST,
+    HUNG,
+    MARKUP,
+    STORAGE,
+    TEMPLATE,
+)
 from lab.images import bootsector
 from lab.operations.library import ISO
 from lab.visit import STEP_S
 from playwright.sync_api import expect
-
-from .story import BRIDGE, CLONES, GUEST, HUNG, MARKUP, STORAGE, TEMPLATE
 
 IMPORTED = "ledger"
 UUID = "7d1f0c52-3b1e-4a55-9a53-0c6f1d2e8b10"
