@@ -80,9 +80,11 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
 
 
 def _show_present(present: Present, streams: Streams) -> None:
-    columns = (*LABELS.values(), "uptime")
+    columns = ("cpu", "memory", "disk", "network", "uptime")
     numbers = frozenset(columns)
-    rows = [(name, *_cells(load)) for name, load in present.nodes.items()]
+    rows = [
+        (name, *_cells(load, with_total=True)) for name, load in present.nodes.items()
+    ]
     tables.show(streams, tables.Table("", ("node", *columns), rows, numbers))
     guests = sorted(
         present.guests.items(), key=lambda g: -(g[1].rates.cpu_percent or 0)
@@ -94,16 +96,24 @@ def _show_present(present: Present, streams: Streams) -> None:
     _warn(present.unknown, streams)
 
 
-def _cells(load: Load) -> list[str]:
+def _cells(load: Load, with_total: bool = False) -> list[str]:
+    """Both directions share a cell, so that a row fits into 80 columns."""
     rates = load.rates
-    cells = {name: _amount(name, getattr(rates, name)) for name in LABELS}
-    if rates.memory_bytes is not None and rates.memory_total_bytes:
+    memory = _amount("memory_bytes", rates.memory_bytes)
+    if with_total and rates.memory_bytes is not None and rates.memory_total_bytes:
         share = rates.memory_bytes / rates.memory_total_bytes
-        cells["memory_bytes"] = (
-            f"{100 * share:.0f} % of {size(rates.memory_total_bytes)}"
-        )
-    uptime = UNKNOWN if load.uptime_s is None else duration(load.uptime_s)
-    return [*cells.values(), uptime]
+        memory = f"{100 * share:.0f} % of {size(rates.memory_total_bytes)}"
+    return [
+        _amount("cpu_percent", rates.cpu_percent),
+        memory,
+        _both(rates.read_bytes_s, rates.written_bytes_s),
+        _both(rates.received_bytes_s, rates.sent_bytes_s),
+        UNKNOWN if load.uptime_s is None else duration(load.uptime_s),
+    ]
+
+
+def _both(first: float | None, second: float | None) -> str:
+    return UNKNOWN if first is None or second is None else f"{size(first + second)}/s"
 
 
 def _show_past(past: Past, streams: Streams) -> None:

@@ -131,7 +131,7 @@ function pastView(past, remark) {
     note(
       `Each point is the average of ${step}. `,
       past.nodes.includes(null) && "Hatched times have no data. ",
-      past.moves.length > 0 && "A dotted line marks a change of the node. ",
+      past.moves.length > 0 && "A vertical line marks a change of the node. ",
       remark,
     ),
   ];

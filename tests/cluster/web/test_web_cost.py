@@ -151,7 +151,7 @@ def test_the_list_is_quick_and_an_open_page_is_cheap(crowded, chromium):
     follows_s = took_s(lambda: frame.evaluate(SEEN, "stopped"))
     print(f"from ordering a stop until the page shows it: {follows_s:.2f} s")
 
-    frame.evaluate("location.hash = '#/guests/web1/load'")
+    frame.evaluate("location.hash = '#/nodes/node2'")  # both bars and graphs
     expect(frame.get_by_role("slider", name="Processor")).to_be_visible()
     time.sleep(60)  # the page reads everything again after the stop
     with_graphs = idle_shares(parts)

@@ -201,7 +201,9 @@ def test_the_present_needs_no_timer_and_an_offline_node_is_unknown(
     assert host == ["n1", 4600, 2, 50, 200 * 1024, 800 * 1024, 512, 1024, 4, 3]
     assert {*now["nodes"]["n2"].values()} == {"n2", None}
     assert list(now["unknown"]) == ["n2"]
-    assert "25 % of 4 MiB" in cluster.context.vmha("load")[1]
+    shown = " ".join(cluster.context.vmha("load")[1].split())
+    assert "n1 50 % 25 % of 800 KiB" in shown
+    assert "a n1 30 % 1 MiB 3 B/s 7 B/s" in shown
 
 
 def test_what_the_kernel_does_not_count_is_unknown(cluster):
