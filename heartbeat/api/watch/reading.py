@@ -31,6 +31,15 @@ from vmha.heartbeat.records import unproven
 from vmha.heartbeat.text.times import recorded
 
 HEALTHY, PROBLEMS, UNKNOWN = "healthy", "problems", "unknown"
+UNRELATED_TO_FAILOVER = (
+    "alerts-",
+    "backup-",
+    "offsite-",
+    "replica-late",
+    "replica-missing",
+    "replica-drill-failed",
+    "service-silent",
+)
 SAME_FENCING_S = 30.0  # a reboot is complete only after its node was proven off
 
 
@@ -80,6 +89,14 @@ class Reading(NamedTuple):
             return "Checking what the loss of a node would do…"
         if not overview.guests:
             return "The cluster has no guests yet."
+        # The scheduler does not see all: an agent may refuse to start a guest.
+        codes = [problem.code for problem in self.status.problems]
+        is_certain = all(code.startswith(UNRELATED_TO_FAILOVER) for code in codes)
+        if overview.margin and overview.margin.holds and not is_certain:
+            return (
+                "The other nodes have room if one fails, but a problem may keep guests "
+                "from running again."
+            )
         return problems.margin_sentence(overview) or "There is no forecast."
 
     def as_json(self) -> dict[str, object]:

@@ -159,7 +159,7 @@ export const shutdown = {
   fields: [
     {
       name: "off",
-      kind: "cards",
+      kind: "radio",
       label: "Nodes",
       choices: [
         ["", "Leave them on", "You can start the cluster again from this page."],
@@ -186,7 +186,7 @@ export const startup = {
       name: "force",
       kind: "checkbox",
       label: "Do not wait for missing nodes",
-      hint: "Pacemaker fences them, and their guests start elsewhere.",
+      hint: "Pacemaker fences them, and their guests start elsewhere. It also discards a damaged record of the shutdown.",
     },
   ],
   words: ({ force }) => ["startup", ...(force ? ["--force"] : [])],

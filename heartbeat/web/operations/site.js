@@ -4,6 +4,7 @@
 // - Nothing queues, because --yes would also agree to the new plan after the wait.
 
 import { options } from "../vmha.js";
+import { message } from "../widgets.js";
 
 /** @param {Replica[]} replicas */
 const named = (replicas) =>
@@ -23,14 +24,48 @@ const line = (action, replicas, ...flags) => [
 const pairedLine = (action, replicas, ...flags) =>
   line(action, replicas, `--site=${replicas[0].site}`, "--no-queue", ...flags);
 
-/** @param {string} site @param {string} typed @returns {Field} */
-const confirmation = (site, typed) => ({
-  name: "off",
-  label: `Only if you know that site ${site} is off: type its name (--confirm-off)`,
-  hint: `A dead line looks like a dead site. If ${site} still runs a guest, that guest then runs twice. Leave this empty to let vmha look for proof.`,
-  problem: typed && typed !== site && "That is not the other site's name.",
-  wide: true,
-});
+/** The name is asked only after a choice: people type names to confirm out of habit.
+ * @param {string} site @returns {Operation["fields"]} */
+const confirmation =
+  (site) =>
+  ({ known, off }) => [
+    {
+      name: "known",
+      kind: "radio",
+      label: `Is site ${site} off?`,
+      choices: [
+        ["", "Let vmha find out", "It refuses unless it has proof."],
+        [
+          "yes",
+          "I have made sure that it is off",
+          "Your word replaces the proof (--confirm-off).",
+        ],
+      ],
+    },
+    {
+      name: "warning",
+      label: "",
+      when: () => known,
+      view: () =>
+        message(
+          "bad",
+          `A dead line looks like a dead site. If ${site} still runs a guest, that guest will run twice.`,
+        ),
+    },
+    {
+      name: "off",
+      label: "Type the name of the site that is off",
+      when: () => known,
+      required: true,
+      problem: off && off !== site && "That is not the other site's name.",
+    },
+  ];
+
+/** @param {Replica[]} replicas */
+function whyContested(replicas) {
+  const contested = replicas.find(({ state }) => state === "contested");
+  return contested && `Both sites own ${contested.guest}: give up one copy first.`;
+}
 
 /** @param {Replica[]} replicas @returns {Operation} */
 export const failover = (replicas) => ({
@@ -39,7 +74,7 @@ export const failover = (replicas) => ({
   isDanger: true,
   isGrave: true,
   intro: `A guest starts here from its replica, and loses what it has written since the last transfer. If site ${replicas[0].site} works, move it from the page there instead: that loses nothing.`,
-  fields: ({ off }) => [confirmation(replicas[0].site, off)],
+  fields: confirmation(replicas[0].site),
   words: ({ off }) =>
     pairedLine("failover", replicas, ...options({ "confirm-off": off })),
 });
@@ -51,7 +86,7 @@ export const resume = (replicas) => ({
   isDanger: true,
   isGrave: true,
   intro: `After this site was off, a guest waits until site ${replicas[0].site} answers that it has not taken it over. Use this if that site cannot answer.`,
-  fields: ({ off }) => [confirmation(replicas[0].site, off)],
+  fields: confirmation(replicas[0].site),
   words: ({ off }) => line("resume", replicas, ...options({ "confirm-off": off })),
 });
 
@@ -59,6 +94,7 @@ export const resume = (replicas) => ({
 export const move = (replicas) => ({
   verb: `Move to ${replicas[0].site}`,
   title: `Move ${named(replicas)} to site ${replicas[0].site}`,
+  why: whyContested(replicas),
   isGrave: true,
   words: () => pairedLine("move", replicas),
 });
@@ -110,6 +146,7 @@ export const forget = (replica) => ({
 export const send = (replicas) => ({
   verb: "Send",
   title: `Send ${named(replicas)} now`,
+  why: whyContested(replicas),
   asksNothing: true,
   intro: "The changes travel to the other site while the guest runs.",
   fields: [

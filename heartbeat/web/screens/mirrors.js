@@ -35,7 +35,7 @@ export function mirrorsScreen(cluster) {
   return answered(
     polled(EVERY_S, "mirror", "show"),
     (/** @type {{mirrors: MirrorCopies[]}} */ { mirrors }) => [
-      mirrors.filter(({ repairs }) => repairs.length).map(repairView),
+      needingRepair(mirrors).map(repairView),
       card(
         "Mirrors",
         offer(verify([]), { text: "Verify all" }),
@@ -47,6 +47,18 @@ export function mirrorsScreen(cluster) {
       ),
     ],
   );
+}
+
+/** One rebuild repairs all mirrors of a node, so it is offered once.
+ * @param {MirrorCopies[]} mirrors */
+function needingRepair(mirrors) {
+  const offered = new Set();
+  return mirrors.filter(({ guest, repairs }) => {
+    const count = offered.size;
+    for (const { action, node } of repairs)
+      offered.add(action === "rebuild" ? node : `${node} ${guest}`);
+    return offered.size > count;
+  });
 }
 
 /** @param {Cluster} cluster */
@@ -159,7 +171,7 @@ function repairView(mirror) {
     ),
   );
   return card(
-    `The mirror of ${guest} needs you`,
+    `The mirror of ${guest} needs a repair`,
     manualLink("Read this first", `mirror.md#${SECTIONS.get(state) ?? "states"}`),
     message("bad", text),
     h("div.nodes", null, choices),

@@ -111,9 +111,9 @@ function stateView(
 function namesView(cluster, node) {
   const guests = guestsOf(cluster, node);
   const rest = guests.length - MOST_NAMES;
-  if (!guests.length) return "none";
+  if (!guests.length) return h("span.residents", null, "none");
   return h(
-    "span",
+    "span.residents",
     null,
     guests
       .slice(0, MOST_NAMES)

@@ -76,7 +76,7 @@ function verdictView(cluster) {
       store.failure ? "The present state is unknown." : sentence,
     ),
     !store.failure && [
-      forecast !== sentence && h("p.lead", null, forecast),
+      forecast !== sentence && h("p", null, forecast),
       note(
         `${online} of ${counted(nodes.length, "node")} online · ${running} of ${counted(guests.length, "guest")} running`,
       ),

@@ -45,7 +45,7 @@ export function siteScreen(cluster) {
     answered({ ...asked, working: "Asking both sites…" }, () =>
       sites.size
         ? note(
-            "vmha never fails over to another site by itself. See ",
+            "vmha never fails over to another site by itself. To fail over or move guests, select them. See ",
             manualLink("Running guests at the other site", "site-failover.md"),
             ".",
           )

@@ -3,11 +3,9 @@
 interface Cluster {
   forecast: string;
   fenced: { node: string; at_s: number } | null;
-  margin: { holds: boolean } | null;
   shutdown: { phase: string } | null;
   dc: string;
   watchdogs?: string[];
-  unfinished?: { operation: string; subject: string; remedy: string }[];
 }
 interface ClusterNode {
   is_maintained: boolean;

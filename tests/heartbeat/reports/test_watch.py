@@ -116,6 +116,8 @@ def test_the_forecast_stays_beside_a_problem_and_a_fencing_shows_at_once(cib):
     assert unrecorded["forecast"] == reading.sentence
     assert unrecorded["fenced"] == {"node": "node2", "at_s": at_s}
     assert answer(at_s - 10)["fenced"] is None
+    held = Status(overview._replace(banned=(("a restore is unfinished", "db1"),)))
+    assert reading.sentence not in reading._replace(status=held).forecast
 
 
 def test_it_says_that_a_shutdown_is_why_pacemaker_does_not_answer():

@@ -7,14 +7,22 @@ import threading
 import pytest
 from lab import load
 from lab.answering import result
-from lab.operations import balance, mirror, moves, ownership, pairing, shutdown
+from lab.operations import (
+    balance,
+    configuration,
+    mirror,
+    moves,
+    ownership,
+    pairing,
+    shutdown,
+)
 from playwright.sync_api import expect
 
 from vmha.heartbeat.api.site.status import SiteStatus
 from vmha.heartbeat.operation.events import PROGRESS, WORKING, Event
 from vmha.heartbeat.records.lags import Lag
 
-OFF = "Only if you know that site {} is off: type its name (--confirm-off)"
+OFF = "Type the name of the site that is off"
 KEPT = "Type the name of the node whose copy you keep"
 CLUSTER = "Actions of the cluster"
 
@@ -51,6 +59,10 @@ def replicate(vmha, *lags):
     vmha.answer("site status", SiteStatus([lags[0].site], lags, []))
 
 
+def confirming(site):
+    return {f"Is site {site} off?": "yes", OFF: site}
+
+
 def consent_button(visit):
     return visit.dialog.locator("form > .actions > button").first
 
@@ -63,16 +75,18 @@ def test_only_a_freshly_typed_name_confirms_that_a_site_is_off(
     lag = Lag("db1", "north", True, "current", 180.0)
     replicate(vmha, lag)
     visit = page("site")
-    visit.plan("Fail over db1", menu="Actions of db1")
+    visit.press("Fail over db1", "Actions of db1")
+    visit.fill(confirming("north"))
+    visit.fill({"Is site north off?": ""})  # taken back
+    visit.press("Show the plan")
     visit.sees("would run twice")
     expect(consent_button(visit)).to_be_disabled()
     expect(visit.dialog.get_by_role("checkbox")).to_have_count(0)
     visit.look("site-refused")
     visit.press("Back")
-    label = OFF.format("north")
-    visit.fill({label: "yes"})
+    visit.fill({**confirming("north"), OFF: "yes"})
     expect(consent_button(visit)).to_be_disabled()
-    visit.fill({label: "north"})
+    visit.fill(confirming("north"))
     visit.look("site-failover")
     visit.press("Show the plan")
     expect(consent_button(visit)).to_be_enabled()
@@ -80,9 +94,9 @@ def test_only_a_freshly_typed_name_confirms_that_a_site_is_off(
     replicate(vmha, lag._replace(state="late"))
     expect(visit.frame.locator("td .badge")).to_have_text("late")
     consent_button(visit).click()
-    expect(visit.dialog.get_by_label(label)).to_have_value("")
+    expect(visit.dialog.get_by_label("Let vmha find out")).to_be_checked()
     assert vmha.started == []
-    visit.fill({label: "north"})
+    visit.fill(confirming("north"))
     visit.press("Show the plan")
     visit.consent("loses at most")
     visit.finish()
@@ -98,7 +112,7 @@ def test_a_plan_without_a_question_agrees_to_no_later_one(
     replicate(vmha, Lag("db1", "south", False, "current", 60.0))
     vmha.change(guests=[])
     visit = page("site")
-    visit.plan("Resume db1", {OFF.format("south"): "south"}, "Actions of db1")
+    visit.plan("Resume db1", confirming("south"), "Actions of db1")
     south.is_silent = True
     visit.consent("follows the answer")
     expect(visit.dialog.locator("[role=status] > .message.bad")).to_be_visible()
@@ -112,7 +126,7 @@ def test_a_copy_is_discarded_only_after_the_kept_node_is_typed(
     connect("mirror", pair.context)
     vmha.change(**json.loads(pair.context.vmha("mirror", "--json")[1]))
     visit = page("mirrors")
-    visit.sees("needs you")
+    visit.sees("needs a repair")
     visit.look("mirrors-split")
     visit.plan("Keep the copy on n2", {KEPT: "n2"})  # the other one is in use
     expect(consent_button(visit)).to_be_disabled()
@@ -156,7 +170,7 @@ def test_a_mirror_is_rebuilt_and_verified(
             ownership.CASES["ResumeSite"],
             "south",
             "Resume db1",
-            {OFF.format("south"): "south"},
+            confirming("south"),
         ),
         (pairing.guest_forgotten, "north", "Forget", {"Type the guest's name": "db1"}),
     ],
@@ -260,3 +274,11 @@ def test_the_nodes_are_balanced_maintained_and_drilled(
         "drill cut node2",
         "power sleep node3",
     ]
+
+
+@pytest.mark.long
+def test_the_last_change_is_undone(page, connect, tmp_path, monkeypatch):
+    case = configuration.CASES["Undo"](tmp_path, monkeypatch)
+    connect("undo", case.context)
+    page().do("Undo the last change", menu=CLUSTER)
+    assert case.is_done()
