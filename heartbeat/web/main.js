@@ -16,8 +16,8 @@ import { siteScreen } from "./screens/site.js";
 import { storageScreen } from "./screens/storage.js";
 import { tasksScreen } from "./screens/tasks.js";
 import { noteVisibility, oldestShown, outdate, redraw, store, watch } from "./store.js";
-import { moment } from "./text.js";
-import { ago, link, message, waiting } from "./widgets.js";
+import { duration, moment } from "./text.js";
+import { link, message, waiting } from "./widgets.js";
 
 /** @type {[path: string, label: string, (cluster: Cluster, name: string) => View][]} */
 const SCREENS = [
@@ -58,8 +58,7 @@ function page() {
       h("h1", null, title),
       navigation(SCREENS, isManual ? path : shown),
       problemsLink(),
-      old_s !== null &&
-        h("p.waiting.refreshing", null, "Refreshing what was read ", ago(old_s)),
+      old_s !== null && refreshingView(old_s),
     ),
     h(
       "main",
@@ -83,6 +82,14 @@ function page() {
     menuView(),
     dialog,
   ];
+}
+
+/** @param {number} read_s */
+function refreshingView(read_s) {
+  const age_s = store.heard_s - read_s;
+  const text =
+    age_s < 60 ? "Refreshing…" : `Refreshing data from ${duration(age_s)} ago…`;
+  return h("p.waiting.refreshing", { role: "status" }, text);
 }
 
 /** @param {Result} failure @param {View} others */

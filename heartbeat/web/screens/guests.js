@@ -8,7 +8,7 @@ import { menu } from "../menu.js";
 import { create, importGuest } from "../operations/create.js";
 import { guestMenu, isTemplate } from "../operations/guest.js";
 import { severalOperations } from "../operations/several.js";
-import { query } from "../store.js";
+import { oldestShown, query } from "../store.js";
 import { counted, duration, mib } from "../text.js";
 import {
   ago,
@@ -53,7 +53,8 @@ export function guestsScreen(cluster) {
       { label: "Node", all: "All nodes", of: ({ guest }) => guest.node },
       { label: "Tag", all: "All tags", of: ({ listed }) => listed?.tags },
     ],
-    selected: (chosen) => selectionActions(cluster, chosen),
+    // Until the list is read, a template cannot be told from a stopped guest.
+    selected: (chosen) => listing.result && selectionActions(cluster, chosen),
     empty: "The cluster has no guests yet. Create one, or import one from elsewhere.",
   });
   return card(
@@ -64,7 +65,7 @@ export function guestsScreen(cluster) {
     ],
     [offer(importGuest), offer(create, { class: "primary" })],
     listing.result && answered(listing, () => null),
-    h("div.guests-list", { class: listing.isOld && "guests-old" }, table),
+    h("div.guests-list", { class: oldestShown() !== null && "guests-old" }, table),
     !listing.result && answered(listing, () => null),
     gaps("The load of some guests is unknown.", loads.unknown),
   );
@@ -113,7 +114,6 @@ const columns = (cluster, isLoadRead) => [
     label: "Backup",
     value: ({ listed }) => (listed?.backup === "none" ? 0 : listed?.backup_at_s),
     cell: ({ listed }) => listed && backupCell(listed),
-    phone: "hidden",
   },
   { label: "Actions", cell: (row) => rowMenu(cluster, row), phone: "bare" },
 ];

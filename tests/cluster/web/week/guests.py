@@ -6,6 +6,7 @@ from playwright.sync_api import expect
 
 def select(week, *names):
     week.visit.at("guests")
+    week.visit.frame.locator(".guests-list:not(.guests-old)").wait_for()
     for name in names:
         week.visit.frame.get_by_label(f"Select {name}", exact=True).check()
 
@@ -25,7 +26,7 @@ def stop_and_start_several(week):
     week.visit.look("week-selection")
     week.visit.do(f"Stop {len(CLONES)} guests")
     assert not any(week.where(name) for name in CLONES)
-    assert week.where(GUEST)
+    assert week.where("web1")
     week.visit.do(f"Start {len(CLONES)} guests")
     assert all(week.where(name) for name in CLONES)
     week.visit.press("Clear the selection")

@@ -5,6 +5,7 @@ with its guests running leaves them so, unless its docstring says otherwise.
 """
 
 import json
+from functools import cached_property
 
 from lab.images import bootsector
 from lab.visit import STEP_S
@@ -30,7 +31,10 @@ class Week:
         self.log_in = log_in
         self.desk = desk
         self.is_long = is_long
-        self.visit = log_in("node1")
+
+    @cached_property
+    def visit(self):
+        return self.log_in("node1")
 
     def shell(self, line, node="node1"):
         return self.lab.node(node).run(["sh", "-ec", line], STEP_S).stdout
@@ -88,5 +92,6 @@ def clean_up(week):
     for guest in cib.xpath(own):
         week.lab.cluster.pcs("resource", "delete", guest, timeout_s=STEP_S)
     week.shell(f"rm -r {FOLDER}")
+    week.shell("find /shared/ -name vmha-images -prune -exec rm -r {} +")
     for node in week.lab.nodes:
         node.run(["ip", "link", "delete", BRIDGE], check=False)
