@@ -360,7 +360,17 @@ export const editVlan = (guest, { mac, vlans }) =>
   resize(guest, {
     verb: "Change the VLAN",
     title: `Change the VLAN of ${mac}`,
-    fields: [{ ...VLAN, value: String(vlans[0] ?? "") }],
+    fields: [
+      {
+        name: "vlan",
+        label: "VLAN",
+        kind: "number",
+        min: 1,
+        max: 4094,
+        hint: "Empty: untagged",
+        value: String(vlans[0] ?? ""),
+      },
+    ],
     words: ({ vlan }) => [`--vlan=${mac}=${vlan || "none"}`],
   });
 

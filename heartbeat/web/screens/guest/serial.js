@@ -76,6 +76,8 @@ function open(element, guest) {
       });
       if (CanvasAddon) terminal.loadAddon(new CanvasAddon());
       terminal.open(element);
+      // Version 3.8 has the items of this list, but not its role.
+      element.querySelector(".xterm-accessibility-tree")?.setAttribute("role", "list");
       terminal.attachCustomKeyEventHandler(isForGuest);
       /** @param {string} keys */
       const send = (keys) => {
