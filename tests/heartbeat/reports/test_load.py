@@ -197,6 +197,10 @@ def test_the_present_needs_no_timer_and_an_offline_node_is_unknown(
     cluster.wait(999)
     now = cluster.load(code=1)
     guest, host = ([*own.values()] for own in (now["guests"]["a"], now["nodes"]["n1"]))
+    assert " ".join(now["guests"]["a"]) == (
+        "node uptime_s cpus cpu_percent memory_bytes memory_total_bytes "
+        "read_bytes_s written_bytes_s received_bytes_s sent_bytes_s"
+    )
     assert guest == ["n1", 1000, 2, 30, 2**20, 2**22, 1, 2, 3, 4]
     assert host == ["n1", 4600, 2, 50, 200 * 1024, 800 * 1024, 512, 1024, 4, 3]
     assert {*now["nodes"]["n2"].values()} == {"n2", None}
