@@ -79,21 +79,21 @@ def test_the_page_follows_the_cluster_and_says_when_it_cannot(tab, cib):
 
     tab.page.emulate_media(color_scheme="dark")
     tab.page.set_viewport_size(dict(zip(("width", "height"), PHONE)))
-    frame.get_by_role("link", name="Guests").click()
+    frame.get_by_role("link", name="Guests", exact=True).click()
     frame.get_by_label("Search").press_sequentially("DB node2")
     expect(frame.locator("tbody a")).to_have_text(["db2"])
     cib.unlink()
     expect(frame.get_by_role("alert")).to_contain_text("out of date")
-    expect(frame.get_by_role("button", name="Stop db2")).to_be_disabled()
+    expect(frame.get_by_role("button", name="Actions of db2")).to_be_disabled()
     assert tab.accessibility_findings() == []
     office.save(cib, office.cluster_file())
-    expect(frame.get_by_role("button", name="Stop db2")).to_be_enabled()
+    expect(frame.get_by_role("button", name="Actions of db2")).to_be_enabled()
 
 
 def test_only_a_current_plan_with_accepted_risks_is_carried_out(tab, cib, tmp_path):
     frame, started = tab.frame, tmp_path / "vmha.started"
     work = """echo "it's $(date)" --yes"""
-    frame.get_by_role("link", name="Nodes").press("Enter")
+    frame.get_by_role("link", name="Nodes", exact=True).press("Enter")
     frame.get_by_role("button", name="Maintain node1").press("Enter")
     dialog = frame.get_by_role("dialog")
     expect(dialog.get_by_label("Command")).to_be_focused()
@@ -138,7 +138,7 @@ def test_a_guest_is_not_protected_during_a_resync(tab, cib):
 
     expect(tab.frame.get_by_text("not protected").first).to_be_visible()
     expect(tab.frame.locator(".verdict.good")).to_have_count(0)
-    tab.frame.get_by_role("link", name="Guests").click()
+    tab.frame.get_by_role("link", name="Guests", exact=True).click()
     expect(tab.frame.get_by_role("row", name="db1")).to_contain_text("not protected")
 
 
@@ -151,7 +151,7 @@ def test_a_running_guest_shows_whether_its_service_answers(tab, cib):
     cib.with_suffix(".new").write_bytes(etree.tostring(saved))
     cib.with_suffix(".new").replace(cib)
 
-    tab.frame.get_by_role("link", name="Guests").click()
+    tab.frame.get_by_role("link", name="Guests", exact=True).click()
     for guest, word in {"db1": "silent", "web1": "answers", "mail": "unknown"}.items():
         row = tab.frame.get_by_role("row", name=guest)
         expect(row).to_contain_text(f"service {word}")
