@@ -114,7 +114,10 @@ function imagePicker(kind, field, values, set) {
   const here = store.cluster?.node ?? "this node";
   const fitting = images.filter((image) => image.kind === kind);
   const choices = [
-    nothing(asked, fitting.length ? "Choose…" : "None found: upload one"),
+    nothing(
+      asked,
+      fitting.length ? "Choose a file or a URL…" : "Upload one, or choose a URL…",
+    ),
     ...fitting.map(({ path, name, size_bytes, nodes }) => ({
       value: path,
       label: fitting.filter((other) => other.name === name).length > 1 ? path : name,

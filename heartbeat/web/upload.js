@@ -10,8 +10,8 @@ import { options, run } from "./vmha.js";
 import { button, message, meter, note } from "./widgets.js";
 
 const MIB = 1024 ** 2;
-// About one second of data is under way, since all other requests wait behind it.
-const WINDOW = { least: MIB / 2, most: 24 * MIB, ms: 1000 };
+// A second or two of data is under way, since all other requests wait behind it.
+const WINDOW = { least: MIB / 2, most: 24 * MIB, ms: 1500 };
 
 /** @type {Set<Transfer>} */
 const transfers = new Set();

@@ -95,9 +95,9 @@ const sourceField = (value) => ({
       value: "template",
       label: "Template",
       hint: "A stopped guest",
-      why: !stoppedGuests().length && "No guest is stopped",
+      why: !stoppedGuests().length && "None is stopped",
     },
-    ["from", "Import", "VMware, Proxmox, Hyper-V"],
+    ["from", "Import", "A foreign guest"],
   ],
 });
 
@@ -113,7 +113,7 @@ function originFields(values, value) {
   if (source !== "from")
     return [imageField("image", { name: "image", label: "Image", value })];
   const hint = [
-    "An .ova, .vmdk or .vhdx; an .ovf or Proxmox's .conf, uploaded with its disks; or a .vmx on a mounted datastore. Shut the original down, and ",
+    "From VMware or Hyper-V: an .ova, .vmdk or .vhdx, or the path of a .vmx. From Proxmox VE: its .conf together with its disks. Shut the original down, and ",
     manualLink("prepare it", "bringing-guests.md#prepare-the-guest"),
     ".",
   ];
@@ -142,6 +142,7 @@ function systemField({ source, os }) {
   return {
     name: "os",
     label: "Operating system",
+    wide: source === "iso",
     choices: [...others, ["windows", "Windows"]],
     hint:
       os === "windows" &&
@@ -181,11 +182,12 @@ function hardwareFields(values) {
   const { source, os } = values;
   const isCopy = source === "template" || source === "from";
   const same = "As the original";
-  /** @param {string} linux @param {string} windows */
-  const usual = (linux, windows) => {
-    if (isCopy) return same;
-    if (!os && source === "iso") return `${linux}, for Windows ${windows}`;
-    return os === "windows" ? windows : linux;
+  /** In GiB. @param {string} linux @param {string} windows */
+  const sized = (linux, windows) => {
+    if (isCopy) return { placeholder: same };
+    if (!os && source === "iso")
+      return { placeholder: `${linux}, for Windows ${windows}` };
+    return { value: `${os === "windows" ? windows : linux}G` };
   };
   /** @type {Field[]} */
   const sizes = [
@@ -202,7 +204,7 @@ function hardwareFields(values) {
       name: "memory",
       label: "Memory",
       kind: "size",
-      placeholder: usual("2", "4"),
+      ...sized("2", "4"),
       ...HARDWARE,
     },
   ];
@@ -214,7 +216,7 @@ function hardwareFields(values) {
       name: "disk",
       label: "Disk",
       kind: "size",
-      placeholder: source === "image" ? "As the image" : usual("20", "64"),
+      ...(source === "image" ? { placeholder: "As the image" } : sized("20", "64")),
       ...HARDWARE,
     },
     storageField(storage),
@@ -259,7 +261,6 @@ function firstBootFields({ source, key, addressing, network0 }) {
       name: "key",
       label: "SSH public key",
       kind: "lines",
-      rows: 2,
       placeholder: "ssh-ed25519 AAAA…",
       hint: "For the image's user, such as debian; one key on each line",
       problem:

@@ -63,7 +63,7 @@ function networksView({ networks, unknown }) {
 /** @param {ListedNetwork} network */
 const titleView = ({ name, kind, is_default, is_internal }) => [
   h("span.lead", null, name),
-  is_default && [" ", badge("default", "plain")],
+  is_default && [" ", badge("for new guests", "plain")],
   note(KINDS[kind] ?? kind, is_internal && ", no port to the outside"),
 ];
 

@@ -78,7 +78,7 @@ function spacesView(cluster, { storage, unknown, missing, named, unmeasured }) {
   /** @param {StorageSpace} space */
   const title = (space) => [
     h("span.lead", null, nameOf(space)),
-    space.storages.includes(usual) && [" ", badge("default", "plain")],
+    space.storages.includes(usual) && [" ", badge("for new guests", "plain")],
     note(
       SPACES[space.kind] ?? space.kind,
       nameOf(space) !== space.name && ` ${space.name}`,

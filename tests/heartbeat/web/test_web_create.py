@@ -103,7 +103,8 @@ def test_a_guest_is_made_of_what_exists(page, vmha, site):
     visit.fill({"Class": "gold", "Preferred node": "node2", "Do not start it": True})
     visit.look("create-filled")
     assert started(visit, vmha) == [
-        *("create", "shop", f"--image={image}", "--cpu=2", "--storage=nas"),
+        *("create", "shop", f"--image={image}", "--cpu=2", "--memory=2G"),
+        "--storage=nas",
         *("--network=bridge=br0,vlan=20", "--network=bridge=dmz", "--node=node2"),
         *("--class=gold", "--address=192.0.2.7/24", f"--ssh-key-text={KEY}"),
         "--no-start",
@@ -127,10 +128,11 @@ def test_an_upload_becomes_the_installer_and_its_name_stays_text(page, vmha, sit
     assert visit.frame.locator("img").count() == 0
     assert started(visit, vmha) == [
         *("create", "win", f"--iso={stored}", "--os=windows", "--cpu=2"),
-        *("--storage=nas", "--network=none"),
+        *("--memory=4G", "--disk=64G", "--storage=nas", "--network=none"),
     ]
 
 
+@pytest.mark.long
 def test_a_cancelled_upload_leaves_nothing(page, site):
     before = site.stored()
     visit = page("storage")
@@ -141,6 +143,29 @@ def test_a_cancelled_upload_leaves_nothing(page, site):
     visit.look("storage")
     visit.press("Cancel the transfer")
     until(60, lambda: site.stored() == before, "a part stays")
+
+
+@pytest.mark.long
+def test_an_upload_of_many_windows_arrives_whole(page, site):
+    path = file_of(site, "large.iso", 100 * MIB + 1)
+    visit = page("storage")
+    upload(visit, path)
+    visit.sees("large.iso is stored")
+    assert filecmp.cmp(path, site.images / path.name, shallow=False)
+
+
+@pytest.mark.long
+def test_the_reason_of_a_failure_in_full_flow_reaches_the_page(page, vmha, site):
+    limited = site.folder / "limited"
+    limited.write_text(f'#!/bin/sh\nulimit -f 40000\nexec {site.program()} "$@"')
+    limited.chmod(0o755)
+    vmha.reply("image add -", limited)
+    before = site.stored()
+    os.truncate(site.iso, GIB)
+    visit = page("storage")
+    upload(visit, site.iso)
+    visit.sees("File too large")
+    assert site.stored() == before
 
 
 def test_an_upload_waits_for_the_node(page, vmha, site):
