@@ -109,6 +109,7 @@ function list(lines, linker) {
 
 /** @param {string} text @param {Linker} linker @returns {View[]} */
 function inline(text, linker) {
+  /** @type {View[]} */
   const views = [];
   let end = 0;
   for (const match of text.matchAll(INLINE)) {
@@ -118,7 +119,7 @@ function inline(text, linker) {
   return [...views, text.slice(end)];
 }
 
-/** @param {Record<string, string>} groups @param {Linker} linker */
+/** @param {Record<string, string>} groups @param {Linker} linker @returns {View} */
 function span({ escaped, code, image, label, target, strong, emphasis }, linker) {
   if (code) return h("code", null, code);
   if (image) return linker(target, label, true);

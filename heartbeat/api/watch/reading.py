@@ -92,10 +92,11 @@ class Reading(NamedTuple):
         # The scheduler does not see all: an agent may refuse to start a guest.
         codes = [problem.code for problem in self.status.problems]
         is_certain = all(code.startswith(UNRELATED_TO_FAILOVER) for code in codes)
-        if overview.margin and overview.margin.holds and not is_certain:
+        margin = overview.margin
+        if margin and margin.holds and margin.tolerates and not is_certain:
             return (
-                "The other nodes have room if one fails, but a problem may keep guests "
-                "from running again."
+                "Pacemaker would restart the guests of a failed node, but a problem "
+                "may keep them from running."
             )
         return problems.margin_sentence(overview) or "There is no forecast."
 

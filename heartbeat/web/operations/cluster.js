@@ -146,6 +146,8 @@ export const undo = {
   verb: "Undo the last change of the configuration",
   title: "Undo the last change of the configuration",
   consent: "Undo",
+  isDanger: true,
+  isGrave: true,
   words: () => ["undo"],
 };
 
