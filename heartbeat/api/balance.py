@@ -94,9 +94,10 @@ class Balance(Operation[BalancePlan, tuple[Move, str]]):
         self._move = move
         question = f"Move {move.guest} from {move.source} to {move.target}?"
         terms = moving.terms(move, view.cib)
-        return Plan(
-            details, "" if self.options.is_timer else question, terms, (), facts
-        )
+        if self.options.is_timer:
+            return Plan(details, "", terms, (), facts)
+        summary = "Guests move live, one at a time. Further moves may follow this one."
+        return Plan(details, question, terms, (), facts, summary=summary)
 
     def _propose(self, context: Context, view: ClusterView) -> Proposal | None:
         options = self.options

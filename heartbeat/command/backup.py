@@ -175,6 +175,8 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
         if arguments.dry_run:
             disks.show_steps(plan, streams)
         disks.show_files(plan, streams)
+        if not (arguments.dry_run or arguments.json):
+            disks.show_snapshots(plan, streams)
 
     context = terminal.context(arguments, streams, show)
     return actions[arguments.action](context, arguments, streams)

@@ -25,10 +25,15 @@ def add_dry_run(parser: argparse.ArgumentParser) -> None:
 
 
 def show_files(plan: Plan[Any], streams: Streams) -> None:
-    """Print the files and the snapshots that a plan names."""
+    """Print the files that a plan names."""
     facts: dict[str, Any] = dict(plan.facts)
     for file in facts.get("files", ()):
         streams.line(f"To be {file['action']} on {file['node']}: {file['path']}")
+
+
+def show_snapshots(plan: Plan[Any], streams: Streams) -> None:
+    """Print the snapshots that are lost; a dry run names them with all that is lost."""
+    facts: dict[str, Any] = dict(plan.facts)
     if facts.get("snapshots"):
         streams.line(
             f"Snapshots that go with the disks: {', '.join(facts['snapshots'])}"

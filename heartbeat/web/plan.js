@@ -13,7 +13,7 @@ export function planView({ events, working, result }) {
   const isPossible = result.code === "ok" || (refusals.length > 0 && !reasons.length);
   const parts = events.map(({ event, code, text, facts }) => {
     if (event === "plan") return isPossible && plannedView(facts, text);
-    if (event === "refusal" || facts.is_result) return null;
+    if (event === "refusal" || facts.is_result || repeats(text, refusals)) return null;
     return code === "notice" ? message("warning", text) : sentences(text);
   });
   const plans = events.filter(({ event }) => event === "plan");
@@ -35,6 +35,11 @@ export function planView({ events, working, result }) {
     technical(details.filter(Boolean).join("\n\n")),
   ];
 }
+
+/** Some commands also write each refusal as a notice.
+ * @param {string} text @param {VmhaEvent[]} refusals */
+export const repeats = (text, refusals) =>
+  refusals.some((refusal) => text.includes(refusal.text));
 
 /** The question is shown only by a plan that says nothing else: a button asks it.
  * @param {VmhaEvent["facts"]} facts @param {string} question */

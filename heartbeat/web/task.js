@@ -1,7 +1,7 @@
 // Follows a task and shows its progress. The task does not depend on the page.
 
 import { h } from "./dom.js";
-import { sentences, technical } from "./plan.js";
+import { repeats, sentences, technical } from "./plan.js";
 import { outdate, pause, redraw, store } from "./store.js";
 import { duration } from "./text.js";
 import { run } from "./vmha.js";
@@ -48,8 +48,11 @@ export function follow(id) {
 /** @param {string} id */
 export function progressOf(id) {
   const { events, working, result } = follow(id);
+  const refusals = events.filter(({ event }) => event === "refusal");
   const steps = events
-    .filter(({ event, text }) => event === "progress" && text)
+    .filter(
+      ({ event, text }) => event === "progress" && text && !repeats(text, refusals),
+    )
     .filter(({ text }) => !result?.text.includes(text.trim()))
     .map(({ at_s, text }) =>
       h(
@@ -59,7 +62,6 @@ export function progressOf(id) {
         h("span.lines", null, text.trim()),
       ),
     );
-  const refusals = events.filter(({ event }) => event === "refusal");
   const isUnexplained = result?.code !== "ok" && !result?.text && !refusals.length;
   return [
     steps.length > 0 && h("ol.task-steps", null, steps),

@@ -452,23 +452,23 @@ class Restore(_RestoreOperation):
 
     def _question(self, context: Context, copy: Copy) -> str:
         age = duration(context.now_s() - copy.at_s)
+        snapshots = self._lost.of_snapshots
+        dropped = f"\nThe restore drops {snapshots}." if snapshots else ""
         return (
             f"The backup {copy.name} was taken at {times.both(copy.at_s)}, {age} ago."
-            f"{self._cautions(copy)}\n"
+            f"{self._cautions(copy)}{dropped}\n"
             f"Stop {self.guest} and restore its disks from it?"
         )
 
     def _cautions(self, copy: Copy) -> str:
         is_own = self._store.owner.owns(copy)
         foreign = "" if is_own else f" It is a backup of {whose(copy)}."
-        snapshots = self._lost.of_snapshots
-        dropped = f"\nThe restore drops {snapshots}." if snapshots else ""
         others = "".join(f"\nThe {note}." for note in self._lost.unrestored)
         if self.live:
             others += (
                 f"\n{self.guest} depends on its storage until all data are copied."
             )
-        return f"{foreign}{dropped}{others}"
+        return f"{foreign}{others}"
 
     def _work(self, context: Context) -> RestoreResult:
         began_s = time.monotonic()

@@ -149,7 +149,12 @@ function taskView(task) {
       details([
         ["User", userOf(task)],
         ["Node", nodeOf(task)],
-        ["From", task.is_detached === false ? "a terminal" : "this page, or --detach"],
+        [
+          "From",
+          task.is_detached === false
+            ? "a terminal, or another node"
+            : "this page, or --detach",
+        ],
         ["Started", moment(task.started_s)],
         ["Took", tookOf(task)],
       ]),

@@ -83,7 +83,7 @@ def test_the_plan_says_that_it_is_a_copy_and_refusals_have_a_remedy(site):
     done(site, *DELETE)
     assert places(site) == []
     site.set_meta("vmha-backup-folder", "")
-    assert "vmha edit" in refused(site, *CREATE)
+    assert "vmha set db1 backup.folder" in refused(site, *CREATE)
 
 
 @pytest.mark.long

@@ -77,6 +77,23 @@ def test_a_plan_and_its_result_are_said_once(
     assert visit.finish().count(ended) == 1
 
 
+def test_a_refused_plan_gives_its_reason_once_and_promises_nothing(page, vmha):
+    plan = [
+        Event("plan", "stop", "Stop a?", {"description": "a will stop."}),
+        Event("refusal", "no-quorum", "there is no quorum", {"override": None}),
+        Event("progress", "notice", "refused: there is no quorum"),
+        result(code="refused", text="refused: there is no quorum"),
+    ]
+    vmha.operation("stop", plan)
+    vmha.answer("tasks", TaskList([], {}))
+    visit = page("tasks")
+    visit.frame.evaluate(OPEN, ["Stop a", ["stop", "a"]])
+    visit.sees("no quorum")
+    shown = visit.dialog.inner_text()
+    assert (shown.count("no quorum"), shown.count("will stop")) == (1, 0)
+    visit.look("words-refused")
+
+
 def test_tasks_of_terminals_have_their_user_plan_and_result(page, vmha, recorded):
     words, _, events = recorded("MoveGuest")
     text = events[-1].text
