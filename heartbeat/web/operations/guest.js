@@ -83,7 +83,13 @@ export function guestOperations(cluster, guest, listed) {
 export function guestMenu(cluster, guest, listed) {
   const all = guestOperations(cluster, guest, listed);
   const power = guest.node
-    ? [all.stop, all.reboot, all.restart, all.powerOff, all.move]
+    ? [
+        all.stop,
+        { ...all.reboot, verb: "Reboot its system" },
+        { ...all.restart, verb: "Restart the machine" },
+        all.powerOff,
+        all.move,
+      ]
     : [all.start, guest.state !== "stopped" && all.stop];
   return [
     ...power,

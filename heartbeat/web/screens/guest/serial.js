@@ -10,7 +10,7 @@ import { button, message, note } from "../../widgets.js";
 const XTERM = "../../xterm/xterm.js"; // the package adds it
 // A serial line carries no window size, and guests assume this one.
 const SIZE = { cols: 80, rows: 24 };
-const FONT_PX = { least: 11, most: 17, perColumn: 0.61 };
+const FONT_PX = { least: 12, most: 17, perColumn: 0.59 }; // a cell is rounded down
 const MARGINS_PX = 34; // with the scroll bar
 
 /** @type {{terminal: Xterm, session: Spawned | null} | null} */
