@@ -19,7 +19,8 @@ from vmha.heartbeat.operation.errors import CannotDo
 
 READ_S = 120.0
 ROUND_S = 30
-REST_PER_PROCESSOR_S = 200  # so that asking again and again takes 0.5 % of a core
+# Of a core, for a page that asks for both again and again.
+PRESENT_SHARE, PAST_SHARE = 0.005, 0.003
 
 
 class Load(NamedTuple):
@@ -89,7 +90,7 @@ def present(context: Context) -> Present:
         {node: load(node, NODE) for node in sorted(state.nodes)},
         {guest: load(places[guest], uuids.get(guest, "")) for guest in sorted(places)},
         unknown,
-        _again_s(ROUND_S),
+        _again_s(ROUND_S, PRESENT_SHARE),
     )
 
 
@@ -128,8 +129,8 @@ def _past(
     query = LoadQuery(key, *series.window(steps, now_s), steps.step_s)
     hosts = _ask(context, nodes, query, unknown)
     merged = series.merged({n: host.rows for n, host in hosts.items()}, steps, now_s)
-    again_s = _again_s(ROUND_S if unknown else min(steps.step_s, 10 * ROUND_S))
-    return Past(name, period, merged, unknown, again_s)
+    least_s = ROUND_S if unknown else min(steps.step_s, 10 * ROUND_S)
+    return Past(name, period, merged, unknown, _again_s(least_s, PAST_SHARE))
 
 
 def _state(context: Context) -> Observed:
@@ -200,6 +201,6 @@ def _uuid(context: Context, cib: Configuration, guest: str, node: str | None) ->
     return details.uuid
 
 
-def _again_s(least_s: int) -> int:
+def _again_s(least_s: int, share: float) -> int:
     """Return when to ask again, by what this process and its children have cost."""
-    return max(least_s, round(REST_PER_PROCESSOR_S * sum(os.times()[:4])))
+    return max(least_s, round(sum(os.times()[:4]) / share))
