@@ -333,9 +333,3 @@ interface Task {
   ended_s: number | null;
   user?: string;
 }
-interface CheckReport {
-  checks: number;
-  findings: { severity: string; subject: string; text: string; remedy: string }[];
-  unknown: { check: string; subject: string; reason: string }[];
-  unasked: Record<string, string>;
-}

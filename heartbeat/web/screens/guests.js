@@ -82,7 +82,7 @@ const columns = (cluster, isLoadRead) => [
   },
   { label: "Node", value: ({ guest }) => guest.node, phone: "bare" },
   {
-    label: "CPU",
+    label: "Processors",
     value: ({ load }) => load?.cpu_percent,
     cell: (row) => processorCell(row, isLoadRead),
     descending: true,
@@ -99,8 +99,7 @@ const columns = (cluster, isLoadRead) => [
   {
     label: "Uptime",
     value: ({ load }) => load?.uptime_s,
-    cell: ({ load }) =>
-      load && (load.uptime_s === null ? UNKNOWN : duration(load.uptime_s)),
+    cell: ({ load }) => load && uptimeCell(load),
     minor: true,
   },
   {
@@ -169,6 +168,12 @@ function processorCell({ guest, listed, load }, isLoadRead) {
     tone: percent >= BUSY_PERCENT && "warning",
     compact: true,
   });
+}
+
+/** @param {Load} load */
+function uptimeCell({ uptime_s }) {
+  if (uptime_s === null) return UNKNOWN;
+  return h("span", { title: "Since its start or its last move" }, duration(uptime_s));
 }
 
 /** @param {ListedGuest} guest */

@@ -134,7 +134,7 @@ def test_an_unknown_load_is_not_sorted_as_idle(page, vmha, guests):
     visit.sees("node1: no answer")
     expect(visit.frame.get_by_role("row", name="db1")).to_contain_text("unknown")
     for _ in ("descending", "ascending"):
-        visit.press("Sort by CPU")
+        visit.press("Sort by Processors")
         expect(names(visit).first).to_have_text("db2")
 
 
