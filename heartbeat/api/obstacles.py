@@ -13,7 +13,7 @@ from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.api import roles
 from vmha.heartbeat.api.guest_operation import GuestPlan, require_running
 from vmha.heartbeat.cluster import ownership
-from vmha.heartbeat.domain.guest import Feature, Guest
+from vmha.heartbeat.domain.guest import Feature, Guest, Kind
 from vmha.heartbeat.domain.power_off import is_stopping
 from vmha.heartbeat.guests import lifecycle
 from vmha.heartbeat.guests.rename.plan import against as against_rename
@@ -39,6 +39,7 @@ def of_guest(view: ClusterView, name: str) -> dict[str, str]:
         held = held or (why if not_running else "")
         not_running = not_running and why
     no_copy = guest.obstacle(Feature.BACKUP)
+    no_copy = no_copy or _why(lambda: ownership.require_own_disks(cib, name))
     reasons = {
         "start": held,
         "stop": _first(roles.against_stop(refusals)),
@@ -69,7 +70,7 @@ def of_hardware(view: ClusterView, name: str) -> dict[str, str]:
     """Return the same for changes of its hardware; too slow for a list of guests."""
     try:
         from vmha.heartbeat.guests.moving.plan import require_movable
-        from vmha.heartbeat.guests.resize.plan import place
+        from vmha.heartbeat.guests.resize.plan import NO_EDITS, place
     except ImportError as absent:
         why = f"vmha-agents is not installed: {absent}"
         return dict.fromkeys(("resize", "limit", "move --storage", "address"), why)
@@ -92,6 +93,11 @@ def of_hardware(view: ClusterView, name: str) -> dict[str, str]:
         "move --storage": _why(against_move),
         "address": _why(require_control),
     }
+    if Guest.of(view.cib, name).kind is Kind.CONTAINER:
+        for option in ("--next-start", "--description", "--connect", "--vlan"):
+            reasons[f"resize {option}"] = NO_EDITS.format(name)
+        if not view.state.where(name):
+            reasons["resize"] = NO_EDITS.format(name)
     return {command: why for command, why in reasons.items() if why}
 
 

@@ -76,6 +76,10 @@ Reply = TypeVar("Reply")
 PLANS_S = 120.0
 ANSWERS_S = 20.0
 NOW, NEXT_START, STOPPED = "now", "next-start", "stopped"
+NO_EDITS = (
+    "{} is a container: vmha resizes it only while it runs, and changes none of its "
+    "devices"
+)
 
 
 class ResizePlan(NamedTuple):
@@ -257,8 +261,7 @@ def _drives(
     """Ask the guest's nodes for what the plan of the edits needs."""
     guest, where, running, definitions, _ = subject
     if subject.defined.is_container:
-        text = "vmha resizes it only while it runs, and changes none of its devices"
-        raise Refused(f"{guest} is a container: {text}")
+        raise Refused(NO_EDITS.format(guest))
     after = _next_size(subject, asked)
     request = EditRequest(
         LOOK,

@@ -16,7 +16,7 @@ export const RECOVERIES = [
  * @param {ShownGuest} guest @param {Operation} change @returns {Operation} */
 const resize = ({ name, obstacles }, change) => ({
   ...change,
-  why: obstacles.resize,
+  why: obstacles.resize ?? change.why,
   words: (values) => [
     "resize",
     name,
@@ -26,11 +26,11 @@ const resize = ({ name, obstacles }, change) => ({
 });
 
 /** @param {ShownGuest} guest @returns {Field} */
-const when = ({ node }) => ({
+const when = ({ node, obstacles }) => ({
   name: "when",
   label: "When",
   kind: "radio",
-  when: () => node,
+  when: () => node && !obstacles["resize --next-start"],
   choices: [
     ["", "Now", "While it runs"],
     ["later", "At its next start", "For what a running guest cannot take"],
@@ -121,6 +121,7 @@ export const describe = (guest) =>
   resize(guest, {
     verb: "Edit",
     title: `Edit the description of ${guest.name}`,
+    why: guest.obstacles["resize --description"],
     consent: "Save",
     fields: [
       {
@@ -360,6 +361,7 @@ export const editVlan = (guest, { mac, vlans }) =>
   resize(guest, {
     verb: "Change the VLAN",
     title: `Change the VLAN of ${mac}`,
+    why: guest.obstacles["resize --vlan"],
     fields: [
       {
         name: "vlan",
@@ -376,12 +378,12 @@ export const editVlan = (guest, { mac, vlans }) =>
 
 /** @param {ShownGuest} guest @param {GuestInterface} card */
 export const switchCable = (guest, { mac, is_connected }) =>
-  resize(
-    guest,
-    is_connected
+  resize(guest, {
+    why: guest.obstacles["resize --connect"],
+    ...(is_connected
       ? plain("Unplug", `Unplug ${mac}`, `--disconnect=${mac}`)
-      : plain("Plug in", `Plug in ${mac}`, `--connect=${mac}`),
-  );
+      : plain("Plug in", `Plug in ${mac}`, `--connect=${mac}`)),
+  });
 
 /** @param {ShownGuest} guest */
 export const plugAll = (guest) =>

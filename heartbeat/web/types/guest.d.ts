@@ -99,7 +99,6 @@ interface Xterm {
   write(text: string): void;
   focus(): void;
   dispose(): void;
-  loadAddon(addon: object): void;
   attachCustomKeyEventHandler(isForGuest: (event: KeyboardEvent) => boolean): void;
   on?(name: "data", send: (keys: string) => void): void;
   onData?(send: (keys: string) => void): void;

@@ -56,3 +56,12 @@ def test_a_damaged_journal_is_an_obstacle_and_no_error(monkeypatch):
     ruled_out = obstacles(Scheduled(monkeypatch, resource, a="n1"))
     for command in ("remove", "rename", "resize", "snapshot create"):
         assert STORAGE_MOVE in ruled_out[command]
+
+
+def test_a_container_is_resized_but_keeps_its_devices(monkeypatch):
+    lxc = """<instance_attributes id="p"><nvpair id="c" name="config" value="/a.xml"/>
+        <nvpair id="h" name="hypervisor" value="lxc:///"/></instance_attributes>"""
+    resource = own_guest("a").replace("<meta", f"{lxc}<meta", 1)
+    ruled_out = {*obstacles(Scheduled(monkeypatch, resource, a="n1"))}
+    assert ruled_out >= {"move --storage", "resize --description"}
+    assert "resize" not in ruled_out

@@ -13,6 +13,7 @@ import {
   ago,
   answered,
   badge,
+  button,
   card,
   details,
   empty,
@@ -77,7 +78,7 @@ function scheduleCard(guest, settings) {
     ? counted(interval_h / 24, "day")
     : counted(interval_h, "hour");
   const kept = operations.KEEP_RULES.filter(([rule]) => settings[`keep_${rule}`]).map(
-    ([rule, label]) => `${settings[`keep_${rule}`]} ${label.toLowerCase()}`,
+    ([rule, label]) => `${settings[`keep_${rule}`]}\u00a0${label.toLowerCase()}`,
   );
   return card(
     "Schedule",
@@ -106,7 +107,9 @@ function copiesView(guest, { copies, restore }) {
   /** @param {Backup} copy */
   const actions = (copy) => [
     !copy.flaw &&
-      h("a.button", { href: address("guests", guest, "backups", copy.name) }, "Files"),
+      button("Files", () =>
+        location.assign(address("guests", guest, "backups", copy.name)),
+      ),
     offer(operations.restore(guest, copy)),
   ];
   return [
@@ -135,20 +138,27 @@ function copiesView(guest, { copies, restore }) {
         },
         {
           label: "Size",
+          phone: "bare",
           value: ({ size_bytes }) => size_bytes,
           cell: ({ size_bytes, parent, left_out }) => [
             size(size_bytes),
-            note(parent ? "changes" : "full", left_out && `, without ${left_out}`),
+            h(
+              "span.note",
+              null,
+              parent ? " of changes" : " in full",
+              left_out && `, without ${left_out}`,
+            ),
           ],
         },
         {
           label: "State",
+          phone: "bare",
           cell: ({ flaw, offsite_s }) => [
             flaw ? [badge("unusable", "bad"), note(flaw)] : badge("verified"),
             offsite_s > 0 && note("also off site"),
           ],
         },
-        { label: "Kept as", cell: ({ kept }) => kept || "expired" },
+        { label: "Kept as", phone: "hidden", cell: ({ kept }) => kept || "expired" },
         { label: "Actions", cell: actions },
       ],
     }),

@@ -178,6 +178,7 @@ function disksCard(guest, { disks, removed_disks }) {
         },
         {
           label: "Source",
+          phone: "bare",
           cell: ({ source, problem }) =>
             h("div.guest-path", null, source || "Empty", note(problem)),
         },

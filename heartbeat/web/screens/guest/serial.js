@@ -74,7 +74,8 @@ function open(element, guest) {
         scrollback: 5000,
         screenReaderMode: true,
       });
-      if (CanvasAddon) terminal.loadAddon(new CanvasAddon());
+      // Not by loadAddon: in 5.3 the addon fails when its terminal disposes of it.
+      if (CanvasAddon) new CanvasAddon().activate(terminal);
       terminal.open(element);
       // Version 3.8 has the items of this list, but not its role.
       element.querySelector(".xterm-accessibility-tree")?.setAttribute("role", "list");

@@ -5,7 +5,7 @@ import { list } from "../../list.js";
 import { deleteSnapshot, revertSnapshot } from "../../operations/backup.js";
 import { guestOperations } from "../../operations/guest.js";
 import { query, store } from "../../store.js";
-import { duration, moment } from "../../text.js";
+import { duration } from "../../text.js";
 import { ago, answered, card, gaps, note } from "../../widgets.js";
 
 /** @param {GuestPage} page */
@@ -43,6 +43,7 @@ const listView = (guest, rows, why) =>
       },
       {
         label: "Contents",
+        phone: "bare",
         cell: ({ has_memory, is_copy, missing }) => [
           has_memory ? "Disks and memory" : "Disks",
           is_copy && note("a full copy"),
@@ -52,7 +53,7 @@ const listView = (guest, rows, why) =>
       {
         label: "Made",
         value: ({ made_s }) => made_s,
-        cell: ({ made_s }) => [ago(made_s), note(moment(made_s))],
+        cell: ({ made_s }) => ago(made_s),
       },
       {
         label: "Expires",
