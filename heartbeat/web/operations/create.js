@@ -67,9 +67,8 @@ function nameField(values) {
     name: "name",
     label: "Name",
     required: true,
-    hint:
-      values.source === "template" &&
-      "For several guests, put spaces between their names",
+    wide: values.source === "template",
+    placeholder: values.source === "template" ? "One or several, as web1 web2" : "",
     problem: names.some((name) => name.startsWith("-"))
       ? "A name cannot begin with a hyphen."
       : taken && `${taken.name} exists already.`,
