@@ -51,6 +51,10 @@ interface StorageGlance {
   missing: string[];
 }
 
+interface Mirror {
+  state: string;
+  sides: Record<string, string>;
+}
 type RepairChoice = { action: string; node: string; text: string };
 interface MirrorCopies {
   guest: string;

@@ -85,6 +85,7 @@ def test_the_forecast_and_a_failover_stay_in_sight_beside_a_problem(page, vmha):
     visit.look("cluster-problem")
 
 
+@pytest.mark.long
 def test_a_lost_node_has_no_load_and_a_sleeping_one_can_be_woken(page, vmha):
     visit = page("nodes")
     row = visit.frame.get_by_role("row", name="node2")
@@ -125,6 +126,7 @@ def test_findings_have_their_severity_and_lead_to_the_manual(page, vmha):
     popup.value.close()
 
 
+@pytest.mark.long
 def test_the_manual_needs_no_cluster_and_reads_as_with_markdown_it(page, vmha):
     vmha.answer("watch", None, "error", "Pacemaker does not answer")
     visit = page("manual/second-site.md")
