@@ -114,7 +114,7 @@ def _require_web(url: str) -> None:
 
 
 class _Redirects(urllib.request.HTTPRedirectHandler):
-    def redirect_request(  # type: ignore[override]
+    def redirect_request(
         self, request: urllib.request.Request, *answer: Any
     ) -> urllib.request.Request | None:
         target = answer[-1]

@@ -14,9 +14,10 @@ import pytest
 from lab.commands import run
 from lab.operations.create import DISK, domain, drive
 from lab.operations.library import ISO, Library
+from lab.waiting import IN_VAIN_S
 
 from vmha.heartbeat.cluster.locks import locked
-from vmha.heartbeat.guests.library import content, receiving
+from vmha.heartbeat.guests.library import content, origins, receiving
 from vmha.heartbeat.text.sizes import GIB, MIB
 
 MARKUP = "<img src=x onerror=alert(1)> $(id) 'ü'.iso"
@@ -175,6 +176,17 @@ def test_an_upload_that_ends_early_leaves_no_image(site, end):
             os.utime(path, (0, 0))
         image(site, "add", site.image)
     assert set(site.stored()) <= {"tools.iso", "image.raw"}
+
+
+def test_an_upload_that_falls_silent_is_given_up(site, monkeypatch):
+    """Cockpit does not close the channels of a browser that has crashed."""
+    reading, writing = os.pipe()
+    monkeypatch.setattr(origins, "INPUT_DESCRIPTOR", reading)
+    monkeypatch.setattr(origins, "STALLS_S", IN_VAIN_S)
+    with open(reading, "rb"), open(writing, "wb", buffering=0) as browser:
+        browser.write(b"a part")
+        assert image(site, "add", "-", "--name=a.iso", f"--size={MIB}")["errors"]
+    assert (site.images.exists(), site.stored()) == (True, [])
 
 
 class Server(http.server.BaseHTTPRequestHandler):

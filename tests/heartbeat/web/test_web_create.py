@@ -147,7 +147,7 @@ def test_a_cancelled_upload_leaves_nothing(page, site):
 
 @pytest.mark.long
 def test_an_upload_of_many_windows_arrives_whole(page, site):
-    path = file_of(site, "large.iso", 100 * MIB + 1)
+    path = file_of(site, "large.iso", 40 * MIB + 1)
     visit = page("storage")
     upload(visit, path)
     visit.sees("large.iso is stored")

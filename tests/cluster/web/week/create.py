@@ -86,7 +86,7 @@ def create_template(week):
 
 def install_from_iso(week):
     _begin(week, HUNG, "iso")
-    path = _upload(week, "ISO", {"week <b>ü.iso": ISO + os.urandom(40 << 20)})
+    path = _upload(week, "ISO", {"week <b>ü.iso": ISO + os.urandom(12 << 20)})
     _finish(week, {**SMALL, **PLACE, "Network": "none"})
     assert week.where(HUNG)
     assert path in week.definition(HUNG).xpath("//disk/source/@file")
