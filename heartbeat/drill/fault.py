@@ -26,51 +26,51 @@ class Fault(NamedTuple):
 CUT = Fault(
     "cut",
     "Cut the cluster network of {} for real?",
-    "This will really cut the cluster network of {}.",
+    "The drill will cut the cluster network of {}.",
     "detection, fencing, start",
 )
 POWER = Fault(
     "power",
     "Switch {} off for real?",
-    "This will really switch {} off.",
+    "The drill will switch {} off.",
     "detection, fencing of a node that is off already, start",
 )
 FREEZE = Fault(
     "freeze",
     "Freeze the cluster software on {} for real?",
-    "This will really freeze the cluster software on {}.",
+    "The drill will freeze the cluster software on {}.",
     "detection, fencing of a node that still runs, start",
 )
 CONTROLLER = Fault(
     "controller",
     "Make the controller of {} silent and cut the node off for real?",
-    "This will really make the controller of {} silent and cut the node off.",
+    "The drill will make the controller of {} silent and cut the node off.",
     "the second way to fence the node",
 )
 STORAGE = Fault(
     "storage",
     "Let the storage of {} hang for real?",
-    "This will really let the storage of {} hang.",
+    "The drill will let the storage of {} hang.",
     "StorageGuard, fencing, start",
 )
 LIBVIRTD = Fault(
     "libvirtd",
     "Kill libvirt's daemon on {} for real?",
-    "This will really kill libvirt's daemon on {}.",
+    "The drill will kill libvirt's daemon on {}.",
     "guests run on without libvirt, and nothing is restarted",
     loses_node=False,
 )
 LIBVIRTD_HANG = Fault(
     "libvirtd-hang",
     "Let libvirt's daemon hang on {} for real?",
-    "This will really let libvirt's daemon hang on {}.",
+    "The drill will let libvirt's daemon hang on {}.",
     "guests run on without libvirt, and nothing is restarted",
     loses_node=False,
 )
 CRASH = Fault(
     "crash",
     "Kill {} for real?",
-    "This will really kill {}.",
+    "The drill will kill {}.",
     "detection of a dead guest, start",
     GUEST,
     loses_node=False,
@@ -78,7 +78,7 @@ CRASH = Fault(
 HANG = Fault(
     "hang",
     "Let {} hang for real?",
-    "This will really let {} hang.",
+    "The drill will let {} hang.",
     "detection of a hung guest (monitor with OCF_CHECK_LEVEL=10), start",
     GUEST,
     loses_node=False,

@@ -136,7 +136,8 @@ def test_a_dry_run_shows_the_forecast_and_breaks_nothing(
     monkeypatch.setattr(execute, "DrillRun", None)
     code, answer, _ = said("cut", "n2", "--dry-run")
     assert code == 0
-    assert answer.startswith("Forecast: db1 → n1")
+    assert answer.startswith("The drill will cut the cluster network of n2.")
+    assert "\nForecast: db1 → n1" in answer
     now[0] = healthy(CUT, has_quorum=False)
     assert said("cut", "n2", "--dry-run", "--yes")[0] == 1
 
