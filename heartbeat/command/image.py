@@ -25,7 +25,7 @@ was not stored."""
 EXAMPLES = """\
   vmha image list
   vmha image add debian-13-netinst.iso
-  vmha image add https://example.org/debian-13.qcow2 --checksum "$SHA512"
+  vmha image add https://example.org/debian-13.qcow2
   vmha image delete debian-13-netinst.iso"""
 COLUMNS = ("image", "kind", "size", "on", "used by")
 

@@ -87,3 +87,24 @@ def test_a_pasted_key_reaches_cloud_init_unless_it_is_cut_off(site):
     assert (site.context.vmha(*words, KEY[:-12])[0], site.files()) == (2, [])
     assert site.context.vmha(*words, f"# mine\r\n{KEY}\r\n")[0] == 0
     assert KEY.encode() in (site.storage / "db-seed.iso").read_bytes()
+
+
+def test_the_answers_keep_their_keys(site):
+    site.put("a.iso")
+    site.adopt("db", card("br0"))
+    images = ask(site, "image", "list")[1]
+    offered = ask(site, "choices")[1]
+    listed = ask(site, "networks")[1]
+    network = listed["networks"][0]
+    for keys, answer in {
+        "images folders unknown unread": images,
+        "name path kind storage size_bytes modified_s": images["images"][0],
+        "nodes guests is_added": images["images"][0],
+        "name library is_shared room_bytes problem": images["folders"][0],
+        "storages classes host_groups": offered,
+        "name kind is_default size_bytes free_bytes problem": offered["storages"][0],
+        "networks unknown unread": listed,
+        "name kind nodes missing is_offered is_default is_internal takes_vlan": network,
+        "guest mac model vlan is_connected": network["cards"][0],
+    }.items():
+        assert set(keys.split()) <= set(answer)
