@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 
-from vmha.heartbeat.apply import cluster_file
-from vmha.heartbeat.apply.change import ChangeOutcome, Limits
+from vmha.agents.cib import GUEST_AGENTS, Configuration
+from vmha.heartbeat.apply import cluster_file, guest_meta
+from vmha.heartbeat.apply.change import ChangeOutcome, ConfigurationChange, Limits
 from vmha.heartbeat.apply.cluster_file import NAME
 from vmha.heartbeat.apply.comparison import Scope
 from vmha.heartbeat.apply.file_change import Apply
+from vmha.heartbeat.apply.guest_meta import MetaChange
 from vmha.heartbeat.clusterfile import editing, guest_settings
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
-from vmha.heartbeat.clusterfile.guesses import Guesser
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
+from vmha.heartbeat.operation.refusal import unknown
 from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
+from vmha.heartbeat.records.revisions import named
+from vmha.heartbeat.render.marks import MARK, MARKED
 
 OF_RESIZE = {"cpu": "--cpu", "memory_mib": "--memory", "description": "--description"}
 
@@ -27,27 +32,49 @@ def change(
     guest: str,
     settings: Mapping[str, str],
 ) -> ChangeOutcome:
-    """Change a guest's entry in the cluster's file, and apply that file."""
+    """Change a guest's entry in the cluster's file, or else its resource."""
     for path in settings:
         _require_settable(guest, path)
-    draft = cluster_file.read(context)
-    names = [entry.name for entry in draft.file.guests]
-    if guest not in names:
-        guess = Guesser().meant(guest, names)
-        raise CannotDo(f"{NAME} has no guest {guest}{guess}", "GUEST")
     try:
-        edited = draft.changed(guest_settings.changed(draft.text, guest, settings))
+        operation = _operation(context, limits, guest, settings)
     except editing.Unfit as error:
         text = f"the entry of {guest} has a form that only vmha edit can change"
         raise CannotDo(text, "GUEST") from error
     except BadClusterFile as error:  # its lines are of a text that nobody sees
-        own = f"guests.{guest}."
-        problems = (f"{p.path.removeprefix(own)}: {p.message}" for p in error.problems)
+        problems = []
+        for _, path, message in error.problems:
+            key = path.removeprefix(f"guests.{guest}.").removeprefix(
+                f"guests.{guest_meta.ENTRY}."
+            )
+            problems.append(f"{key}: {message}")
         raise BadUsage("; ".join(problems), "KEY=VALUE") from error
-    if edited.text == draft.text:
+    if operation is None:
         context.stage(f"{guest} has these settings already in {NAME}.")
         return Outcome(runner.PLANNED, Plan(None, "", None, is_empty=True))
-    return runner.run(Apply(limits, edited, Scope(), command="set"), context, consent)
+    return runner.run(operation, context, consent)
+
+
+def _operation(
+    context: Context, limits: Limits, guest: str, settings: Mapping[str, str]
+) -> ConfigurationChange | None:
+    """Return the change of the file, or else of the resource; None for none."""
+    live = context.cluster.read(context.deadline())
+    draft = cluster_file.read(context) if named(live) else None
+    if draft and any(entry.name == guest for entry in draft.file.guests):
+        text = guest_settings.changed(draft.text, guest, settings)
+        if text == draft.text:
+            return None
+        return Apply(limits, draft.changed(text), Scope(), command="set")
+    cib = Configuration(live)
+    if guest not in cib.of_agents(GUEST_AGENTS):
+        raise unknown("guest", guest, cib.of_agents(GUEST_AGENTS))
+    if any(path.partition(".")[0] not in guest_meta.KEYS for path in settings):
+        raise CannotDo(guest_meta.ONLY.format(guest), "KEY=VALUE")
+    edit = partial(guest_meta.changed, guest=guest, settings=settings)
+    edit(live)  # bad input ends here
+    if cib.meta(guest).get(MARK) == MARKED:
+        context.notice(f"If you keep a cluster file, update {guest} there too.")
+    return MetaChange(limits, guest, edit)
 
 
 def _require_settable(guest: str, path: str) -> None:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from vmha.agents.cib import is_false, times
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.api import obstacles
-from vmha.heartbeat.apply.cluster_file import NAME, NONE_YET
+from vmha.heartbeat.apply.guest_meta import ONLY
 from vmha.heartbeat.clusterfile.document import Section
 from vmha.heartbeat.clusterfile.guest_settings import KEYS
 from vmha.heartbeat.doctor import overview
@@ -97,10 +97,8 @@ def settings(context: Context, guest: str) -> GuestSettings:
     with suppress(AgentError):  # the obstacles name a damaged journal
         move = storage_moves.read(view.cib.meta(guest))
     reasons = obstacles.of_hardware(view, guest)
-    if not revisions.named(view.document):
-        reasons["set"] = NONE_YET
-    elif file and not entry:
-        reasons["set"] = f"{NAME} has no guest {guest}"
+    if not entry and (file or not revisions.named(view.document)):
+        reasons["set class"] = ONLY.format(guest)
     return GuestSettings(
         hardware,
         details.problem,

@@ -16,10 +16,7 @@ from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.text import times
 
 ANSWERS_S = 60.0
-SET_UP = (
-    "run vmha set {0} backup.folder=/srv/backup; for a guest that is not in the "
-    "cluster file, run: pcs resource meta {0} vmha-backup-folder=/srv/backup"
-)
+SET_UP = "run vmha set {} backup.folder=/srv/backup"
 
 
 class BackupChoice(NamedTuple):

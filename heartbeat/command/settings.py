@@ -12,7 +12,8 @@ Change a guest's entry in the cluster's own file, and apply that file, as "vmha 
 does. The keys are those of the file: tags, class, priority, ha, prefer, after,
 recovery, answers, start.KEY and backup.KEY. A list has commas. An empty value removes
 the key, so the guest's class or the default applies. A guest's own backup settings
-begin as a copy of those of its class. "vmha undo" reverts the change.
+begin as a copy of those of its class. "vmha undo" reverts the change. A guest that
+is in no cluster file can get tags and backup settings, as meta attributes.
 
 Exit codes: 0 applied, or not changed; 1 refused and nothing changed, or changed but a
 start has failed or Pacemaker has not finished within --wait; 2 a wrong key or value."""

@@ -15,7 +15,7 @@ from functools import partial
 from lxml import etree
 
 from vmha.agents import pacemaker
-from vmha.agents.cib import Configuration, times
+from vmha.agents.cib import GUEST_AGENTS, Configuration, times
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster import failcounts, lockstep, ownership
 from vmha.heartbeat.cluster.interruption import uninterrupted
@@ -41,7 +41,7 @@ IDLE_LOOKS = 12
 
 def against(view: ClusterView, guest: str) -> Iterator[Refusal]:
     """Yield why Pacemaker cannot be asked to act on a guest; Refused if unknown."""
-    if guest not in view.guests:
+    if guest not in view.cib.primitives or view.cib.agent(guest)[2] not in GUEST_AGENTS:
         raise unknown("guest", guest, view.guests)
     yield from (r for r in view.refusals("", is_idle=True) if r.code != "not-whole")
     if why := why_held(view.cib, guest):

@@ -48,7 +48,7 @@ def obstacle(cib: Configuration, name: str) -> str:
         return sentence
     if sentence := storage_moves.why_open(meta):
         return sentence
-    if name not in cib.guests("vmha", "VirtualMachine"):
+    if cib.agent(name) != ("ocf", "vmha", "VirtualMachine"):
         return f"{name} has another agent than vmha's: first run vmha switch {name}"
     if name in ownership.guests(cib) or replica.configured(meta):
         return (

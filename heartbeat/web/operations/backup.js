@@ -90,7 +90,8 @@ export function editSchedule(guest) {
   );
   const intro =
     now &&
-    !entry?.backup &&
+    entry &&
+    !entry.backup &&
     `After a change, ${name} has a schedule of its own, and no longer follows its class.`;
   return { ...operation, verb: now ? "Edit" : "Set up backups", intro };
 }

@@ -105,11 +105,10 @@ export function guestMenu(cluster, guest, listed) {
 }
 
 /** @param {ListedGuest} guest @returns {Operation} */
-export const editTags = ({ name, tags, obstacles }) => ({
+export const editTags = ({ name, tags }) => ({
   verb: "Tags and template",
   title: `Edit the tags of ${name}`,
   consent: "Save",
-  why: obstacles.set,
   fields: [
     {
       name: "tags",

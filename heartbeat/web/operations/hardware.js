@@ -46,7 +46,7 @@ function edited(values, present) {
 
 /** @param {ShownGuest} guest @param {string} title @param {Field[]} fields named by the keys of vmha set
  * @returns {Operation} */
-export function settings({ name, obstacles, entry }, title, fields) {
+export function settings({ name }, title, fields) {
   const present = Object.fromEntries(
     fields.map(({ name, value = "" }) => [name, value]),
   );
@@ -55,9 +55,6 @@ export function settings({ name, obstacles, entry }, title, fields) {
     title,
     consent: "Save",
     fields,
-    why:
-      obstacles.set ??
-      (!entry && "this node has no current copy of the cluster's file"),
     words: (values) => [
       "set",
       name,
@@ -68,7 +65,7 @@ export function settings({ name, obstacles, entry }, title, fields) {
 
 /** @param {ShownGuest} guest */
 export function editPolicy(guest) {
-  const { name, entry, class_limits } = guest;
+  const { name, entry, class_limits, obstacles } = guest;
   /** @type {Field[]} */
   const fields = [
     {
@@ -103,11 +100,13 @@ export function editPolicy(guest) {
       wide: true,
     },
   ];
-  return settings(
+  const operation = settings(
     guest,
     `Edit the policy of ${name}`,
     fields.map((field) => ({ ...field, value: String(entry?.[field.name] ?? "") })),
   );
+  const unread = !entry && "this node has no current copy of the cluster's file";
+  return { ...operation, why: obstacles["set class"] ?? unread };
 }
 
 /** @param {ShownGuest} guest @returns {Operation} */
@@ -185,25 +184,29 @@ export function editBoot(guest, { disks, interfaces, boot_order }) {
   ];
   const kinds = order.filter((kind) => !named.some(([name]) => name === kind));
   const devices = [...kinds.map((kind) => [kind, `Its first ${kind}`]), ...named];
-  const fields = Array.from(
-    { length: Math.max(order.length, Math.min(named.length, 3)) },
-    (_, at) => ({
-      name: `boot${at}`,
-      label: `Device ${at + 1}`,
-      value: order[at] ?? "",
-      choices: at ? [["", "None"], ...devices] : devices,
-      wide: true,
-    }),
-  );
+  const length = Math.max(order.length, Math.min(named.length, 3));
+  const ranks = Array.from({ length }, (_, at) => `boot${at}`);
+  /** A device that is put first pushes the others down. @param {Values} values */
+  const fields = (values) =>
+    ranks.map((name, at) => {
+      const earlier = ranks.slice(0, at).map((rank) => values[rank]);
+      const left = devices.filter(([device]) => !earlier.includes(device));
+      const next = order.find((device) => !earlier.includes(device));
+      return {
+        name,
+        label: `Device ${at + 1}`,
+        value: earlier.includes("") ? "" : next,
+        choices: at ? [["", "None"], ...left] : left,
+        wide: true,
+      };
+    });
   return resize(guest, {
     verb: "Edit",
     title: `Edit the boot order of ${guest.name}`,
     consent: "Save",
     intro: "The order holds from its next start.",
     fields,
-    words: (values) => [
-      `--boot=${[...new Set(fields.map(({ name }) => values[name]))].filter(Boolean)}`,
-    ],
+    words: (values) => [`--boot=${ranks.map((rank) => values[rank]).filter(Boolean)}`],
   });
 }
 

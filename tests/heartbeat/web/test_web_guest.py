@@ -171,7 +171,7 @@ CHANGES = {
         "hardware",
         "",
         "Edit the boot",
-        {"Device 1": "sda", "Device 3": "vda"},
+        {"Device 1": "sda"},
         "resize db1 --boot=sda,vda",
     ),
     "grow": (

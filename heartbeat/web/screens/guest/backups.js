@@ -53,7 +53,7 @@ export function backupsTab({ cluster, guest, reading, shown }) {
 /** @param {ShownGuest} guest */
 function setUpView(guest) {
   const setUp = operations.editSchedule(guest);
-  const why = guest.lockstep ? guest.obstacles["backup create"] : setUp.why;
+  const why = guest.lockstep && guest.obstacles["backup create"];
   return card(
     "Backups",
     null,
@@ -72,7 +72,7 @@ function setUpView(guest) {
 /** @param {ShownGuest} guest @param {BackupSettings} settings */
 function scheduleCard(guest, settings) {
   const { interval_h, at, folder, offsite_file } = settings;
-  const isOwn = Boolean(guest.entry?.backup);
+  const isOwn = !guest.entry || Boolean(guest.entry.backup);
   const inDays = interval_h % 24 === 0;
   const interval = inDays
     ? counted(interval_h / 24, "day")

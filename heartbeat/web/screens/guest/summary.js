@@ -193,7 +193,7 @@ function shownFacts(guest) {
       ],
       [
         "Tags",
-        tags.length > 0 && tags.map((tag) => [h("span.badge.plain", null, tag), " "]),
+        tags.length > 0 && tags.map((tag) => [h("span.tag", null, tag), " "]),
         { ...editTags(guest), verb: "Edit" },
       ],
       ["Title", guest.title],
