@@ -19,6 +19,7 @@ NAMES = {
     "meta resource-stickiness": "weight of staying on its node",
     "meta vmha-size": "processors and MiB of memory",
     "meta vmha-answers": "service",
+    "meta vmha-backup-folder": "folder for backups",
     "meta vmha-backup-at": "time of day for backups",
     "meta vmha-backup-every-h": "hours between backups",
     "meta vmha-backup-rpo-h": "greatest age of the newest backup, in hours",

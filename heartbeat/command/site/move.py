@@ -43,6 +43,9 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
             context.notice(f"warning: {warning}")
         if plan.refusals:
             return
+        for guest in plan.details.gone:
+            site = plan.details.paired.site
+            streams.line(f"{guest} is handed over already: site {site} will take it.")
         for guest in plan.details.leaving:
             streams.line(
                 f"{guest} is down while its disks are compared, and then starts at "
