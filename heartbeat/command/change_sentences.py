@@ -48,7 +48,7 @@ ROUTINE = (
 )
 DEFAULTS = {
     "meta allow-migrate": "true",
-    "meta resource-stickiness": str(scores.STICKINESS),
+    "meta resource-stickiness": f"{scores.STICKINESS}",
     f"meta {recovery.THRESHOLD}": recovery.CRASHES,
     f"parameter {recovery.TRANSPORT}": recovery.SSH,
     "parameter hang_policy": "fail",

@@ -154,7 +154,7 @@ def test_a_guest_that_hangs_blocks_nobody_and_is_powered_off(week):
         assert "stays down" not in week.vmha("status", codes=(0, 1))
         week.vmha("power-off app --if-stopping --yes")
     assert restart.result().code == 0, restart.result()
-    assert "at most" in restart.result().stdout
+    assert re.search("waiting until .*, at most", restart.result().stdout)
     assert week.guests()["app"]["state"] == "running"
     week.vmha("power-off app --yes")
     week.vmha("stop tmpl --yes")
