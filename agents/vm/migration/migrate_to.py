@@ -58,6 +58,7 @@ SETTLES_S = 10.0
 # Of the source alone, after its target is lost.
 LOST_ABORTS_S = 1.0
 LOST_SETTLES_S = 2.0
+SILENT_TARGET_S = (2.0, 4.0, 8.0, 16.0)
 ABORTED = "it did not complete in the time Pacemaker allows, and was aborted"
 # They decide how the target is reached; an invalid value fails before any other step.
 _WAY = (
@@ -363,14 +364,28 @@ class _Migration:
         settling = self.deadline.part(LOST_SETTLES_S if self.target.loss else SETTLES_S)
         while True:
             here = self.observer.look(self.guest, self.deadline)
-            there = self.target.look()
-            if self.target.loss and here.presence is Presence.NOT_RUNNING:
-                # It has left, perhaps just before the abort: only the target knows.
-                there = self.target.look_again(self.deadline.part(LOST_SETTLES_S))
-            verdict = migration_verdict(here.state, there.state)
+            there = self.target.look().state
+            if there is State.SILENT and here.presence is Presence.NOT_RUNNING:
+                there = self._ask_silent_target()
+            verdict = migration_verdict(here.state, there)
             if verdict not in _OPEN or settling.expired():
                 return verdict
             settling.sleep(POLL_S)
+
+    def _ask_silent_target(self) -> State:
+        """Return the state of a guest that has left, perhaps just before an abort.
+
+        A busy target gets time, because a failure would restart a guest that runs well.
+        The first limits are short, because a dead one is fenced only after migrate_to.
+        """
+        patience = self.deadline.part(self.deadline.remaining_s() / 2)
+        for limit_s in SILENT_TARGET_S:
+            state = self.target.look_again(patience.part(limit_s)).state
+            if state is not State.SILENT:
+                return state
+            if patience.expired() or self.target.is_offline():
+                break
+        return State.SILENT
 
     def _resume_here(self, seen: Observation) -> Verdict:
         """Resume a guest that a failed job has left paused on the source.

@@ -140,6 +140,7 @@ def test_the_counts_survive_a_stop_a_restore_of_lost_volumes_and_a_rename(pair):
         first.run(f"vmha backup restore {guest} --yes")
     first.run(f"vmha stop {BOTH} --yes")
     for guest in GUESTS:
+        first.run(f"vmha backup confirm {guest} --yes")
         first.run(f"vmha rename {guest} new-{guest} --yes")
     first.run("vmha start new-on-mirror new-on-san --yes")
     for guest in GUESTS:
