@@ -145,7 +145,8 @@ class Loss(NamedTuple):
         if self.off is not None or back_s is None:
             return False
         for event in of_guest:
-            if event.kind == START and event.at_s > self.struck_s:
+            is_new = event.kind == START and event.at_s > self.struck_s
+            if is_new and (event.is_ok or self.concerns(event.node)):
                 return False
             if event.kind == FOUND and event.at_s + event.error_s > back_s:
                 return self.concerns(event.node)

@@ -134,6 +134,7 @@ class Life:
             kinds.MIGRATE_FROM: self._arrive,
             kinds.MONITOR: self._fail,
             kinds.EXECUTES: self._execute,
+            kinds.FOUND: self._find,
             kinds.ENDED: self._end,
             kinds.PAUSED: self._pause,
             kinds.ANSWERS: self._answer,
@@ -401,6 +402,11 @@ class Life:
             self._lose_before(event)
             self._up(event)
             self._node = event.node
+
+    def _find(self, event: Event) -> None:
+        """Its starts have failed, perhaps because it may run where it is now found."""
+        if self._is_down and self.downs[-1].failed_starts:
+            self._execute(event)
 
     def _end(self, event: Event) -> None:
         if event.result == kinds.WITH_ITS_NODE:

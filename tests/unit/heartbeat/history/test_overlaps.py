@@ -258,3 +258,18 @@ def test_an_outage_in_the_future_gives_way_only_to_its_corrected_twin(
     ledger.keep(crash(50, 54) if is_found_again else [], 175)
     began_s = 50 if is_found_again else HOUR_S + 50
     assert ledger.outages() == [(began_s, began_s + 4, "crash")]
+
+
+def unreached_host():
+    """db1 runs on r4, which can be neither reached nor fenced; n1 refuses a start."""
+    events = [at(0, "lost", "r4", "n1"), *fencing(0, 6, "r4", "failed")]
+    events += [at(32, "start", "db1", "n1", "1", 20.0), at(33, "stop", "db1", "n1")]
+    return [*events, *connection(140), at(141, "found", "db1", "r4")]
+
+
+def test_a_refused_start_is_no_outage_of_a_guest_that_ran_on(ledger):
+    assert ledger.play([*start(-300, "r4"), *unreached_host()]) == []
+
+
+def test_a_probe_ends_the_outage_that_only_failed_starts_have_shown(ledger):
+    assert [ended_s for _, ended_s, _ in ledger.play(unreached_host())] == [141]
