@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import socketserver
 import subprocess
+import tempfile
 import threading
 import time
 import traceback
@@ -168,17 +169,21 @@ class Vmha:
                     self._changed.wait(SIGN_OF_LIFE_S)
 
     def _real(self, words: list[str]) -> list[Event]:
-        key = (self.cib.exists() and self.cib.read_bytes(), *words)
+        content = self.cib.read_bytes() if self.cib.exists() else b""
+        key = (content, *words)
         if key not in self._printed:
-            self._printed[key] = list(self._run(words))
+            # A copy: the next test may replace the CIB while this command runs.
+            with tempfile.NamedTemporaryFile(suffix=".xml") as copy:
+                Path(copy.name).write_bytes(content)
+                self._printed[key] = list(self._run(words, copy.name))
         return self._printed[key]
 
-    def _run(self, words: list[str]) -> Iterator[Event]:
+    def _run(self, words: list[str], cib: str) -> Iterator[Event]:
         """Run the real command; ``watch`` only until it has its forecast."""
         argv = [self.real, words[0], json_lines.FLAG, *words[1:]]
         with subprocess.Popen(
             argv,
-            env=environment({"CIB_file": str(self.cib)}),
+            env=environment({"CIB_file": cib}),
             cwd="/",
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,

@@ -92,6 +92,8 @@ def clean_up(week):
     for guest in cib.xpath(own):
         week.lab.cluster.pcs("resource", "delete", guest, timeout_s=STEP_S)
     week.shell(f"rm -r {FOLDER}")
-    week.shell("find /shared/ -name vmha-images -prune -exec rm -r {} +")
+    places = "/shared/ /var/lib/libvirt"
+    images = f"find {places} -maxdepth 3 -name vmha-images -prune -exec rm -r {{}} +"
     for node in week.lab.nodes:
+        node.run(["sh", "-c", images], check=False)
         node.run(["ip", "link", "delete", BRIDGE], check=False)
