@@ -38,7 +38,7 @@ def _begin(week, name, source):
 
 
 def _upload(week, label, files):
-    """Upload files by their names; return the path of the first, as node2 has it."""
+    """Upload files by their names; return the path of the first."""
     for name, content in files.items():
         (week.desk / name).write_bytes(content)
     week.visit.fill({"File to upload": [week.desk / name for name in files]})
@@ -46,7 +46,9 @@ def _upload(week, label, files):
     picker = week.visit.dialog.get_by_label(label, exact=True)
     expect(picker).to_have_value(re.compile(re.escape(first)), timeout=1000 * STEP_S)
     path = picker.input_value()
-    stored = week.shell(f"sha256sum <{shlex.quote(path)}", "node2")
+    # Before a guest has a disk, this cluster knows no shared folder.
+    node = "node2" if path.startswith("/shared/") else "node1"
+    stored = week.shell(f"sha256sum <{shlex.quote(path)}", node)
     assert stored.startswith(hashlib.sha256(content).hexdigest())
     return path
 
