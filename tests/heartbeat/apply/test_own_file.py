@@ -410,6 +410,7 @@ def test_set_changes_file_and_cluster_and_can_be_undone(site):
     assert site.text == FILE
 
 
+@pytest.mark.long
 def test_set_answers_bad_input_with_one_line(site):
     for words in (
         *("db tags=a/b", "db ha=maybe", "db cpu=4", "db config=/x", "db class=none"),

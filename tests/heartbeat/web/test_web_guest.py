@@ -310,7 +310,7 @@ NAMES = [*CHANGES]
 
 
 @pytest.mark.parametrize(
-    "name", [*NAMES[:2], *(pytest.param(name, marks=long) for name in NAMES[2:])]
+    "name", [*NAMES[:1], *(pytest.param(name, marks=long) for name in NAMES[1:])]
 )
 def test_a_form_sends_only_what_was_changed(page, vmha, name):
     tab, menu, title, fields, line = CHANGES[name]
