@@ -53,13 +53,17 @@ def parse(text: bytes) -> ActiveGuest | None:
     if domain is None or not uuid or not pid.isdecimal():
         return None
     definition = Document(domain, "", uuid)
+    if domain.get("type") == "lxc":
+        memory_kib = allocation.memory_kib(definition)
+    else:  # <memory> is only the maximum of a guest with a balloon
+        memory_kib = allocation.current_kib(definition)
     sources = domain.iterfind("devices/disk/source")
     return ActiveGuest(
         uuid=uuid,
         pid=int(pid),
         is_arriving=root.get("state") == "paused" and root.get("reason") in _ARRIVING,
         cpus=allocation.cpu(definition),
-        memory_kib=allocation.memory_kib(definition),
+        memory_kib=memory_kib,
         disks=[path for path in map(_path, sources) if path is not None],
         ports=[_port(card) for card in domain.iterfind("devices/interface")],
     )

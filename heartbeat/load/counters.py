@@ -20,6 +20,7 @@ SECTOR_BYTES = 512
 UNCOUNTED = ("fuse", "ceph", "9p", "virtiofs", "tmpfs")
 """File systems that do not charge all their reads and writes to the process."""
 _CONTAINER_GROUP = re.compile(r".*(\.libvirt-lxc|machine-lxc\\x2d[^/]*)")
+_NVME_PATH = re.compile(r"(nvme\d+)c\d+(n\d+)")
 
 Pair = tuple[int, int]
 
@@ -81,10 +82,12 @@ class Kernel:
 
     def _disks(self) -> list[Pair | None]:
         pairs: list[Pair | None] = []
-        for name in self._hardware("/sys/block"):
-            fields = self._text(f"/sys/block/{name}/stat").split()
-            # NVMe counts on the hidden paths of a disk too.
-            if fields and self._text(f"/sys/block/{name}/hidden").strip() != "1":
+        names = self._hardware("/sys/block")
+        # NVMe always counts on the paths of a disk (nvme0c1n1). The disk itself
+        # (nvme0n1) has only zeros in older kernels, and the same again in newer ones.
+        paths = filter(None, map(_NVME_PATH.fullmatch, names))
+        for name in names - {path[1] + path[2] for path in paths}:
+            if fields := self._text(f"/sys/block/{name}/stat").split():
                 read, written = int(fields[2]), int(fields[6])
                 pairs.append((read * SECTOR_BYTES, written * SECTOR_BYTES))
         return pairs

@@ -33,10 +33,14 @@ class ImageOptions(NamedTuple):
 
 
 class AddPlan(NamedTuple):
-    """The ``others`` get a copy of an ISO, because they do not share its folder."""
+    """The ``others`` get a copy of an ISO, because they do not share its folder.
+
+    The ``sharing`` nodes are expected to see the file itself.
+    """
 
     image: NewImage
     others: list[str]
+    sharing: list[str]
 
 
 def add(
@@ -89,7 +93,8 @@ class AddImage(Operation[AddPlan, Received]):
             "copied_to": others,
         }
         image = NewImage(origin, path, size_bytes, self.options.checksum)
-        return Plan(AddPlan(image, others), "", None, facts=facts)
+        sharing = [node for node in online if node != own] if shared else []
+        return Plan(AddPlan(image, others, sharing), "", None, facts=facts)
 
     def _size_bytes(self) -> int | None:
         with origins.opened(self.options.origin) as stream:
@@ -119,6 +124,9 @@ class AddImage(Operation[AddPlan, Received]):
                 _copy(context, node, received)
             except AgentError as error:
                 context.notice(f"warning: {node} has no copy of it: {error}")
+        unseen = folders.unseen(context, plan.details.sharing, received.path)
+        for node, reason in unseen.items():
+            context.notice(f"warning: {node} may not have the image: {reason}")
         return received
 
 

@@ -40,6 +40,11 @@ for folder in {folders}; do
     [ ! -d "$folder" ] ||
         find -H "$folder" -ignore_readdir_race -maxdepth 1 -type f -printf '%s %Ts %p\0'
 done"""
+# Opening a folder makes NFS forget that a name was missing in it: nfs(5).
+_SEES = """
+ls {top} {library} >/dev/null 2>&1 || :
+[ -f {path} ] || {{ echo is {top} shared, and mounted on both nodes\\? >&2; exit 1; }}
+"""
 
 
 class StoredFile(NamedTuple):
@@ -121,6 +126,28 @@ def local(context: Context, nodes: Sequence[str]) -> dict[str, Folder]:
         else:
             seen[node] = answer._replace(is_shared=False)
     return seen
+
+
+def unseen(context: Context, nodes: Sequence[str], path: str) -> dict[str, str]:
+    """Return a reason for each node that does not confirm a new image.
+
+    ``shared`` cannot tell a node's own partition, such as /srv, from shared storage.
+    """
+    library = os.path.dirname(path)
+    script = _SEES.format(
+        top=shlex.quote(os.path.dirname(library)),
+        library=shlex.quote(library),
+        path=shlex.quote(path),
+    )
+    deadline = context.deadline(LOOKS_S)
+    questions = {
+        node: partial(context.nodes.run, node, "sh -e", deadline, script)
+        for node in nodes
+    }
+    answers = together(questions, deadline).items()
+    return {
+        node: str(error) for node, error in answers if isinstance(error, AgentError)
+    }
 
 
 def _look(context: Context, node: str, folder: Folder) -> Folder:

@@ -143,6 +143,14 @@ def test_a_storage_that_is_not_mounted_is_unknown_and_gets_nothing(site):
     assert (len(answer["unknown"]), answer["folders"][0]["room_bytes"]) == (1, None)
 
 
+def test_a_partition_that_passes_for_shared_storage_gets_a_warning(site):
+    code, _, err = site.context.vmha("image", "add", str(site.iso), "--name", MARKUP)
+    assert (code, "warning" in err) == (0, False)
+    site.seen_as["n2"][str(site.storage)] = "local"
+    code, _, err = site.context.vmha("image", "add", str(site.iso))
+    assert (code, "warning: n2" in err) == (0, True)
+
+
 def test_without_a_shared_folder_only_an_iso_goes_to_the_other_nodes(site, monkeypatch):
     copies = []
     copy = "vmha.heartbeat.cluster.local_files.copy"

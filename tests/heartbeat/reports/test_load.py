@@ -224,6 +224,28 @@ def test_what_the_kernel_does_not_count_is_unknown(cluster):
         assert (own.read_bytes_s, own.received_bytes_s) == pair, devices
 
 
+@pytest.mark.parametrize("of_the_disk", [0, 30])
+def test_an_nvme_disk_with_paths_counts_once_in_any_kernel(cluster, of_the_disk):
+    host = cluster.n1
+    sectors = {"nvme0c0n1": 10, "nvme0c1n1": 20, "nvme0n1": of_the_disk, "nvme1n1": 5}
+    for name, read in {**sectors, "sda": 0}.items():
+        host.put(f"sys/block/{name}/device", "")
+        host.put(f"sys/block/{name}/hidden", "1" if "c" in name else "0")
+        host.put(f"sys/block/{name}/stat", f"0 0 {read} 0 0 0 0")
+    own = counters.Kernel(str(host.root)).sample().counters[rates.NODE]
+    assert own.read_bytes == 35 * 512
+
+
+def test_a_guests_memory_is_what_its_balloon_leaves_it(cluster):
+    host = cluster.n1
+    host.start(30)
+    status = host.root / "run/libvirt/qemu/a.xml"
+    current = "</memory><currentMemory>1000</currentMemory>"
+    status.write_text(status.read_text().replace("</memory>", current))
+    own = counters.Kernel(str(host.root)).sample().counters[UUID]
+    assert own.memory_bytes == own.memory_total_bytes == 1000 * 1024
+
+
 def test_a_removed_device_makes_no_negative_load():
     before, after = (
         rates.Sample(up_s, {UUID: rates.Counters(1, 1, 1, sent_bytes=sent)})

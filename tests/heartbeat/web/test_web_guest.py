@@ -363,6 +363,9 @@ def test_a_file_from_a_backup_is_saved_whole_or_not_at_all(page, vmha, tmp_path)
     visit.press("etc/")
     visit.press(f"Download {MARKUP}")
     visit.sees("copy it to the node instead")
+    # As in Firefox, a link of the frame itself saves nothing.
+    as_firefox = "() => { HTMLAnchorElement.prototype.click = () => {}; }"
+    visit.frame.locator("body").evaluate(as_firefox)
     with visit.tab.page.expect_download() as first:
         visit.press("Download hosts")
         visit.sees("damaged")

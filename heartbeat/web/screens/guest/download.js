@@ -86,6 +86,8 @@ function end(name, problem) {
 /** @param {string} name @param {Blob} content */
 function save(name, content) {
   const href = URL.createObjectURL(content);
-  Object.assign(document.createElement("a"), { href, download: name }).click();
+  // Within a frame, Firefox applies the frame-src of Cockpit's shell, which forbids
+  // blob: (Mozilla's bug 1365502).
+  Object.assign(parent.document.createElement("a"), { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), SAVES_MS);
 }
