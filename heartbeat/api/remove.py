@@ -165,6 +165,7 @@ class Delete(Operation[DeletionPlan, str]):
             Terms(longest_s=2 * (limits.wait_s or STOPS_S)),
             [*refusals, *change.refusals],
             facts,
+            loses=f"The deleted files of {self.guest}. That cannot be undone.",
         )
 
     def look_again(self, context: Context, plan: Plan[DeletionPlan]) -> list[Refusal]:

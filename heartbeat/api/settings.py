@@ -8,7 +8,6 @@ from functools import partial
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.heartbeat.apply import cluster_file, guest_meta
 from vmha.heartbeat.apply.change import ChangeOutcome, ConfigurationChange, Limits
-from vmha.heartbeat.apply.cluster_file import NAME
 from vmha.heartbeat.apply.comparison import Scope
 from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.apply.guest_meta import MetaChange
@@ -18,7 +17,7 @@ from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
 from vmha.heartbeat.operation.refusal import unknown
-from vmha.heartbeat.operation.runner import Consent, Outcome, Plan
+from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.records.revisions import named
 from vmha.heartbeat.render.marks import MARK, MARKED
 
@@ -48,22 +47,18 @@ def change(
             )
             problems.append(f"{key}: {message}")
         raise BadUsage("; ".join(problems), "KEY=VALUE") from error
-    if operation is None:
-        context.stage(f"{guest} has these settings already in {NAME}.")
-        return Outcome(runner.PLANNED, Plan(None, "", None, is_empty=True))
     return runner.run(operation, context, consent)
 
 
 def _operation(
     context: Context, limits: Limits, guest: str, settings: Mapping[str, str]
-) -> ConfigurationChange | None:
-    """Return the change of the file, or else of the resource; None for none."""
+) -> ConfigurationChange:
+    """Return the change of the file, or else of the resource."""
     live = context.cluster.read(context.deadline())
     draft = cluster_file.read(context) if named(live) else None
     if draft and any(entry.name == guest for entry in draft.file.guests):
         text = guest_settings.changed(draft.text, guest, settings)
-        if text == draft.text:
-            return None
+        # Also if the text is the same: the cluster may differ from its file.
         return Apply(limits, draft.changed(text), Scope(), command="set")
     cib = Configuration(live)
     if guest not in cib.of_agents(GUEST_AGENTS):

@@ -46,8 +46,9 @@ class MetaChange(SingleChange):
         self, context: Context, now: Forecast, then: Forecast
     ) -> Iterator[str]:
         """Pacemaker ignores these attributes, so no forecast can object."""
-        del context, then
+        del context
         yield from objections.unfinished(now.cib)
+        yield from objections.strayed_restores(now.cib, then.cib)
 
 
 def changed(

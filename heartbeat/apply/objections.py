@@ -17,7 +17,7 @@ from vmha.heartbeat.apply import storages
 from vmha.heartbeat.cluster import connections, ownership, sleepers
 from vmha.heartbeat.forecast import fencing
 from vmha.heartbeat.records import renames, storage_moves
-from vmha.heartbeat.render import mirror
+from vmha.heartbeat.render import backup, mirror
 from vmha.heartbeat.render.marks import EXCHANGE, MAINTENANCE, why_restoring
 
 TYPE_CHECKING = False
@@ -158,6 +158,21 @@ def abandoned(live: Configuration, then: Configuration) -> Iterator[str]:
             )
         elif why := why_restoring(live.meta(guest)):
             yield f"{guest} would be removed, but {why}"
+    yield from strayed_restores(live, then)
+
+
+def strayed_restores(live: Configuration, then: Configuration) -> Iterator[str]:
+    """Yield who must keep its backup folder: the record of its restore is there."""
+    for guest in live.of_agents(GUEST_AGENTS):
+        meta = live.meta(guest)
+        if guest not in then.primitives or not meta.get(backup.FOLDER):
+            continue
+        is_open = meta.get(EXCHANGE) or why_restoring(meta)
+        if is_open and then.meta(guest).get(backup.FOLDER) != meta[backup.FOLDER]:
+            yield (
+                f"{guest} needs its folder for backups until its restore, live restore "
+                "or revert has ended"
+            )
 
 
 def unmirrored(live: Configuration, then: Configuration) -> Iterator[str]:

@@ -11,6 +11,7 @@ import re
 
 from vmha.agents.cib import Configuration, host_groups, number
 from vmha.agents.mirror.published import CURRENT, DATA
+from vmha.heartbeat.apply import lost_protection
 from vmha.heartbeat.apply.difference import ADDED, REMOVED, hides, meaning
 from vmha.heartbeat.command.guest_sentences import FORECASTS
 from vmha.heartbeat.command.setting_names import name_of, value_of
@@ -71,6 +72,9 @@ def of_proposal(proposal: Proposal, described: str = "") -> list[str]:
         return ["Nothing to change."]
     actions = [_of_action(action) for action in proposal.actions]
     lines = ChangeWording(proposal, described).lines()
+    lines += lost_protection.sentences(
+        Configuration(proposal.before), Configuration(proposal.after)
+    )
     return [*lines, *(actions or ["No guest will start, stop or move."])]
 
 

@@ -81,7 +81,8 @@ export const drill = (node, cluster) => ({
   intro:
     "A drill is a real failure: the node's guests may go down. vmha compares what happens with its forecast.",
   fields: [{ name: "fault", kind: "radio", label: "Fault", choices: FAULTS }],
-  words: ({ fault }) => ["drill", fault, node.name],
+  // During a wait, guests that the plan has not named could come to the node.
+  words: ({ fault }) => ["drill", fault, node.name, "--no-queue"],
 });
 
 /** @param {ClusterNode} node @param {Cluster} cluster @returns {Operation} */

@@ -12,6 +12,7 @@ from vmha.heartbeat.apply.difference import changes
 from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.clusterfile.reading import parse
 from vmha.heartbeat.command.change_sentences import of_proposal
+from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.forecast import state
 from vmha.heartbeat.forecast.scheduler import Action
 
@@ -114,3 +115,26 @@ def test_the_difference_is_behind_verbose_and_in_the_details(tmp_path):
     assert vmha.said.strip() == facts["description"]
     vmha.on_file("apply", "--dry-run", "--verbose")
     assert facts["details"] in vmha.said
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "warning"),
+    [
+        ("backup-keep-daily", "2", "db1 that the new rules do not keep"),
+        ("backup-keep-monthly", "", "db1 that the new rules do not keep"),
+        ("backup-folder", "", "db1 will no longer be backed up"),
+        ("backup-offsite-file", "", "db1 will no longer be sent off site"),
+        ("replica-site", "", "db1 will no longer be replicated"),
+    ],
+)
+def test_a_plan_says_which_protection_ends(name, value, warning):
+    protected = {
+        "vmha-backup-folder": "/b",
+        "vmha-backup-keep-monthly": "12",
+        "vmha-backup-offsite-file": "/etc/restic",
+        "vmha-replica-site": "south",
+    }
+    before = with_meta(cib(PLAIN), "db1", protected)
+    after = with_meta(before, "db1", {f"vmha-{name}": value})
+    assert warning in plan(before, after)
+    assert warning not in plan(after, before)

@@ -20,9 +20,11 @@ from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.doctor import source
 from vmha.heartbeat.doctor.checks.cluster_file import file_copies
 from vmha.heartbeat.doctor.cib import Cib
+from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.guests.resize import utilization
 from vmha.heartbeat.operation.runner import EXECUTED, PLANNED, Consent, Outcome, Plan
 from vmha.heartbeat.records.revisions import Revisions, named
+from vmha.heartbeat.render.marks import EXCHANGE
 
 FILE = """\
 # für den Shop
@@ -418,3 +420,18 @@ def test_set_answers_bad_input_with_one_line(site):
     ):
         assert len(site.vmha(f"set {words} --yes", code=2).splitlines()) == 1, words
     assert site.text == FILE
+
+
+def test_set_does_not_confirm_a_setting_that_only_the_file_has(site):
+    line = "set db backup.folder=/srv/b --yes"
+    site.vmha(line)
+    site.by_hand(lambda live: with_meta(live, "db", {"vmha-backup-folder": ""}))
+    assert "differs from its file" in site.vmha(line, code=1)
+    site.vmha(f"{line} --force")
+    assert site.live.xpath("//*[@name='vmha-backup-folder']/@value") == ["/srv/b"]
+
+
+def test_set_leaves_an_interrupted_restore_its_folder(site):
+    site.vmha("set db backup.folder=/srv/b --yes")
+    site.by_hand(lambda live: with_meta(live, "db", {EXCHANGE: "backup restore db"}))
+    assert "needs its folder" in site.vmha("set db backup.folder=/c --yes", code=1)

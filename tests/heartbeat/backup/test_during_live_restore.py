@@ -44,6 +44,13 @@ def test_a_command_that_needs_whole_disks_is_refused(site, line):
     assert (site.files(), etree.tostring(site.cib)) == before
 
 
+def test_it_keeps_the_folder_that_has_the_record_of_its_restore(site):
+    site.set({"vmha-backup-folder": "/srv/backup"})
+    for setting, code in {"backup=": 1, "backup.folder=/b": 1, "tags=a": 0}.items():
+        assert site.context.vmha("set", "app", setting, "--yes")[0] == code, setting
+    assert site.meta("app")["vmha-backup-folder"] == "/srv/backup"
+
+
 def test_force_deletes_it_all_the_same(site):
     words = ("remove", "app", "--delete-disks", "--force", "--yes")
     assert site.context.vmha(*words)[0] == 0

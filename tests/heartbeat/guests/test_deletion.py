@@ -217,6 +217,7 @@ def test_the_plan_names_each_file_with_its_nodes_and_size(site):
     assert f"{site.storage}/db.raw (64 KiB on n1, n2)" in out
     assert f"{first}/data.raw (64 KiB on n1)" in out
     assert f"{first}/vars (1 KiB on n1; 2 KiB on n2)" in out
+    assert "What is lost: The deleted files of db. That cannot be undone." in out
     copy = {"path": f"{first}/vars", "node": "n2", "size_bytes": 2048}
     assert copy in answer(site, *DELETE)["files"]
     assert site.files() == os.listdir(first) == os.listdir(second) == []

@@ -271,7 +271,7 @@ def test_the_nodes_are_balanced_maintained_and_drilled(
     assert case.is_done()
     assert [" ".join(words[:-2]) for words in vmha.started[1:]] == [
         "maintain node1 node2 node3",
-        "drill cut node2",
+        "drill cut node2 --no-queue",
         "power sleep node3",
     ]
 
