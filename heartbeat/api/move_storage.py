@@ -13,6 +13,7 @@ from typing import NamedTuple
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.store import stores
+from vmha.heartbeat.cluster import digests
 from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.domain.relay import Route
 from vmha.heartbeat.domain.stopped import last_host, require_at_rest
@@ -292,6 +293,11 @@ def _rehearsed(context: Context, view: ClusterView, plan: MovePlan) -> MovePlan:
             raise Refused(f"{name} is starting, stopping or moving: try again")
         guest.require_as_planned(plan)
         guest.require_no_block_job()
+        if why := digests.why_unacceptable(view.document, context.deadline()):
+            raise Refused(
+                f"Pacemaker would restart {name} ({why}): run vmha stop {name}, and "
+                "move its disks then"
+            )
     texts = plan.text, plan.definition()
     switch = resource.Switch(context, plan.move, *texts, plan.is_live, True)
     if problem := switch.disturbance(view):

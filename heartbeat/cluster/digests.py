@@ -9,6 +9,7 @@ update_history_cache() in controld_execd.c.
 
 from __future__ import annotations
 
+import re
 import tempfile
 
 from lxml import etree
@@ -16,9 +17,10 @@ from lxml import etree
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.cluster import answers
+from vmha.heartbeat.cluster import answers, libcib
 
 RESTART = "op-restart-digest"
+ELECTING_FEATURES = [3, 19]  # Pacemaker 2.1.7
 _HISTORY = "status/node_state[@uname='{node}']/lrm/*/lrm_resource[@id='{guest}']"
 
 
@@ -46,3 +48,21 @@ def accept(cib: etree._Element, guest: str, node: str, digest: str) -> None:
                 history.remove(action)
             elif action.get(RESTART):
                 action.set(RESTART, digest)
+
+
+def needs_libcib(cib: etree._Element, patch: str) -> bool:
+    """Return whether a patch sets a digest that would not last if cibadmin sent it."""
+    return _elects(cib) and f'<change-attr name="{RESTART}"' in patch
+
+
+def why_unacceptable(cib: etree._Element, deadline: Deadline) -> str:
+    """Say why this host cannot send such a patch to the live cluster; else ""."""
+    if not _elects(cib):
+        return ""
+    answer = process.run(libcib.command(), deadline, stdin="")
+    return f"libcib: {answers.reason(answer)}" if answer.exit_code else ""
+
+
+def _elects(cib: etree._Element) -> bool:
+    numbers = re.findall(r"\d+", cib.get("crm_feature_set", ""))
+    return [int(number) for number in numbers] >= ELECTING_FEATURES

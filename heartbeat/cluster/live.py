@@ -18,7 +18,14 @@ from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import answers, dialect, shutdown, transition
+from vmha.heartbeat.cluster import (
+    answers,
+    dialect,
+    digests,
+    libcib,
+    shutdown,
+    transition,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -114,6 +121,8 @@ class Cluster:
         if patch.exit_code not in (0, 1) or not patch.stdout:  # 1: they differ
             raise Refused(f"crm_diff failed: {answers.reason(patch)}")
         words = ["cibadmin", "--patch", "--xml-pipe"]
+        if not self._environ and digests.needs_libcib(before, patch.stdout):
+            words = libcib.command()
         answer = process.run(words, deadline, self._environ, patch.stdout)
         if answer.exit_code == 0:
             return

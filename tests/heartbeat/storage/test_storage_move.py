@@ -13,8 +13,9 @@ from lab.operations.storage_move import ABORT, CONFIRM, Site, digest, started
 from lxml import etree
 
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
-from vmha.heartbeat.cluster import digests
+from vmha.heartbeat.cluster import digests, libcib, live
 from vmha.heartbeat.clusterfile import editing
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.forecast.state import in_sync
@@ -118,6 +119,36 @@ def test_pacemaker_reloads_a_guest_that_it_would_restart(tmp_path, was_probed):
     new = digests.for_restart(cib, "web1", node, Deadline(60))
     digests.accept(cib, "web1", node, new)
     assert {a for a in actions(cib) if "monitor" not in a} == {"reload-agent"}
+
+
+@pytest.mark.parametrize(
+    ("features", "digest", "is_cibadmin"),
+    [("3.16.1", "new", True), ("3.19.0", "new", False), ("3.20.0", "", True)],
+)
+def test_a_digest_avoids_the_election(monkeypatch, features, digest, is_cibadmin):
+    sent = []
+    real = process.run
+
+    def run(words, deadline, *_):
+        sent.append(words)
+        return real(words if words[0] == "crm_diff" else ["true"], deadline)
+
+    monkeypatch.setattr(process, "run", run)
+    monkeypatch.setattr(live.transition, "in_the_way", lambda *_: [])
+    before = etree.parse(RECORDED).getroot()
+    before.set("crm_feature_set", features)
+    after = live.raised(before)
+    (node,) = after.xpath("//*[@id='web1_last_0'][@operation='start']/@on_node")
+    if digest:
+        digests.accept(after, "web1", node, digest)
+    live.Cluster({}).change(before, after, Deadline(60))
+    assert (sent[-1] != libcib.command()) == is_cibadmin
+
+
+def test_a_library_that_cannot_send_the_digest_is_named(monkeypatch):
+    monkeypatch.setattr(libcib, "command", lambda: ["sh", "-c", "kill -9 $$"])
+    cib = etree.Element("cib", crm_feature_set="3.20.0")
+    assert "libcib" in digests.why_unacceptable(cib, Deadline(60))
 
 
 def test_a_running_guest_switches_to_a_mirror_only_when_that_is_current(site):
