@@ -148,6 +148,9 @@ async function start(dialog) {
     ({ event, text }) => event === "plan" && text,
   );
   const consent = asksNothing || (isGrave && !hasAsked) ? [] : ["--yes"];
+  // After a wait, vmha plans anew, and would take a loss that nobody has seen.
+  const loses = dialog.plan?.events.some(({ facts }) => facts.loses);
+  if (loses && !dialog.words.includes("--no-queue")) consent.push("--no-queue");
   const result = await run(withFlags(wordsOf(dialog), ...consent, "--detach"));
   dialog.task = result.answer?.task ?? "";
   if (!dialog.task)

@@ -12,16 +12,17 @@ const MOST_REASONS = 5;
 export function severalOperations(cluster, rows) {
   const guests = rows.map(({ guest, listed }) => ({
     name: guest.name,
-    isTemplate: isTemplate(listed),
+    whyNotStarted: listed
+      ? isTemplate(listed) && "It is a template."
+      : "Its tags were not read, so it may be a template.",
     operations: guestOperations(cluster, guest, listed),
   }));
   /** @param {"start" | "stop" | "restart" | "powerOff" | "backUp" | "move"} kind
    * @param {...string} command @returns {Operation} */
   const forAll = (kind, ...command) => {
-    const judged = guests.map(({ name, isTemplate, operations }) => ({
+    const judged = guests.map(({ name, whyNotStarted, operations }) => ({
       name,
-      why:
-        operations[kind].why || (kind === "start" && isTemplate && "It is a template."),
+      why: operations[kind].why || (kind === "start" && whyNotStarted),
     }));
     const names = judged.filter(({ why }) => !why).map(({ name }) => name);
     const { verb, consent, isDanger, asksNothing } = guests[0].operations[kind];

@@ -10,6 +10,8 @@ from lab.browser import PHONE
 from lab.waiting import ENDLESS_S
 from playwright.sync_api import expect
 
+from vmha.heartbeat.operation.events import PLAN, Event
+
 MARKUP = "<img src=x onerror=alert(1)>"
 STOPPED = {"state": "stopped", "node": None}
 MORE = {
@@ -164,3 +166,17 @@ def test_a_phone_reaches_every_screen(page, guests):
     visit.go("Mirrors")
     expect(links).to_have_count(3)
     expect(visit.frame.get_by_label("More screens")).to_have_text("Mirrors")
+
+
+def test_without_the_list_a_selection_can_be_stopped_but_not_started(page, vmha):
+    loss = Event(PLAN, "power-off", "Power off?", {"loses": "What is not written."})
+    vmha.operation("power-off", [loss])
+    vmha.answer("list", None, "error", "node2 does not answer")
+    vmha.answer("load", load.present({}))
+    visit = page("guests")
+    visit.frame.get_by_label("Select files").check()
+    visit.frame.get_by_role("button", name="Start 1 guest").click(force=True)
+    visit.sees("may be a template")
+    visit.press("Cancel")
+    visit.do("Power off", shows="What is lost", menu="More for the selection")
+    assert vmha.started == [["power-off", "files", "--yes", "--no-queue", "--detach"]]
