@@ -16,7 +16,9 @@ PUBLIC_HOSTS = {
     "json-schema.org",
     "keepachangelog.com",
     "libvirt.org",
-    "localhost",
+    *("localhost", "127.0.0.1"),
+    "example.org",  # reserved for examples
+    "www.w3.org",  # the namespace of SVG
     "restic.readthedocs.io",
     "semver.org",
     "www.apache.org",

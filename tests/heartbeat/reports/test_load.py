@@ -35,7 +35,7 @@ class Host:
         self.born_s = self.percent = self.clock_step_s = 0
         self.file = root / f"var/lib/vmha/load/{UUID}.rrd"
         self.put("proc/meminfo", "MemTotal: 800 kB\nMemAvailable: 600 kB\n")
-        self.put("proc/self/mounts", "a / ext4 rw\nb /gluster fuse.glusterfs rw\n")
+        self.put("proc/self/mounts", "a / ext4 rw\nb /srv/gluster fuse.glusterfs rw\n")
         self.put("proc/7/status", "Name: q\nVmRSS:\t 24 kB\nHugetlbPages: 1000 kB\n")
         self.put("sys/block/sda/device", "")
         self.put("sys/class/net/lan/device", "")
