@@ -3,6 +3,7 @@
 
 import { h } from "./dom.js";
 import { emptyForm, filledIn, formView } from "./fields.js";
+import { cited } from "./manual.js";
 import { planView } from "./plan.js";
 import { outdate, redraw, store } from "./store.js";
 import { follow, progressOf } from "./task.js";
@@ -282,7 +283,7 @@ function risksView(dialog) {
       checked: dialog.accepted.has(flag),
       onchange,
     });
-    const reasons = [...texts].map((text) => h("p", null, text));
+    const reasons = [...texts].map((text) => h("p", null, cited(text)));
     return message(
       "warning",
       "Refused unless you accept this",

@@ -7,12 +7,22 @@ both themes and on a phone.
 
 import pytest
 from cluster.web.test_web import browser, chromium, opened, site
-from cluster.web.week import cluster, create, guest, guests, load, story, words
+from cluster.web.week import (
+    cluster,
+    create,
+    guest,
+    guests,
+    load,
+    pictures,
+    story,
+    words,
+)
+from lab.embedded import timer
 from lab.visit import Visit
 
 __all__ = ["browser", "chromium", "site"]  # fixtures
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = pytest.mark.timeout(3000)
 
 
 @pytest.fixture
@@ -43,15 +53,21 @@ def test_a_guest_is_uploaded_typed_into_moved_and_changed(week):
     guest.change_hardware(week)
     words.see_tasks(week)
     if week.is_long:
-        guest.use_serial_console(week)
-        guest.schedule_back_up_and_restore(week)
-        guests.back_up_the_selection(week)
-        guest.snapshot_and_revert(week)
+        with timer.running(week.lab.nodes, "vmha-load"):
+            protect_the_guest(week)
+            add_more_guests(week)
+            pictures.label_guests(week)
+            pictures.photograph(week)
 
 
-@pytest.mark.long
-@pytest.mark.usefixtures("furnished")
-def test_guests_come_from_a_template_an_installer_and_proxmox(week):
+def protect_the_guest(week):
+    guest.use_serial_console(week)
+    guest.schedule_back_up_and_restore(week)
+    guests.back_up_the_selection(week)
+    guest.snapshot_and_revert(week)
+
+
+def add_more_guests(week):
     create.create_template(week)
     create.install_from_iso(week)
     guest.power_off_hung(week)

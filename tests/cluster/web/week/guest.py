@@ -150,7 +150,9 @@ def power_off_hung(week):
 def clone_rename_and_remove(week):
     visit = week.visit
     visit.at(f"guests/{TEMPLATE}")
-    visit.do(f"Clone {TEMPLATE}", {"New name": "c1"}, menu=f"Actions of {TEMPLATE}")
+    visit.plan(f"Clone {TEMPLATE}", {"New name": "c1"}, f"Actions of {TEMPLATE}")
+    visit.consent(risk="--force")  # the lab's nodes have no capacities
+    visit.finish()
     visit.at("guests/c1")
     visit.do("Plug in the cables")
     visit.do("Edit the description", {"Description": "The shop"})
