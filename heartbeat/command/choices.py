@@ -13,7 +13,9 @@ List what vmha create accepts for --storage, --class and --host-group. The free 
 measured from this node. See also vmha image list and vmha networks.
 
 Exit codes: 0 all was read; 1 something is unknown; 2 the cluster does not answer."""
-EXAMPLES = "  vmha choices"
+EXAMPLES = """\
+  vmha choices
+  vmha choices --json"""
 COLUMNS = ("storage", "kind", "free", "remarks")
 
 

@@ -20,7 +20,7 @@ from vmha.heartbeat.text.durations import DAY
 UUID = str(uuid.UUID(int=1))
 START_S = 1_800_000_000  # a step of each period begins here
 DEVICES = """<disk><source file='/srv/a.raw'/></disk>
-<disk device='cdrom'><source file='/gluster/a.iso'/></disk>
+<disk device='cdrom'><source file='/srv/gluster/a.iso'/></disk>
 <interface type='bridge'><target dev='vnet0'/></interface>"""
 STATUS = """<domstatus pid='7' {state}><domain><uuid>{uuid}</uuid><vcpu>2</vcpu>
 <memory>4096</memory><devices>{devices}</devices></domain></domstatus>"""
@@ -213,8 +213,8 @@ def test_the_present_needs_no_timer_and_an_offline_node_is_unknown(
 def test_what_the_kernel_does_not_count_is_unknown(cluster):
     expected = {
         "<disk type='network'><source protocol='rbd'/></disk>": (None, 0),
-        "<disk><source file='/gluster/a/b'/></disk>": (None, 0),
-        "<disk><source file='/gluster2/b'/></disk>": (1, 0),
+        "<disk><source file='/srv/gluster/a/b'/></disk>": (None, 0),
+        "<disk><source file='/srv/gluster2/b'/></disk>": (1, 0),
         f"{DEVICES}<interface type='user'/>": (1, None),
         "<interface><actual type='direct'/><target dev='vnet0'/></interface>": (1, 4),
     }
