@@ -18,11 +18,11 @@ from vmha.heartbeat.backup.create.copying import Site
 from vmha.heartbeat.backup.restore.plan import RestorePlan
 from vmha.heartbeat.backup.selection import SET_UP, configuration
 from vmha.heartbeat.backup.standalone import StandaloneBackup
-from vmha.heartbeat.backup.store import NAMELESS
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.domain.stopped import StopProof
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import Copy, Owner
+from vmha.heartbeat.render.backup import NAMELESS
 from vmha.heartbeat.snapshot import running
 from vmha.heartbeat.snapshot.catalog import Catalog, GuestCatalog
 from vmha.heartbeat.snapshot.running import NewSnapshot

@@ -8,10 +8,11 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass, replace
 
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.files import STDIN, rewrite
-from vmha.heartbeat.apply import cluster_file, succession, withheld
+from vmha.heartbeat.apply import cluster_file, open_restores, succession, withheld
 from vmha.heartbeat.apply.change import (
     ChangePlan,
     ConfigurationChange,
@@ -56,7 +57,10 @@ class Apply(ConfigurationChange):
                     f"warning: line {line} seems to hold a secret, which "
                     f"is left out of {NAME}"
                 )
-        plan = planned(proposal)
+        restores = open_restores.objections(
+            context, Configuration(proposal.before), Configuration(proposal.after)
+        )
+        plan = planned(proposal._replace(reasons=(*proposal.reasons, *restores)))
         is_edit = proposal.file_changes and not self.draft.path
         return replace(plan, is_empty=False) if is_edit else plan
 

@@ -19,7 +19,7 @@ from vmha.agents.protocol.files import name_for, read_text
 from vmha.agents.protocol.formats import Newer
 from vmha.heartbeat.records import copies, renames, storage_moves, trials
 from vmha.heartbeat.records.copies import Copy, Owner
-from vmha.heartbeat.render.backup import backed_up, invalid
+from vmha.heartbeat.render.backup import NAMELESS, backed_up, invalid
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from vmha.heartbeat.records.trials import Trial
     from vmha.heartbeat.render.model import Backup
 
-NAMELESS = "vmha"
-"""Stands for the name of a cluster that has none."""
 ANSWERS_S = 60.0
 DEFINITION_S = 20.0
 

@@ -57,7 +57,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     disks.add_dry_run(adding)
     deleting = action("delete", "delete an added image that no guest uses")
     deleting.add_argument("image", metavar="IMAGE", help="its name or path")
-    text = "accept that a node is offline"
+    text = "accept an offline node, or that a snapshot may need it"
     deleting.add_argument("--force", action="store_true", help=text)
     consent.add(deleting)
     disks.add_dry_run(deleting)

@@ -16,6 +16,8 @@ from vmha.agents.cib import Configuration, number
 from vmha.heartbeat.render.marks import PREFIX
 from vmha.heartbeat.render.model import Backup
 
+NAMELESS = "vmha"
+"""Stands for the name of a cluster that has none."""
 FOLDER = f"{PREFIX}backup-folder"
 COMPRESSIONS = ("none", "zstd")
 _TIME_OF_DAY = r"([01]?[0-9]|2[0-3]):[0-5][0-9]"

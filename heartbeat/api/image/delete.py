@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 
-from vmha.agents.protocol.errors import Refused
+from vmha.agents.domainxml import document, identity
+from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.clusterfile.guesses import listed
 from vmha.heartbeat.domain import inventory
+from vmha.heartbeat.domain.definition import Definition
 from vmha.heartbeat.guests import node_files, usage
 from vmha.heartbeat.guests.create import staging
 from vmha.heartbeat.guests.library import folders, names
@@ -20,6 +22,8 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.render.backup import backed_up
+from vmha.heartbeat.snapshot import shelf
 from vmha.heartbeat.text.sizes import size
 
 Copies = list[NodeFile]
@@ -39,6 +43,7 @@ class DeleteImage(Operation[Copies, str]):
 
     name = "image delete"
     image: str
+    _compared: Copies = field(default_factory=list, init=False)
 
     def plan(self, context: Context) -> Plan[Copies]:
         """Find the file on all nodes, and whoever needs it."""
@@ -78,8 +83,13 @@ class DeleteImage(Operation[Copies, str]):
             raise CannotDo(text, "IMAGE")
         if len(paths := {file.path for file in copies}) > 1:
             raise CannotDo(f"give one of the paths {listed(paths)}", "IMAGE")
-        if len({file.size_bytes for file in copies}) > 1:
-            raise CannotDo(f"the nodes have different files as {min(paths)}", "IMAGE")
+        if copies != self._compared and not _are_equal(context, copies):
+            raise CannotDo(
+                f"{listed(file.node for file in copies)} have different files as "
+                f"{min(paths)}: delete the unwanted one on its node",
+                "IMAGE",
+            )
+        self._compared = copies
         return copies
 
     def look_again(self, context: Context, plan: Plan[Copies]) -> Sequence[Refusal]:
@@ -96,6 +106,21 @@ class DeleteImage(Operation[Copies, str]):
         for file in plan.details:
             node_files.each(context, file.node, f'rm -f -- "$p"; sync {folder}', [path])
         return path
+
+
+def _are_equal(context: Context, copies: Copies) -> bool:
+    """Files on the nodes' own disks may have only their name and size in common."""
+    if node_files.is_one_file(copies, is_changing=False):
+        return True
+    if len({file.size_bytes for file in copies}) > 1:
+        return False
+    context.progress("comparing the nodes' copies")
+    script = f"sha256sum <{shlex.quote(copies[0].path)}"
+    nodes = [file.node for file in copies]
+    sums = inventory.of_each(
+        context, nodes, lambda n: inventory.run(context, n, script)
+    )
+    return len(set(sums.values())) == 1
 
 
 def _refusals(
@@ -121,6 +146,30 @@ def _refusals(
     if user := usage.users(context, needed, replicas, [path]).get(path):
         remedy = ": eject it first" if names.kind_of(name) == names.ISO else ""
         yield Refusal("in-use", f"{user} uses {name}{remedy}", facts={"user": user})
+    if names.kind_of(name) == names.ISO:
+        # Memory is saved beside a guest's first disk, or with its backups.
+        tops = {os.path.dirname(file) for files in needed.values() for file in files}
+        tops.update(backup.folder for backup in backed_up(view.cib).values())
+        try:
+            yield from _of_snapshots(sorted(tops), path)
+        except AgentError as error:
+            text = f"it is unknown which snapshots need {name}: {error}"
+            yield Refusal("use-unknown", text, "--force")
     for host in staging.creating(context, online):
         text = f"{host} is creating a guest, perhaps from {name}: wait for its end"
         yield Refusal("use-unknown", text)
+
+
+def _of_snapshots(tops: Iterable[str], path: str) -> Iterator[Refusal]:
+    """Saved memory resumes only with the ISO that the guest had then."""
+    name = os.path.basename(path)
+    for place in (place for top in tops for place in shelf.survey(top)):
+        if place.problem:
+            text = f"the snapshot {place.name} may need {name}: {place.problem}"
+            yield Refusal("use-unknown", text, "--force")
+        elif place.entry and place.entry.definition:
+            xml = document.parse(place.entry.definition, str(place.path))
+            if path in map(os.path.normpath, Definition.of(xml).locations):
+                user = f"the snapshot {place.name} of {identity.declared_name(xml)}"
+                text = f"{user} cannot resume its memory without {name}"
+                yield Refusal("in-use", text, "--force", facts={"user": user})

@@ -14,7 +14,7 @@ from vmha.heartbeat.operation.context import Context
 
 
 class ListedImage(NamedTuple):
-    """``nodes`` have it on their own disks; None on shared storage.
+    """``nodes`` have it; None on shared storage that all online nodes see.
 
     The definitions of ``guests`` name it. Only one that ``is_added`` can be deleted.
     """
@@ -73,6 +73,17 @@ def images(context: Context) -> ImageList:
     if not shared:
         absent = (node for node in view.state.nodes.values() if node.name not in local)
         unknown += [f"{node.name} is {node.word}" for node in absent]
+    others = [node for node in online if node != own]
+    paths = [path for path, image in listed.items() if image.nodes is None]
+    holders, silent = folders.holders(context, others, paths)
+    unknown += silent
+    for path, seeing in holders.items():
+        if len(seeing) < len(others):
+            listed[path] = listed[path]._replace(nodes=sorted([own, *seeing]))
+    if not silent:
+        # A node's own partition, such as /srv, is a mount like shared storage.
+        alone = {listed[path].storage for path in holders if not holders[path]}
+        shared = [f._replace(is_shared=f.name not in alone) for f in shared]
     return ImageList(sorted(listed.values()), shared or [local[own]], unknown, unread)
 
 

@@ -13,12 +13,13 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.create import node, stopped
 from vmha.heartbeat.backup.create.copying import Site
 from vmha.heartbeat.backup.selection import configuration
-from vmha.heartbeat.backup.store import NAMELESS, Store
+from vmha.heartbeat.backup.store import Store
 from vmha.heartbeat.domain.guest import Guest
 from vmha.heartbeat.domain.relay import ANSWERS_S, Route
 from vmha.heartbeat.domain.stopped import last_host
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records.copies import CREATED, Copy, Owner
+from vmha.heartbeat.render.backup import NAMELESS
 
 
 def copying_node(context: Context, guest: str) -> str:

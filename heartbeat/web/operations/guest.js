@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { storageField } from "../pickers.js";
 import { mib, sizeValue } from "../text.js";
-import { options } from "../vmha.js";
+import { options, run } from "../vmha.js";
 import { address } from "../widgets.js";
 
 export const TEMPLATE = "template";
@@ -36,6 +36,21 @@ export const changed = (values, present) =>
       .filter((name) => values[name] !== present[name])
       .map((name) => [name, values[name]]),
   );
+
+/** For a value that is sent whole: a colleague may have changed it since it was read.
+ * @param {string} guest @param {unknown} seen @param {(now: ShownGuest) => unknown} pick */
+export const unlessStill = (guest, seen, pick) => async () => {
+  const { answer, text } = await run(["show", guest]);
+  const now = answer && pick(answer);
+  if (now === null || now === undefined)
+    return `The present value cannot be read. Nothing was done. ${answer?.problem ?? text}`;
+  if (JSON.stringify(now) === JSON.stringify(seen)) return "";
+  return "This was changed meanwhile. Nothing was done; close this, and edit it again.";
+};
+
+/** @param {Values} values */
+const tagsOf = ({ tags, template }) =>
+  [...tags.split(/[\s,]+/), template && TEMPLATE].filter(Boolean);
 
 /** @param {string} text @param {...string} path */
 export const onward = (text, ...path) =>
@@ -125,11 +140,9 @@ export const editTags = ({ name, tags }) => ({
       hint: "This only marks it as one. Keep it stopped, so that all its clones are alike.",
     },
   ],
-  words: ({ tags, template }) => [
-    "set",
-    name,
-    `tags=${[...tags.split(/[\s,]+/), template && TEMPLATE].filter(Boolean)}`,
-  ],
+  isUnchanged: (values) => `${tagsOf(values).sort()}` === `${[...tags].sort()}`,
+  conflict: unlessStill(name, tags, (now) => now.tags),
+  words: (values) => ["set", name, `tags=${tagsOf(values)}`],
 });
 
 /** @param {string} guest @returns {Operation} */

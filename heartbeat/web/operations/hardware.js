@@ -4,7 +4,7 @@
 import { isoField, networkField, storageField } from "../pickers.js";
 import { size, sizeValue } from "../text.js";
 import { options } from "../vmha.js";
-import { changed, flags, plain } from "./guest.js";
+import { changed, flags, plain, unlessStill } from "./guest.js";
 
 export const RECOVERIES = [
   ["auto", "Automatic", "it is restarted, moved and retried"],
@@ -37,12 +37,8 @@ const when = ({ node, obstacles }) => ({
   ],
 });
 
-/** Without a change all values are sent, and vmha says that there is nothing to do.
- * @param {Values} values @param {Values} present */
-function edited(values, present) {
-  const changes = changed(values, present);
-  return Object.keys(changes).length ? changes : present;
-}
+/** @param {Values} present @returns {(values: Values) => boolean} */
+const sameAs = (present) => (values) => !Object.keys(changed(values, present)).length;
 
 /** @param {ShownGuest} guest @param {string} title @param {Field[]} fields named by the keys of vmha set
  * @returns {Operation} */
@@ -55,10 +51,11 @@ export function settings({ name }, title, fields) {
     title,
     consent: "Save",
     fields,
+    isUnchanged: sameAs(present),
     words: (values) => [
       "set",
       name,
-      ...Object.entries(edited(values, present)).map((pair) => pair.join("=")),
+      ...Object.entries(changed(values, present)).map((pair) => pair.join("=")),
     ],
   };
 }
@@ -131,6 +128,8 @@ export const describe = (guest) =>
         value: guest.description ?? "",
       },
     ],
+    isUnchanged: sameAs({ text: guest.description ?? "" }),
+    conflict: unlessStill(guest.name, guest.description, (now) => now.description),
     words: ({ text }) => [`--description=${text}`],
   });
 
@@ -163,7 +162,8 @@ export function editSize(guest) {
       },
       when(guest),
     ],
-    words: (values) => options(edited(values, present)),
+    isUnchanged: sameAs(present),
+    words: (values) => options(changed(values, present)),
   });
 }
 
@@ -186,6 +186,12 @@ export function editBoot(guest, { disks, interfaces, boot_order }) {
   const devices = [...kinds.map((kind) => [kind, `Its first ${kind}`]), ...named];
   const length = Math.max(order.length, Math.min(named.length, 3));
   const ranks = Array.from({ length }, (_, at) => `boot${at}`);
+  /** @param {Values} values */
+  const chosen = (values) =>
+    ranks
+      .map((rank) => values[rank])
+      .filter(Boolean)
+      .join();
   /** A device that is put first pushes the others down. @param {Values} values */
   const fields = (values) =>
     ranks.map((name, at) => {
@@ -206,7 +212,9 @@ export function editBoot(guest, { disks, interfaces, boot_order }) {
     consent: "Save",
     intro: "The order holds from its next start.",
     fields,
-    words: (values) => [`--boot=${ranks.map((rank) => values[rank]).filter(Boolean)}`],
+    isUnchanged: (values) => chosen(values) === order.join(),
+    conflict: unlessStill(guest.name, boot_order, (now) => now.hardware?.boot_order),
+    words: (values) => [`--boot=${chosen(values)}`],
   });
 }
 
@@ -376,6 +384,7 @@ export const editVlan = (guest, { mac, vlans }) =>
         value: String(vlans[0] ?? ""),
       },
     ],
+    isUnchanged: sameAs({ vlan: vlans.join() }),
     words: ({ vlan }) => [`--vlan=${mac}=${vlan || "none"}`],
   });
 
