@@ -13,7 +13,7 @@ from lxml import etree
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.heartbeat.apply import objections
+from vmha.heartbeat.apply import objections, open_restores
 from vmha.heartbeat.apply.register import SingleChange
 from vmha.heartbeat.clusterfile import guest_settings, reading, writing
 from vmha.heartbeat.domain.guest import Feature, Guest
@@ -46,9 +46,9 @@ class MetaChange(SingleChange):
         self, context: Context, now: Forecast, then: Forecast
     ) -> Iterator[str]:
         """Pacemaker ignores these attributes, so no forecast can object."""
-        del context
         yield from objections.unfinished(now.cib)
         yield from objections.strayed_restores(now.cib, then.cib)
+        yield from open_restores.objections(context, now.cib, then.cib)
 
 
 def changed(

@@ -45,6 +45,10 @@ _SEES = """
 ls {top} {library} >/dev/null 2>&1 || :
 [ -f {path} ] || {{ echo is {top} shared, and mounted on both nodes\\? >&2; exit 1; }}
 """
+_HAS = """
+ls {folders} >/dev/null 2>&1 || :
+for path in {paths}; do if [ -f "$path" ]; then echo yes; else echo no; fi; done
+"""
 
 
 class StoredFile(NamedTuple):
@@ -148,6 +152,32 @@ def unseen(context: Context, nodes: Sequence[str], path: str) -> dict[str, str]:
     return {
         node: str(error) for node, error in answers if isinstance(error, AgentError)
     }
+
+
+def holders(
+    context: Context, nodes: Sequence[str], paths: Sequence[str]
+) -> tuple[dict[str, list[str]], list[str]]:
+    """Return for each path the nodes that see it, and why some nodes are unknown."""
+    if not (nodes and paths):
+        return {}, []
+    parents = {os.path.dirname(path) for path in paths}
+    opened = sorted({*parents, *map(os.path.dirname, parents)})
+    script = _HAS.format(folders=shlex.join(opened), paths=shlex.join(paths))
+    deadline = context.deadline(LOOKS_S)
+    questions = {
+        node: partial(context.nodes.run, node, "sh -e", deadline, script)
+        for node in nodes
+    }
+    seeing: dict[str, list[str]] = {path: [] for path in paths}
+    unknown = []
+    for node, answer in together(questions, deadline).items():
+        if isinstance(answer, AgentError):
+            unknown.append(f"{node}: {answer}")
+            continue
+        for path, word in zip(paths, answer.split()):
+            if word == "yes":
+                seeing[path].append(node)
+    return seeing, unknown
 
 
 def _look(context: Context, node: str, folder: Folder) -> Folder:

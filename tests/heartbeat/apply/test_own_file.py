@@ -23,6 +23,7 @@ from vmha.heartbeat.doctor.cib import Cib
 from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.guests.resize import utilization
 from vmha.heartbeat.operation.runner import EXECUTED, PLANNED, Consent, Outcome, Plan
+from vmha.heartbeat.records.restores import Phase, Restore, RestoreRecord
 from vmha.heartbeat.records.revisions import Revisions, named
 from vmha.heartbeat.render.marks import EXCHANGE
 
@@ -435,3 +436,12 @@ def test_set_leaves_an_interrupted_restore_its_folder(site):
     site.vmha("set db backup.folder=/srv/b --yes")
     site.by_hand(lambda live: with_meta(live, "db", {EXCHANGE: "backup restore db"}))
     assert "needs its folder" in site.vmha("set db backup.folder=/c --yes", code=1)
+
+
+def test_set_leaves_an_unconfirmed_restore_its_folder(site, tmp_path):
+    site.vmha(f"set db backup.folder={tmp_path} --yes")
+    (tmp_path / "db").mkdir()
+    cluster = site.live.xpath("string(//*[@name='cluster-name']/@value)") or "vmha"
+    RestoreRecord(tmp_path / "db", cluster).write(Restore("a", Phase.RESTORED, ()))
+    assert "backup confirm db" in site.vmha("set db backup.folder=/c --yes", code=1)
+    site.vmha("set db backup.folder=/c --yes --force")

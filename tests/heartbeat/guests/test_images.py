@@ -17,7 +17,9 @@ from lab.operations.library import ISO, Library
 from lab.waiting import IN_VAIN_S
 
 from vmha.heartbeat.cluster.locks import locked
+from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.guests.library import content, origins, receiving
+from vmha.heartbeat.snapshot.shelf import RECORD, Entry, Shelf
 from vmha.heartbeat.text.sizes import GIB, MIB
 
 MARKUP = "<img src=x onerror=alert(1)> $(id) 'ü'.iso"
@@ -285,3 +287,41 @@ def test_nothing_is_deleted_while_its_use_is_unknown(site):
     (site.storage / "db.xml").unlink()
     assert refusals(site, "a.iso", "--force") == ["use-unknown"]
     assert (image(site)["unread"], site.stored()) == (["db"], ["a.iso"])
+
+
+def test_local_copies_are_deleted_together_only_if_they_are_equal(site):
+    copies = [site.folder / node / "local/vmha-images/a.iso" for node in ("n1", "n2")]
+    for copy, last in zip(copies, (b"1", b"2")):
+        copy.parent.mkdir()
+        copy.write_bytes(ISO + last)
+    assert blamed(image(site, "delete", "a.iso", "--yes", "--force")) == "IMAGE"
+    assert all(copy.exists() for copy in copies)
+    copies[1].write_bytes(ISO + b"1")
+    assert refusals(site, "a.iso") == []
+    assert not any(copy.exists() for copy in copies)
+
+
+def test_an_ejected_iso_that_saved_memory_needs_is_deleted_only_by_force(site):
+    site.adopt("db")
+    site.put("other.iso")
+    then = domain("db", drive(site.put("a.iso")))
+    shelf = Shelf(str(site.storage), "db", "")
+    snapshot = Snapshot("update", 1.0, 2.0)
+    place = shelf.begin(snapshot)
+    shelf.finish(snapshot, Entry(1.0, memory_sha256="0", definition=then))
+    assert (refusals(site, "a.iso"), refusals(site, "other.iso")) == (["in-use"], [])
+    assert (refusals(site, "a.iso", "--force"), site.stored()) == ([], [])
+    site.put("a.iso")
+    (place / RECORD).write_text("{")
+    assert refusals(site, "a.iso") == ["use-unknown"]
+
+
+def test_a_partition_of_one_node_is_not_listed_as_shared(site):
+    def sharing():
+        answer = image(site, "list")
+        return answer["images"][0]["nodes"], answer["folders"][0]["is_shared"]
+
+    site.put(MARKUP)
+    assert sharing() == (None, True)
+    site.seen_as["n2"][str(site.storage)] = "local"
+    assert sharing() == (["n1"], False)

@@ -172,7 +172,7 @@ CHANGES = {
         "",
         "Edit the boot",
         {"Device 1": "sda"},
-        "resize db1 --boot=sda,vda",
+        "resize db1 --boot=sda,vda --no-queue",
     ),
     "grow": (
         "hardware",
@@ -238,14 +238,14 @@ CHANGES = {
         "",
         "Edit the description",
         {"Description": "--undo it"},
-        "resize db1 '--description=--undo it'",
+        "resize db1 '--description=--undo it' --no-queue",
     ),
     "tags": (
         "",
         "",
         "Edit the tags",
         {"Use it as a template": True},
-        "set db1 tags=shop,template",
+        "set db1 tags=shop,template --no-queue",
     ),
     "move": ("", "", "Move db1", {"To": "node3"}, "move db1 node3"),
     "reboot": ("", MORE, "Reboot", {}, "reboot db1 --wait=300"),
@@ -327,6 +327,33 @@ def test_a_form_sends_only_what_was_changed(page, vmha, name):
     visit.finish()
     (started,) = vmha.started
     assert [word for word in started if word not in ("--yes", "--detach")] == words
+
+
+@pytest.mark.parametrize(
+    "name", ["tags", *(pytest.param(n, marks=long) for n in ("description", "boot"))]
+)
+def test_a_colleagues_edit_is_not_overwritten(page, vmha, name):
+    tab, _, title, fields, line = CHANGES[name]
+    vmha.operation(line.split()[0])
+    visit = page(f"guests/db1/{tab}")
+    visit.plan(title, fields)
+    settings = SETTINGS._replace(hardware=HARDWARE._replace(boot_order=("vdb",)))
+    show(vmha, settings, tags=["shop", "eu"], description="Theirs")
+    visit.consent()
+    visit.sees("changed meanwhile")
+    assert vmha.started == []
+
+
+def test_an_unchanged_form_cannot_be_sent(page):
+    visit = page("guests/db1")
+    for name in ("tags", "description", "size", "boot", "policy", "vlan", "schedule"):
+        tab, menu, title, _, _ = CHANGES[name]
+        visit.at(f"guests/db1/{tab}")
+        visit.press(title, menu)
+        expect(
+            visit.dialog.get_by_role("button", name="Show the plan")
+        ).to_be_disabled()
+        visit.press("Cancel")
 
 
 def test_the_serial_console_is_a_terminal_that_ends_with_its_view(page, vmha, tmp_path):
