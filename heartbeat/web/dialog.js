@@ -65,6 +65,7 @@ function obstacleOf(dialog) {
 function submit(dialog) {
   const { fields, values } = filledIn(dialog.operation, dialog.form);
   if (fields.some(({ problem }) => problem)) return;
+  if (dialog.operation.isUnchanged?.(values)) return;
   Object.assign(dialog, { values, words: dialog.operation.words(values) });
   rehearse(dialog);
 }
@@ -144,14 +145,17 @@ function renews(dialog) {
 async function start(dialog) {
   Object.assign(dialog, { step: "task", remark: "" });
   redraw();
-  const { asksNothing, isGrave } = dialog.operation;
+  const { asksNothing, isGrave, conflict } = dialog.operation;
+  if (conflict) dialog.remark = await conflict();
+  if (dialog.remark) return outdate();
   const hasAsked = dialog.plan?.events.some(
     ({ event, text }) => event === "plan" && text,
   );
   const consent = asksNothing || (isGrave && !hasAsked) ? [] : ["--yes"];
-  // After a wait, vmha plans anew, and would take a loss that nobody has seen.
+  // After a wait, vmha plans anew, and would take a loss or risk that nobody has seen.
   const loses = dialog.plan?.events.some(({ facts }) => facts.loses);
-  if (loses && !dialog.words.includes("--no-queue")) consent.push("--no-queue");
+  const mayWait = !(loses || dialog.accepted.size || conflict);
+  if (!mayWait && !dialog.words.includes("--no-queue")) consent.push("--no-queue");
   const result = await run(withFlags(wordsOf(dialog), ...consent, "--detach"));
   dialog.task = result.answer?.task ?? "";
   if (!dialog.task)
@@ -203,7 +207,7 @@ export function dialogView() {
   return h(
     "dialog",
     props,
-    h("form", { onsubmit }, title, body, footer(dialog, filled?.fields)),
+    h("form", { onsubmit }, title, body, footer(dialog, filled)),
   );
 }
 
@@ -232,8 +236,8 @@ export function close() {
   redraw();
 }
 
-/** @param {Dialog} dialog @param {Field[]} fields */
-function footer(dialog, fields = []) {
+/** @param {Dialog} dialog @param {{fields: Field[], values: Values} | null} filled */
+function footer(dialog, filled) {
   const { operation, step, plan, task } = dialog;
   const back = () => {
     forgetRisks(Object.assign(dialog, { step: "form", plan: null, remark: "" }));
@@ -244,6 +248,7 @@ function footer(dialog, fields = []) {
     dialog.accepted.size ||
     plan?.events.some(({ facts }) => facts.loses);
   const result = task ? follow(task).result : null;
+  const isUnchanged = filled && operation.isUnchanged?.(filled.values);
   const consent = {
     class: isDanger ? "danger" : "primary",
     disabled: !mayStart(dialog),
@@ -254,7 +259,10 @@ function footer(dialog, fields = []) {
     step === "form" &&
       h(
         "button.primary",
-        { disabled: fields.some(({ problem }) => problem) },
+        {
+          disabled: isUnchanged || filled?.fields.some(({ problem }) => problem),
+          title: isUnchanged ? "Change a value first" : null,
+        },
         "Show the plan",
       ),
     step === "plan" && [

@@ -173,6 +173,10 @@ interface Operation {
   intro?: View;
   fields?: (Field | Absent)[] | ((values: Values) => (Field | Absent)[]);
   words(values: Values): string[];
+  /** Whether the form has only the present values; it cannot be sent then. */
+  isUnchanged?: (values: Values) => boolean;
+  /** Asked just before the start: why it could overwrite an unseen value, or "". */
+  conflict?: () => Promise<string>;
   /** The text of the button that consents, if it is not the verb. */
   consent?: string;
   isDanger?: boolean;

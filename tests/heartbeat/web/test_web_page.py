@@ -117,7 +117,7 @@ def test_only_a_current_plan_with_accepted_risks_is_carried_out(tab, cib, tmp_pa
     consent.click()
     expect(dialog).to_contain_text("Look at Tasks")  # a saved CIB has none
     words = ["maintain", "node1", "--uncovered"]
-    flags = ["--yes", "--detach", "--json-lines"]
+    flags = ["--yes", "--no-queue", "--detach", "--json-lines"]
     assert json.loads(started.read_text()) == [*words, *flags, "--", work]
     line = dialog.locator(".command").inner_text()
     assert shlex.split(line) == ["vmha", *words, "--", work]
