@@ -56,6 +56,7 @@ ELSEWHERE = {
     "guest-clusters.md": "cluster/guest_clusters/test_guest_clusters.py",
     "guest-nodes.md": "cluster/guest_clusters/test_guest_nodes.py",
     "history.md": "unit/heartbeat/test_pages.py",
+    "images.md": "unit/heartbeat/test_pages.py",
     "live-restore.md": "unit/heartbeat/test_pages.py",
     "lockstep.md": "unit/heartbeat/test_pages.py",
     "metrics.md": "unit/heartbeat/test_pages.py",
