@@ -161,7 +161,7 @@ def test_a_member_that_is_unblocked_alone_leaves_the_choice_to_a_person(site):
     boots, confirmed = site.boots(GUEST), site.written(GUEST)
     home.power_on()
     home.wait_booted(STEP_S)
-    election = ["crmadmin", "--dc_lookup", "--quiet"]
+    election = ["crmadmin", "--dc_lookup", "--quiet", "--timeout=5s"]
     until(STEP_S, lambda: home.name in home.run(election, 60, False).stdout, "no DC")
     absent = [f"--off={node.name}" for node in site.nodes if node.name != home.name]
     reason = "may have run on its other disks"
