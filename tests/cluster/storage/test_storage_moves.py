@@ -161,7 +161,8 @@ def test_a_member_that_is_unblocked_alone_leaves_the_choice_to_a_person(site):
     boots, confirmed = site.boots(GUEST), site.written(GUEST)
     home.power_on()
     home.wait_booted(STEP_S)
-    election = ["crmadmin", "--dc_lookup", "--quiet", "--timeout=5s"]
+    # Without a DC, 2.1.5 exits with 124, which the lab takes for its own time limit.
+    election = ["sh", "-c", "crmadmin --dc_lookup --quiet --timeout=5s || exit 1"]
     until(STEP_S, lambda: home.name in home.run(election, 60, False).stdout, "no DC")
     absent = [f"--off={node.name}" for node in site.nodes if node.name != home.name]
     reason = "may have run on its other disks"
