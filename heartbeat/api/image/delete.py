@@ -46,7 +46,7 @@ class DeleteImage(Operation[Copies, str]):
     _compared: Copies = field(default_factory=list, init=False)
 
     def plan(self, context: Context) -> Plan[Copies]:
-        """Find the file on all nodes, and whoever needs it."""
+        """Find the file on all nodes, and what uses it."""
         view = context.view()
         online = [name for name, node in view.state.nodes.items() if node.is_online]
         copies = self._copies(context, view, online)
