@@ -11,7 +11,9 @@ from pathlib import Path
 from checkout import read_version
 
 SECTIONS = {"5": "File formats", "7": "OCF resource agents", "8": "System management"}
-GENERATED = "Generated from the code by `packaging/write-manual --reference docs`."
+GENERATED = (
+    "Generated from the code by `packaging/write-manual --reference docs/reference`."
+)
 
 
 class Page:

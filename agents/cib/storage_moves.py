@@ -27,7 +27,8 @@ def why_held(meta: Mapping[str, str], guest: str) -> str:
         return ""
     return (
         f"{guest} may have run on its other disks: the cluster was unblocked during "
-        "their move. Bring the absent members back, and see moving-disks.md; "
+        "their move. Bring the absent members back, and see "
+        "docs/how-to/moving-disks.md; "
         f"vmha move {guest} --abort --force accepts the disks of its present config"
     )
 

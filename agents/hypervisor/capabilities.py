@@ -3,8 +3,8 @@
 Used by start, stop, migration and validation. Sources: libvirt's "API support matrix"
 (hvsupport), and the function tables and flag checks in the named source files. The
 tests also check the rows of qemu, lxc and test with the real driver, and compare
-docs/hypervisors.md with this table. Only ``can_migrate_live`` uses a connection. A
-monitor loads this module, so it must not import more.
+docs/reference/hypervisors.md with this table. Only ``can_migrate_live`` uses a
+connection. A monitor loads this module, so it must not import more.
 """
 
 from __future__ import annotations

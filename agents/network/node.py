@@ -36,7 +36,7 @@ def obstacles(vlans: Sequence[Vlan], deadline: Deadline) -> list[str]:
         if not (reason or links.is_by_hand(devices, vlan) or _can_tag(deadline)):
             reason = "the kernel lacks the module 8021q"
         if reason:
-            sentences.append(f"{vlan} is not possible: {reason} (docs/vlans.md)")
+            sentences.append(f"{vlan} is not possible: {reason} (docs/how-to/vlans.md)")
     return sentences
 
 

@@ -1,8 +1,9 @@
 """The version of everything that vmha stores or sends to another node.
 
-Each format is declared once, beside its writer, and has a row in docs/formats.md. A new
-field needs no new version: readers ignore it and keep it. The version rises only if an
-older reader would misread the record. An absent version is 1.
+Each format is declared once, beside its writer, and has a row in
+docs/reference/formats.md. A new field needs no new version: readers ignore it and keep
+it. The version rises only if an older reader would misread the record. An absent
+version is 1.
 
 The agents use this module alone, because it loads nothing. The command reads typed
 values with ``heartbeat.text.record``.

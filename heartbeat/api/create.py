@@ -401,5 +401,8 @@ def _risk(context: Context, design: Design) -> str:
             assessment.plan.unknown or "not all guests would run again: see vmha plan"
         )
     if not assessment.forecast.cib.utilization_counts:
-        return "Pacemaker does not count the sizes of guests here (docs/capacity.md)"
+        return (
+            "Pacemaker does not count the sizes of guests here "
+            "(docs/explanation/capacity.md)"
+        )
     return ""

@@ -40,7 +40,7 @@ def verified(context: Context, proposal: Proposal) -> Proposal:
         if why := "; ".join(_obstacles(context, guest, node)):
             reasons.append(
                 f"Pacemaker restarts {guest} again and again if it cannot connect to "
-                f"it: {why} (see docs/guest-nodes.md)"
+                f"it: {why} (see docs/how-to/guest-nodes.md)"
             )
     return proposal._replace(reasons=tuple(reasons))
 

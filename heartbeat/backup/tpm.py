@@ -60,7 +60,7 @@ def require_state(form: DiskForm, place: Path) -> None:
         if not (store and store.is_shared):
             raise Refused(
                 f"the guest's TPM needs {firmware.TPM_FOLDER} on shared storage: mount "
-                "it as docs/firmware.md shows"
+                "it as docs/how-to/firmware.md shows"
             )
 
 

@@ -1,4 +1,4 @@
-"""How large a cluster file may be; docs/limits.md states the same numbers.
+"""How large a cluster file may be; docs/reference/limits.md states the same numbers.
 
 Called by ``document`` and ``reading``. The text is measured as a stream of YAML's
 events, before anything is built from it, so a refusal needs little time and memory.

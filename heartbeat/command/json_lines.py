@@ -1,6 +1,6 @@
 """``--json-lines``: a run as events of one shape, the last of which is its result.
 
-Used by ``main`` for every subcommand. docs/scripting.md is the contract.
+Used by ``main`` for every subcommand. docs/reference/scripting.md is the contract.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """All checks of the doctor, in the order in which they are shown.
 
-A new check is a function in the module of its topic; docs/doctor.md has its row.
+A new check is a function in the module of its topic; docs/reference/doctor.md has its
+row.
 """
 
 from __future__ import annotations
@@ -64,27 +65,27 @@ _TOPICS = {
     "Backups": (backups, replicas),
 }
 _PAGES = {
-    alerts: "alerts.md",
-    backups: "backup.md",
-    ceph: "ceph.md",
-    cluster_file: "applying.md",
-    corosync: "timing.md",
-    fence_devices: "fencing.md",
-    fencing: "fencing.md",
-    guest_clusters: "guest-clusters.md",
-    guest_nodes: "guest-nodes.md",
-    hard_rules: "cluster-file.md",
-    health: "health.md",
-    locks: "storage.md",
-    lockstep: "lockstep.md",
-    mirrors: "mirror.md",
-    placement: "planning.md",
-    recovery: "recovery.md",
-    remote_hosts: "remote-hosts.md",
-    replicas: "second-site.md",
-    shutdown: "shutdown.md",
-    throttle: "timing.md",
-    watchdog: "watchdog.md",
+    alerts: "how-to/alerts.md",
+    backups: "how-to/backup.md",
+    ceph: "how-to/ceph.md",
+    cluster_file: "how-to/applying.md",
+    corosync: "explanation/timing.md",
+    fence_devices: "explanation/fencing.md",
+    fencing: "explanation/fencing.md",
+    guest_clusters: "how-to/guest-clusters.md",
+    guest_nodes: "how-to/guest-nodes.md",
+    hard_rules: "reference/cluster-file.md",
+    health: "explanation/health.md",
+    locks: "explanation/storage.md",
+    lockstep: "explanation/lockstep.md",
+    mirrors: "how-to/mirror.md",
+    placement: "how-to/planning.md",
+    recovery: "explanation/recovery.md",
+    remote_hosts: "reference/remote-hosts.md",
+    replicas: "how-to/second-site.md",
+    shutdown: "how-to/shutdown.md",
+    throttle: "explanation/timing.md",
+    watchdog: "how-to/watchdog.md",
 }
 GROUPS = {
     title: tuple(
@@ -99,7 +100,7 @@ def manual(check: Check) -> str:
     for module, page in _PAGES.items():
         if check in vars(module).values():
             return page
-    return "doctor.md#all-checks"
+    return "reference/doctor.md#all-checks"
 
 
 def checks() -> tuple[Check, ...]:

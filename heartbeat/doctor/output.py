@@ -1,6 +1,6 @@
 """A report as text for a person and as JSON for a program. Pure.
 
-The JSON is documented in docs/doctor.md and stable.
+The JSON is documented in docs/reference/doctor.md and stable.
 """
 
 from __future__ import annotations

@@ -213,7 +213,7 @@ class Overview(NamedTuple):
         return self.is_well and guests.get(name) == 0 and max(guests.values()) > 1
 
     def as_json(self) -> dict[str, object]:
-        """Return the overview for programs; docs/doctor.md describes it."""
+        """Return the overview for programs; docs/reference/doctor.md describes it."""
         margin = self.margin
         replicas = [lag.as_json() for lag in self.replicas]
         pairs = [pair.as_json() for pair in self.lockstep]

@@ -31,7 +31,7 @@ class Unproven(NamedTuple):
     devices: Mapping[str, str]
 
     def as_json(self) -> dict[str, object]:
-        """Return it for programs; docs/doctor.md describes it."""
+        """Return it for programs; docs/reference/doctor.md describes it."""
         return {**self._asdict(), "remedy": remedy(self.node)}
 
     def lines(self) -> list[str]:

@@ -1,6 +1,7 @@
 """What a caller hears while its request is carried out. Pure.
 
-docs/scripting.md describes them for programs, ``command/events.schema.json`` exactly.
+docs/reference/scripting.md describes them for programs, ``command/events.schema.json``
+exactly.
 """
 
 from __future__ import annotations

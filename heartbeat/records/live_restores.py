@@ -57,7 +57,8 @@ class LiveRestore(NamedTuple):
             return (
                 f"The live restore of {guest} has met a damaged backup. The guest gets "
                 f"I/O errors, because {self.problem}. It keeps its new data, and still "
-                f"{depends}. Without an off-site copy see docs/live-restore.md, else "
+                f"{depends}. Without an off-site copy see "
+                "docs/how-to/live-restore.md, else "
                 f"run: vmha backup fetch {guest} --at {os.path.basename(self.damaged)}"
             )
         if self.problem:

@@ -266,7 +266,7 @@ class Protection(NamedTuple):
         return max(0.0, now_s - self.newest.at_s) if self.newest.at_s else None
 
     def as_json(self, now_s: float) -> dict[str, object]:
-        """Return it for programs; docs/doctor.md describes it."""
+        """Return it for programs; docs/reference/doctor.md describes it."""
         return {
             "guest": self.guest,
             "at_s": self.newest.at_s or None,

@@ -1,8 +1,9 @@
 """The ``ocf:pacemaker:remote`` resource by which a member controls a remote host.
 
 Pure. No constraint names a connection: Pacemaker places connections before all other
-resources, each on the member that has the fewest. docs/many-hosts.md explains the
-times. Sources: controld_remote_ra.c and lib/pengine/unpack.c of Pacemaker 2.1.5.
+resources, each on the member that has the fewest. docs/explanation/many-hosts.md
+explains the times. Sources: controld_remote_ra.c and lib/pengine/unpack.c of Pacemaker
+2.1.5.
 """
 
 from __future__ import annotations

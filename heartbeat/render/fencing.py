@@ -1,6 +1,7 @@
 """The cluster file's fence devices as resources and levels, with their race rule.
 
-Pure. Called by ``rendering``. docs/fencing.md says why the parameters are as they are.
+Pure. Called by ``rendering``. docs/explanation/fencing.md says why the parameters are
+as they are.
 """
 
 from __future__ import annotations

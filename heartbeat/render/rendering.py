@@ -61,7 +61,8 @@ TRANSITION_DELAY = "100ms"
 """How long Pacemaker waits for more news before it decides.
 
 Without it the controller asks for the configuration while its own updates are still
-under way, and then pauses for a whole second in many failures (docs/timing.md).
+under way, and then pauses for a whole second in many failures
+(docs/explanation/timing.md).
 """
 MANY_GUESTS = 100
 MANY_GUESTS_DELAY = "500ms"

@@ -4,7 +4,7 @@ Pure. The one rule of render, setup, ``vmha check`` and ``vmha status``. Both no
 quorum then, and both order the other's fencing. Pacemaker lets the node on which the
 sum of priorities is lower wait for ``priority-fencing-delay``; if the sums are equal,
 neither waits, and both go off. So two fence devices have priorities of their own, by
-which the sums always differ. docs/fencing.md says why the time is as it is.
+which the sums always differ. docs/explanation/fencing.md says why the time is as it is.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from vmha.heartbeat.setup.steps import Steps
 
 KIND = "bridge"
 NAME = "br0"
-BY_HAND = "docs/nodes.md shows how to make it by hand"
+BY_HAND = "docs/how-to/nodes.md shows how to make it by hand"
 
 
 def _link(site: Site) -> Mapping[str, str]:

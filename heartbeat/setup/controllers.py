@@ -34,8 +34,8 @@ PASSWORD_FILE = "/etc/pacemaker/bmc-{}"  # noqa: S105 - a path
 ACCOUNT_S = 120.0
 FIELDS = "NODE ADDRESS USER PASSWORD"
 
-# What docs/capacity.md recommends: a node's own needs, and virtual processors for each
-# real one.
+# What docs/explanation/capacity.md recommends: a node's own needs, and virtual
+# processors for each real one.
 RESERVE_CPU = 1
 RESERVE_MIB = 2048
 CPU_RATIO = 4.0
@@ -43,7 +43,7 @@ CPU_RATIO = 4.0
 NONE = (
     "{} has no management controller that vmha can find, so nothing proves that it is "
     "off when it is silent. If it has one, name it in a file for --controllers. "
-    "Otherwise add --watchdog (docs/watchdog.md); " + NEEDS_VOTES
+    "Otherwise add --watchdog (docs/how-to/watchdog.md); " + NEEDS_VOTES
 )
 NO_ADDRESS = (
     "the management controller of {} has no network address, or does not tell it: set "

@@ -117,9 +117,12 @@ def against_lun(members: Mapping[str, Member], identity: str) -> Iterator[str]:
     for node, member in members.items():
         devices = member.devices(identity)
         if not devices:
-            yield f"{node} does not see the LUN {identity}: connect it (docs/san.md)"
+            yield (
+                f"{node} does not see the LUN {identity}: connect it "
+                "(docs/how-to/san.md)"
+            )
         elif len(devices) > 1:
             yield (
                 f"{node} sees the LUN as {' and '.join(devices)}: install "
-                "multipath-tools, so that these are one device (docs/san.md)"
+                "multipath-tools, so that these are one device (docs/how-to/san.md)"
             )

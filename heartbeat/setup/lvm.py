@@ -173,7 +173,7 @@ class SharedLvm:
                 verdict = facts.get("verdict") or "cannot be read"
                 yield (
                     f"{devices[node]} on {node} {verdict}: name an empty LUN "
-                    "(docs/san.md says how to empty one)"
+                    "(docs/how-to/san.md says how to empty one)"
                 )
             elif node == self._first and int(facts["size"]) > LARGEST_BYTES:
                 yield f"the LUN has more than {size(LARGEST_BYTES)}: use smaller ones"

@@ -46,7 +46,7 @@ def of_site(site: Site, has_storage: bool = False) -> Iterator[str]:
     if not (has_storage or frozenset.intersection(*(m.shares for m in machines))):
         yield (
             "No shared storage is mounted. You can add it later; guests need it to "
-            "move between servers (NFS, iSCSI, Ceph: docs/storage.md)."
+            "move between servers (NFS, iSCSI, Ceph: docs/explanation/storage.md)."
         )
 
 

@@ -126,7 +126,8 @@ def _of_machines(machines: Sequence[Machine], has_packages: bool) -> Iterator[Re
             yield Refusal(
                 "system",
                 f"{one.name} runs {one.system or 'an unknown system'}, and vmha setup "
-                "supports Debian 12 and 13: docs/rhel.md describes the way by hand",
+                "supports Debian 12 and 13: "
+                "docs/how-to/rhel.md describes the way by hand",
             )
         elif not (has_packages or one.offers_vmha or "vmha" in one.packages):
             yield Refusal(
@@ -246,7 +247,10 @@ def foreign(machine: Machine, partners: str = "") -> str:
     """Say that a machine is in another cluster; only an unused one may be deleted."""
     text = f"{machine.name} belongs to another cluster{partners}"
     if machine.guests or any(workload(machine)):
-        return f"{text}, which is in use: let it leave that one first (docs/nodes.md)"
+        return (
+            f"{text}, which is in use: let it leave that one first "
+            "(docs/how-to/nodes.md)"
+        )
     return (
         f"{text}. To take it out and delete its configuration, run "
         '"pcs cluster destroy" there'

@@ -89,7 +89,8 @@ done
 {mark} --update {proof}
 """
 FIXED = (
-    "{} while the nodes are fenced by their watchdogs: {}. docs/watchdog.md says how "
+    "{} while the nodes are fenced by their watchdogs: {}. "
+    "docs/how-to/watchdog.md says how "
     "to change such a cluster"
 )
 

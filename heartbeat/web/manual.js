@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { address } from "./widgets.js";
 
 /** A new tab keeps an open dialog, and what was being read.
- * @param {View} label @param {string} target such as "mirror.md#split-brain" */
+ * @param {View} label @param {string} target such as "how-to/mirror.md#split-brain" */
 export const manualLink = (label, target) =>
   h("a", { href: `/vmha${manualAddress(target)}`, target: "_blank" }, label);
 
@@ -17,5 +17,5 @@ export function manualAddress(target) {
 /** A sentence of vmha, with a link for each page that it cites. @param {string} text */
 export const cited = (text) =>
   text
-    .split(/(?<![\w/])docs\/([\w-]+\.md(?:#[\w-]+)?)/)
+    .split(/(?<![\w/])docs\/([\w-]+\/[\w-]+\.md(?:#[\w-]+)?)/)
     .map((part, at) => (at % 2 ? manualLink(`docs/${part}`, part) : part));

@@ -1,5 +1,5 @@
 // The page's only way to the cluster: `vmha … --json-lines` as root, without a shell.
-// docs/scripting.md describes the events.
+// docs/reference/scripting.md describes the events.
 
 // In the user's home folder, a ./vmha.yaml would be taken for the cluster file.
 export const AS_ROOT = { superuser: "require", directory: "/", err: "message" };

@@ -7,7 +7,7 @@
 # SELinux: nothing is labelled here. Agents below /usr/lib/ocf are bin_t as everybody's,
 # and run in the domain that Pacemaker starts them in. What they need beyond
 # ocf:heartbeat:VirtualDomain's and fence_ipmilan's needs is: to read /proc of the
-# emulators, and files below /run/vmha. See docs/rhel.md for how to look for a denial.
+# emulators, and files below /run/vmha. See docs/how-to/rhel.md for how to look for a denial.
 
 %{!?vmha_version: %global vmha_version 0}
 %{!?novnc_version: %global novnc_version 0}

@@ -12,6 +12,12 @@ from lab.checkout.source import ROOT
 
 DOCS = ROOT / "docs"
 PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md")])
+CITATION = re.compile(
+    r"(?:docs/|(?:tutorial|how-to|explanation|reference)/)[\w/-]+\.md(?:#[\w-]+)?"
+)
+SOURCES = ("agents", "fence", "heartbeat", "packaging", "tests")
+HOW_TO_WORDS = 500
+HOW_TO_LINES = 90
 
 
 def prose(page: Path) -> str:
@@ -35,9 +41,9 @@ def test_the_reference_is_current(tmp_path: Path) -> None:
     outdated = [
         name
         for name in ("agents.md", "commands.md")
-        if (tmp_path / name).read_bytes() != (DOCS / name).read_bytes()
+        if (tmp_path / name).read_bytes() != (DOCS / "reference" / name).read_bytes()
     ]
-    assert not outdated, "run packaging/write-manual --reference docs"
+    assert not outdated, "run packaging/write-manual --reference docs/reference"
 
 
 @pytest.mark.parametrize("folder", ["docs", "docs/decisions"])
@@ -48,9 +54,38 @@ def test_every_page_is_in_its_index(folder: str) -> None:
 
 def test_every_link_leads_to_a_file_and_its_heading() -> None:
     broken = [
-        f"{page.name}: {file.name}#{anchor}"
+        f"{page.relative_to(ROOT)}: {file.parent.name}/{file.name}#{anchor}"
         for page in PAGES
         for file, anchor in links(page)
         if not file.exists() or (anchor and anchor not in anchors(file))
     ]
     assert not broken, "\n".join(broken)
+
+
+def test_every_page_that_a_source_file_names_exists() -> None:
+    """Messages, the Cockpit page, comments and tests name pages without a link."""
+    files = [file for folder in SOURCES for file in (ROOT / folder).rglob("*")]
+    broken = []
+    for file in files:
+        if not file.is_file() or file.suffix == ".pyc":
+            continue
+        text = file.read_text("utf-8", "replace")
+        if ".md" not in text:
+            continue
+        for citation in CITATION.findall(text):
+            name, _, anchor = citation.removeprefix("docs/").partition("#")
+            page = DOCS / name
+            if not page.exists() or (anchor and anchor not in anchors(page)):
+                broken.append(f"{file.relative_to(ROOT)}: {citation}")
+    assert not broken, "\n".join(broken)
+
+
+def test_a_how_to_fits_two_screens() -> None:
+    too_long = []
+    for page in sorted(DOCS.glob("how-to/*.md")):
+        text = page.read_text("utf-8")
+        words = sum(bool(re.search(r"\w", word)) for word in text.split())
+        lines = len(text.splitlines())
+        if page.name != "README.md" and (words > HOW_TO_WORDS or lines > HOW_TO_LINES):
+            too_long.append(f"{page.name}: {words} words, {lines} lines")
+    assert not too_long, "\n".join(too_long)

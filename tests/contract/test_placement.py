@@ -1,6 +1,7 @@
 """Where Pacemaker puts a guest, with NodeCapacity's attributes and without: simulated.
 
-The scheduler is the real one; the rule is the one that docs/capacity.md tells.
+The scheduler is the real one; the rule is the one that docs/explanation/capacity.md
+tells.
 """
 
 from __future__ import annotations

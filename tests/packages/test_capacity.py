@@ -1,4 +1,4 @@
-"""The commands of docs/capacity.md, run as they stand, configure what they say."""
+"""The manual's commands for capacity, run as they stand, configure what they say."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from packages.conftest import ROOT
 from packages.overlay import OverlayRoot
 
-TEXT = (ROOT / "docs/capacity.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/explanation/capacity.md").read_text(encoding="utf-8")
 CIB = "/tmp/capacity-cib.xml"
 WEB = (
     "pcs -f {cib} resource create web ocf:vmha:VirtualMachine config=/srv/web.xml\n"

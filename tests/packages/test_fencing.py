@@ -1,4 +1,4 @@
-"""The recipes of docs/fencing.md, run as they stand: both shells configure the same."""
+"""The manual's recipes for fencing: both shells configure the same."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from packages.conftest import ROOT
 from packages.overlay import OverlayRoot
 
-TEXT = (ROOT / "docs/fencing.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/explanation/fencing.md").read_text(encoding="utf-8")
 CIB = "/tmp/fencing-cib.xml"
 START = "The devices that the recipes start from"
 NODES = ("node1", "node2")

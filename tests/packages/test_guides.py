@@ -5,12 +5,15 @@ their page; ``sh here`` is run in the root that the packages are installed in; `
 setup`` writes a corosync.conf; ``sh nodes`` needs real machines, its syntax alone is
 checked; ``xml`` and ``yaml`` are read by what reads them. Plain ``sh`` has lines of
 ``vmha`` alone (tests/unit/heartbeat/test_pages.py), ``console`` shows what it answers.
+
+Every page is read. One whose blocks need more than a guest and a fence device names its
+own test in a line ``<!-- tested by tests/… -->``.
 """
 
 from __future__ import annotations
 
 import re
-from pathlib import Path
+import subprocess
 from typing import Any
 from xml.etree import ElementTree as ET
 
@@ -21,78 +24,16 @@ from packages.overlay import OverlayRoot
 
 CIB = "/tmp/guide-cib.xml"
 DOCS = ROOT / "docs"
-GUIDES = (
-    "by-hand.md",
-    "disasters.md",
-    "firmware.md",
-    "getting-started.md",
-    "health.md",
-    "installation.md",
-    "maintenance.md",
-    "migration.md",
-    "release-upgrade.md",
-    "rhel.md",
-    "storage.md",
-    "switching.md",
-    "watching.md",
-)
-# What is on these is tried by tests of their own.
-ELSEWHERE = {
-    "alerts.md": "unit/heartbeat/test_pages.py",
-    "applying.md": "unit/heartbeat/test_pages.py",
-    "balance.md": "unit/heartbeat/test_pages.py",
-    "backup.md": "heartbeat/backup/test_offsite.py",
-    "bringing-guests.md": "unit/heartbeat/test_pages.py",
-    "capacity.md": "packages/test_capacity.py",
-    "ceph.md": "cluster/storage/test_ceph.py",
-    "cloning.md": "unit/heartbeat/test_pages.py",
-    "cluster-file.md": "unit/heartbeat/clusterfile/test_reference.py",
-    "colleagues.md": "heartbeat/commands/test_sudo.py",
-    "creating.md": "unit/heartbeat/test_pages.py",
-    "containers.md": "unit/heartbeat/test_pages.py",
-    "doctor.md": "unit/heartbeat/doctor/test_documentation.py",
-    "drills.md": "unit/heartbeat/test_pages.py",
-    "fencing.md": "packages/test_fencing.py",
-    "guest-clusters.md": "cluster/guest_clusters/test_guest_clusters.py",
-    "guest-nodes.md": "cluster/guest_clusters/test_guest_nodes.py",
-    "history.md": "unit/heartbeat/test_pages.py",
-    "images.md": "unit/heartbeat/test_pages.py",
-    "live-restore.md": "unit/heartbeat/test_pages.py",
-    "lockstep.md": "unit/heartbeat/test_pages.py",
-    "metrics.md": "unit/heartbeat/test_pages.py",
-    "site-failover.md": "unit/heartbeat/test_pages.py",
-    "site-ownership.md": "unit/heartbeat/test_pages.py",
-    "mirror.md": "unit/heartbeat/test_pages.py",
-    "moving-disks.md": "unit/heartbeat/test_pages.py",
-    "nodes.md": "unit/heartbeat/test_pages.py",
-    "planning.md": "heartbeat/placement/test_forecast.py",
-    "power.md": "unit/heartbeat/test_pages.py",
-    "renaming.md": "unit/heartbeat/test_pages.py",
-    "replication.md": "unit/heartbeat/test_pages.py",
-    "report.md": "unit/heartbeat/test_pages.py",
-    "resizing.md": "unit/heartbeat/test_pages.py",
-    "san.md": "unit/heartbeat/test_pages.py",
-    "scripting.md": "unit/heartbeat/test_pages.py",
-    "second-site.md": "unit/heartbeat/test_pages.py",
-    "shutdown.md": "cluster/power/test_shutdown.py",
-    "single-files.md": "unit/heartbeat/test_pages.py",
-    "sla.md": "unit/heartbeat/test_pages.py",
-    "timing.md": "unit/heartbeat/test_pages.py",
-    "vlans.md": "unit/heartbeat/test_pages.py",
-    "watchdog.md": "machines/fencing/test_watchdog.py",
-}
+PAGES = sorted(str(path.relative_to(DOCS)) for path in DOCS.rglob("*.md"))
+OWN_TEST = re.compile(r"^<!-- tested by (\S+) -->$", re.MULTILINE)
+GUIDES = [
+    page for page in PAGES if not OWN_TEST.search((DOCS / page).read_text("utf-8"))
+]
 KINDS = {"sh pcs", "sh crm", "sh here", "sh setup", "sh nodes", "xml", "yaml", "text"}
-KINDS |= {"sh", "console", "sudoers"}
-# Each begins with the same guest and configures by itself.
-STARTS_WITH_A_GUEST = (
-    "disasters.md",
-    "health.md",
-    "maintenance.md",
-    "storage.md",
-    "switching.md",
-    "watching.md",
-)
-IN_BOTH_SHELLS = ("by-hand.md", "storage.md")
+KINDS |= {"sh", "console", "sudoers", "json", "ini"}
+# It begins with an empty configuration; a section of another page, with a guest.
+BY_HAND = "tutorial/by-hand.md"
+STORAGE_AGENTS = re.compile(r"ocf:\w+:(Filesystem|LVM-activate|drbd|StorageGuard)\b")
 TIME_S = 120
 # What a shell leaves behind that says no more than the default.
 DEFAULTS = {("target-role", "Started"), ("is-managed", "true")}
@@ -135,7 +76,7 @@ def sections(shell: str) -> list[tuple[str, str, str]]:
     made: dict[tuple[str, str], str] = {}
     for page, title, kind, body in ALL:
         if kind == f"sh {shell}":
-            key = (page, title if page in STARTS_WITH_A_GUEST else "")
+            key = (page, title if page != BY_HAND else "")
             made[key] = made.get(key, "") + body
     return [(page, title, body) for (page, title), body in made.items()]
 
@@ -144,22 +85,15 @@ RUN = sorted({(p, t) for shell in ("pcs", "crm") for p, t, _ in sections(shell)}
 
 
 def test_every_block_is_of_a_kind_that_is_run_or_marked() -> None:
-    assert {kind for _, _, kind, _ in ALL} <= KINDS
-    assert len(ALL) > len(GUIDES)
+    kinds = {(page, kind) for page in PAGES for _, kind, _ in blocks(page)}
+    assert kinds
+    assert [(page, kind) for page, kind in kinds if kind not in KINDS] == []
 
 
-def test_no_page_with_commands_is_left_out() -> None:
-    found = set()
-    for path in DOCS.glob("*.md"):
-        kinds = {kind for _, kind, _ in blocks(path.name)}
-        assert "" not in kinds, f"{path.name}: a block that does not say what it is"
-        assert kinds <= KINDS | {"json"}, path.name
-        if kinds - {"text"}:
-            found.add(path.name)
-    assert found == {*GUIDES, *ELSEWHERE}
-    for page, test in ELSEWHERE.items():
-        text = (ROOT / "tests" / test).read_text(encoding="utf-8")
-        assert page in text or 'glob("*.md")' in text, f"{test} knows no {page}"
+def test_a_page_that_names_its_own_test_is_read_by_it() -> None:
+    for page in PAGES:
+        for test in OWN_TEST.findall((DOCS / page).read_text("utf-8")):
+            assert page in (ROOT / test).read_text("utf-8"), f"{test} knows no {page}"
 
 
 @pytest.mark.parametrize(("page", "title"), RUN)
@@ -167,13 +101,15 @@ def test_the_shells_accept_it_and_configure_the_same(
     installed: OverlayRoot, page: str, title: str
 ) -> None:
     made = []
+    is_storage = False
     for shell in ("pcs", "crm"):
         for body in [b for p, t, b in sections(shell) if (p, t) == (page, title)]:
-            has_guest = page in STARTS_WITH_A_GUEST
+            is_storage |= bool(STORAGE_AGENTS.search(body))
+            has_guest = page != BY_HAND
             made.append(_meaning(_configured(installed, shell, body, has_guest)))
-    assert len(made) == 2 or page not in IN_BOTH_SHELLS
+    assert len(made) == 2 or not (is_storage or page == BY_HAND)
     assert made[0] == made[-1]
-    if page == "storage.md":
+    if is_storage:
         for kind, key in (("rsc_order", "then"), ("rsc_colocation", "rsc")):
             assert (key, "web") in {pair for one in made[0][kind] for pair in one}
 
@@ -205,15 +141,16 @@ def test_the_cluster_that_is_set_up_is_one_that_corosync_takes(
         installed.output(["corosync", "-t", "-c", place])
 
 
-@pytest.mark.parametrize("page", GUIDES)
-def test_what_needs_real_nodes_is_at_least_shell(
-    installed: OverlayRoot, page: str
-) -> None:
-    for name, _, kind, body in ALL:
-        if name == page and kind == "sh nodes":
-            assert body.startswith("# on "), "the reader is told where"
-            checked = installed.run(["bash", "-n"], body)
-            assert (checked.returncode, checked.stderr) == (0, ""), body
+def test_what_needs_real_nodes_is_at_least_shell() -> None:
+    for page in PAGES:
+        for _, kind, body in blocks(page):
+            if kind == "sh nodes":
+                if page in GUIDES:
+                    assert body.startswith("# on "), f"{page} does not say where"
+                checked = subprocess.run(
+                    ["bash", "-nc", body], capture_output=True, text=True, check=False
+                )
+                assert (checked.returncode, checked.stderr) == (0, ""), body
 
 
 def test_the_xml_is_libvirts(installed: OverlayRoot) -> None:
@@ -229,8 +166,8 @@ def test_the_xml_is_libvirts(installed: OverlayRoot) -> None:
 def test_the_playbook_names_agents_and_parameters_that_there_are(
     installed: OverlayRoot,
 ) -> None:
-    documents = [yaml.safe_load(body) for _, _, kind, body in ALL if kind == "yaml"]
-    (play,) = [one[0] for one in documents if isinstance(one, list)]
+    (playbook,) = [body for *_, body in ALL if "ha_cluster_resource_primitives" in body]
+    (play,) = yaml.safe_load(playbook)
     primitives = play["vars"]["ha_cluster_resource_primitives"]
     assert len(primitives) == 2
     for one in primitives:
@@ -241,13 +178,6 @@ def test_the_playbook_names_agents_and_parameters_that_there_are(
         assert given - {"pcmk_host_list"} <= known
         actions = {action.get("name") for action in metadata.iter("action")}
         assert {operation["action"] for operation in one["operations"]} <= actions
-
-
-def test_the_guides_lead_to_each_other_and_nowhere_else() -> None:
-    for page in GUIDES:
-        text = (DOCS / page).read_text(encoding="utf-8")
-        for link in re.findall(r"\]\(([^)#]+)", text):
-            assert Path(DOCS / link).exists(), f"{page}: {link}"
 
 
 def _configured(

@@ -55,7 +55,7 @@ def test_both_examples_configure_the_same(installed: OverlayRoot) -> None:
 def test_the_switch_over_tables_know_every_parameter_of_the_predecessors(
     installed: OverlayRoot,
 ) -> None:
-    page = (ROOT / "docs/switching.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/how-to/switching.md").read_text(encoding="utf-8")
     told = set(re.findall(r"`([a-z_*]+)`", page))
     for predecessor in (
         ["crm_resource", "--show-metadata", "ocf:heartbeat:VirtualDomain"],

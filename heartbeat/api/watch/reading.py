@@ -1,6 +1,6 @@
 """One reading of the cluster: its status, with verdict, remedies and forecasts.
 
-No other node is asked. docs/scripting.md describes its JSON.
+No other node is asked. docs/reference/scripting.md describes its JSON.
 """
 
 from __future__ import annotations

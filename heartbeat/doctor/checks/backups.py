@@ -207,7 +207,7 @@ def live_restore_waits(evidence: Evidence) -> Iterator[Finding]:
     "here or off site. The backup folder fills up.",
     "If the cluster file has this setting, run vmha apply. Otherwise "
     "correct or remove the meta attribute with pcs resource meta. Numbers have no "
-    "unit, and a time of day is HH:MM; docs/backup.md has the names.",
+    "unit, and a time of day is HH:MM; docs/how-to/backup.md has the names.",
     (CIB,),
 )
 def backup_settings(evidence: Evidence) -> Iterator[Finding]:
@@ -280,7 +280,7 @@ def _lacks(place: Place, whole: Place) -> bool:
     Severity.WARNING,
     "If that storage fails, it takes the guest's disks and their backups.",
     "Keep the backups on another machine, or off site: offsite_file in the cluster "
-    "file (docs/backup.md).",
+    "file (docs/how-to/backup.md).",
     (CIB,),
 )
 def backup_beside_disks(evidence: Evidence) -> Iterator[Finding]:

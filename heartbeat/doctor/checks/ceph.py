@@ -24,7 +24,7 @@ PART = "ceph"
     Severity.ERROR,
     "No guest on that storage can start on the host, or move there.",
     "The host needs ceph-common, QEMU's driver for RBD, ceph.conf, the keyring of the "
-    "storage's user, and a route to Ceph: see docs/ceph.md.",
+    "storage's user, and a route to Ceph: see docs/how-to/ceph.md.",
     (CIB,),
 )
 def ceph_pool(evidence: Evidence) -> Iterator[CheckResult]:

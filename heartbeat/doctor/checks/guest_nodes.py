@@ -20,7 +20,7 @@ _HISTORY = "status/node_state/lrm/lrm_resources/lrm_resource"
     "Pacemaker restarts a guest that has not answered within its timeout. Guests boot "
     "more slowly after a failover, when many start at once.",
     "Set connect_timeout_s of its cluster_node to twice its boot with vmha edit. If it "
-    "never connects, prepare it as docs/guest-nodes.md says.",
+    "never connects, prepare it as docs/how-to/guest-nodes.md says.",
     (CIB,),
 )
 def guest_node_timeout(evidence: Evidence) -> Iterator[CheckResult]:

@@ -80,7 +80,7 @@ def guest_storage(evidence: Evidence) -> Iterator[CheckResult]:
     "On a node without its virtual network or bridge the guest can neither start "
     "nor arrive by migration.",
     "Define and start the network there (virsh net-start, net-autostart), or create "
-    "the bridge. For a VLAN, see docs/vlans.md.",
+    "the bridge. For a VLAN, see docs/how-to/vlans.md.",
     (CIB, FACTS + "guests"),
 )
 def guest_network(evidence: Evidence) -> Iterator[CheckResult]:
@@ -134,7 +134,7 @@ def _unmovable(evidence: Evidence) -> Iterator[CheckResult]:
     "Save a copy of the TPM state first, because a stop may delete it. Stop the guest, "
     "and copy the files with cp -a from the node where it ran to shared storage. Name "
     "the UEFI variables in <nvram>. Only then mount the TPM's new folder at "
-    "/var/lib/libvirt/swtpm on every node. The steps are in docs/firmware.md.",
+    "/var/lib/libvirt/swtpm on every node. The steps are in docs/how-to/firmware.md.",
     (CIB, FACTS + "guests"),
 )
 def guest_firmware(evidence: Evidence) -> Iterator[CheckResult]:

@@ -109,7 +109,7 @@ def replica_drill(evidence: Evidence) -> Iterator[Finding]:
     "Disks that were kept after a failover",
     Severity.INFO,
     "They have the changes that the other site never got, and they take room.",
-    "Take what you need from them, then delete them (docs/site-failover.md).",
+    "Take what you need from them, then delete them (docs/how-to/site-failover.md).",
     (CIB,),
 )
 def replica_unsent(evidence: Evidence) -> Iterator[Finding]:

@@ -121,7 +121,8 @@ def require_tpm(hosts: Hosts, needs_folder: bool) -> None:
         if needs_folder and host.tpm_mount in OWN_DISK:
             raise Refused(
                 f"a failover would empty the guest's TPM, because {TPM_FOLDER} on "
-                f"{node} is not shared: mount it as docs/firmware.md shows, or choose "
+                f"{node} is not shared: mount it as "
+                "docs/how-to/firmware.md shows, or choose "
                 "a storage with block devices"
             )
 

@@ -116,7 +116,7 @@ def hold(context: Context) -> list[str]:
     return [
         why_held(cib.meta(guest), guest)
         or f"{guest} stays stopped: the record of its move is unreadable, so its disks "
-        "may be outdated. See moving-disks.md before you start it"
+        "may be outdated. See docs/how-to/moving-disks.md before you start it"
         for guest in unsettled(cib)
     ]
 

@@ -113,7 +113,7 @@ function originFields(values, value) {
     return [imageField("image", { name: "image", label: "Image", value })];
   const hint = [
     "From VMware or Hyper-V: an .ova, .vmdk or .vhdx, or the path of a .vmx. From Proxmox VE: its .conf together with its disks. Shut the original down, and ",
-    manualLink("prepare it", "bringing-guests.md#prepare-the-guest"),
+    manualLink("prepare it", "how-to/bringing-guests.md#prepare-the-guest"),
     ".",
   ];
   return [

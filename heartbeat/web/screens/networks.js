@@ -52,9 +52,9 @@ function networksView({ networks, unknown }) {
     }),
     note(
       "A ",
-      manualLink("VLAN", "vlans.md"),
+      manualLink("VLAN", "how-to/vlans.md"),
       " needs no set-up on the nodes: give its tag to a guest's card. A ",
-      manualLink("new bridge", "nodes.md#the-bridge-for-guests"),
+      manualLink("new bridge", "how-to/nodes.md#the-bridge-for-guests"),
       " is made while its node is out of the cluster.",
     ),
   ];

@@ -1,4 +1,4 @@
-"""docs/backup.md, "If the site is lost", typed as it stands in a new cluster."""
+"""docs/how-to/backup.md, "If the site is lost", typed as it stands in a new cluster."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from lab.waiting import until
 
 def blocks(title):
     """Return the commands in the steps of a section."""
-    page = (guide.DOCS / "backup.md").read_text(encoding="utf-8")
+    page = (guide.DOCS / "how-to/backup.md").read_text(encoding="utf-8")
     section = page.split(f"\n## {title}\n")[1].split("\n## ")[0]
     return [dedent(one) for one in re.findall(r"(?s)```sh nodes\n(.*?) *```", section)]
 

@@ -1,4 +1,4 @@
-"""What docs/disasters.md tells an administrator to type works, at the moment it is for.
+"""The commands of docs/how-to/disasters.md work, at the moment they are for.
 
 The blocks are taken from the page as they stand; only the nodes' names are the lab's.
 """
@@ -32,7 +32,7 @@ def commands(heading: str) -> list[str]:
     """Return the lines that a section of the page has for a node."""
     (text,) = [
         body
-        for title, kind, body in guide.blocks("disasters.md")
+        for title, kind, body in guide.blocks("how-to/disasters.md")
         if title == heading and kind == "sh nodes"
     ]
     return [line for line in text.splitlines() if not line.startswith("#")]

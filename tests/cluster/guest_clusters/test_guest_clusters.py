@@ -1,7 +1,7 @@
 """A real Pacemaker cluster in two guests fences through the host cluster.
 
-It is set up as docs/guest-clusters.md says. The tiny guests web1 and web2 are a second
-guest cluster, whose agent runs on a host. The last host is a remote one.
+It is set up as docs/how-to/guest-clusters.md says. The tiny guests web1 and web2 are a
+second guest cluster, whose agent runs on a host. The last host is a remote one.
 """
 
 import base64
@@ -122,7 +122,7 @@ def form_cluster(lab):
     db1, db2 = databases(lab)
     keys, device = (
         body.replace("192.0.2", servers.NETWORK)
-        for _, kind, body in guide.blocks("guest-clusters.md")
+        for _, kind, body in guide.blocks("how-to/guest-clusters.md")
         if kind == "sh nodes"
     )
     for guest in (db1, db2):

@@ -1,4 +1,4 @@
-"""Services in two real guests with pacemaker-remoted, typed from docs/guest-nodes.md.
+"""Services in two real guest nodes, typed from docs/how-to/guest-nodes.md.
 
 The tests build on each other.
 """
@@ -19,7 +19,7 @@ from lxml import etree
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 KEY, GUESTS, STANDBY, HAPROXY, SHARING = (
-    body for _, _, body in guide.blocks("guest-nodes.md")
+    body for _, _, body in guide.blocks("how-to/guest-nodes.md")
 )
 AUTHKEY, SETTLE = "/etc/pacemaker/authkey", ("--yes", "--wait", "180")
 HEAD = """\

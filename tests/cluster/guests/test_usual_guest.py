@@ -71,7 +71,7 @@ def watch(own_lab):
 
 @pytest.fixture
 def lab(own_lab, watch):
-    """The guest runs, and its TPM state is shared as docs/firmware.md says."""
+    """The guest runs, and its TPM state is shared as docs/how-to/firmware.md says."""
     if GUEST not in own_lab.cluster.resources():
         own_lab.nodes[-1].run(["install", "-d", "-m", "711", f"{POINT}/swtpm"])
         usual.settle(own_lab)

@@ -1,4 +1,4 @@
-"""docs/getting-started.md, typed into bare machines: four guests survive a drill.
+"""docs/tutorial/getting-started.md, on bare machines: four guests survive a drill.
 
 The stand-ins are those of test_setup. The nodes have no kernel of their own for
 virt-v2v, so the OVA is copied as it is; libvirt/guests/test_foreign converts one.

@@ -1,4 +1,4 @@
-"""docs/by-hand.md, typed as it stands: from two bare machines to a failover.
+"""docs/tutorial/by-hand.md, typed as it stands: from two bare machines to a failover.
 
 The machines are fresh Debian systems with systemd and sshd; what is installed in them
 comes with the guide's own apt-get. Stand-ins are there for what a person does (an
@@ -219,8 +219,8 @@ def install(node: Node, text: str) -> None:
 
 
 def searched(node: Node, fenced: Node) -> list[str]:
-    """What docs/maintenance.md finds in a journal: the guest's agent, the device's."""
-    page = [body for _, _, body in guide.blocks("maintenance.md")]
+    """What docs/how-to/maintenance.md finds in a journal, of both agents."""
+    page = [body for _, _, body in guide.blocks("how-to/maintenance.md")]
     lines = [x for x in "".join(page).splitlines() if x.startswith("journalctl -t")]
     assert len(lines) == len(("VirtualMachine(web)", "fence_vmha_ipmi(192.0.2.11)"))
     return [typed(node, x.replace("192.0.2.11", fenced.bmc.address)) for x in lines]

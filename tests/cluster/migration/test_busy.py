@@ -110,7 +110,7 @@ def restarted_once(lab: Lab, watch: Watch, began_s: float, figures: list[str]) -
 def test_a_new_speed_limit_reaches_the_agent_and_not_the_guest(
     lab: Lab, watch: Watch
 ) -> None:
-    """After a refresh, as of an earlier scenario, it migrates first: docs/limits.md."""
+    """After an earlier refresh it migrates first: docs/reference/limits.md."""
     guest = "web1"
     for how in ("--move", "--clear"):
         lab.cluster.run(["crm_resource", how, "-r", guest])

@@ -61,7 +61,7 @@ FAILOVER_S = 90.0
 KILLS = 20
 SCRIPTS = 42
 """A set-up sends at least so many different scripts to its two nodes."""
-PAGE = "getting-started.md"
+PAGE = "tutorial/getting-started.md"
 SETUP = "vmha setup node1 node2"
 UNDO = "vmha setup --undo node1 node2"
 WITNESS = "vmha setup --witness nas"

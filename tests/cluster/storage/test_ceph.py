@@ -1,4 +1,4 @@
-"""docs/ceph.md and the recipe in docs/storage.md, typed out, with a real Ceph.
+"""The manual's set-up of Ceph and its recipe by hand, typed out, with a real Ceph.
 
 node3 serves Ceph and runs no guest. The other nodes have only what the page gives them.
 Of the page's three monitors, the first one exists; the others refuse connections.
@@ -35,7 +35,9 @@ from vmha.agents.health.storage.parameters import WITH_PATHS_S
 
 SECTIONS = ("Ceph RBD", "Restore a guest on RBD")
 SET_UP, DISK, RESTORE, RETURN, DELETE = (
-    body for heading, _, body in guide.blocks("storage.md") if heading in SECTIONS
+    body
+    for heading, _, body in guide.blocks("explanation/storage.md")
+    if heading in SECTIONS
 )
 INSTALL = re.compile(r"^apt-get install (.*)\n", re.MULTILINE)
 MONITORS = [host.get("name") for host in ET.fromstring(DISK).iter("host")]  # noqa: S314
@@ -288,9 +290,9 @@ def shell(node, line):
 
 
 def create_on_named_pool(lab):
-    """Follow docs/ceph.md, until its first guest writes on the first node."""
+    """Follow docs/how-to/ceph.md, until its first guest writes on the first node."""
     first, _, server = lab.nodes
-    set_up, entry = (body for _, _, body in guide.blocks("ceph.md"))
+    set_up, entry = (body for _, _, body in guide.blocks("how-to/ceph.md"))
     follow(lab, set_up)
 
     def has_room():

@@ -48,7 +48,9 @@ def guarded(lab: Lab) -> Iterator[Lab]:
     lab.cluster.wait_running(GUEST)
     yield lab
     lab.recover()
-    for node in lab.nodes:  # or pcs waits for ever on Pacemaker 3.0: docs/limits.md
+    for (
+        node
+    ) in lab.nodes:  # or pcs waits for ever on Pacemaker 3.0: docs/reference/limits.md
         node.mount_storage(POINT)
     for resource in (GUEST, GUARD):
         lab.cluster.pcs("resource", "delete", resource, timeout_s=120)

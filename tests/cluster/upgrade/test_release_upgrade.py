@@ -1,4 +1,4 @@
-"""docs/release-upgrade.md, typed: three Debian 12 nodes become 13, and guests run on.
+"""docs/how-to/release-upgrade.md: three Debian 12 nodes become 13, and guests run on.
 
 The machines have systemd, and apt really upgrades them. Minutes: for long runs.
 """
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from lab import Lab
     from lab.embedded.node import Node
 
-PAGE = "release-upgrade.md"
+PAGE = "how-to/release-upgrade.md"
 GUESTS = ("web1", "web2", "web3")
 TEST_S = 7200
 

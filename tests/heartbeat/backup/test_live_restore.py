@@ -147,7 +147,7 @@ def test_an_image_that_was_given_up_keeps_its_backups_until_it_is_deleted(site):
 
 @pytest.mark.long
 def test_qemu_img_alone_can_finish_an_image(site):
-    """As in docs/live-restore.md."""
+    """As in docs/how-to/live-restore.md."""
     then, _ = then_and_now(site)
     backup = site.folder / done(site, *LIVE)["copy"] / "vda.qcow2"
     image, whole = site.images["vda"], site.shared / "whole"

@@ -31,7 +31,7 @@ from vmha.heartbeat.records import copies
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render.model import Backup
 
-PAGE = (ROOT / "docs/backup.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/how-to/backup.md").read_text(encoding="utf-8")
 
 
 def as_documented(site: Site, part: str, **places: str) -> None:

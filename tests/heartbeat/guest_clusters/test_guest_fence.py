@@ -259,7 +259,7 @@ def test_keys_come_and_go_and_other_lines_stay(tmp_path, monkeypatch):
 
 
 def test_the_disk_of_the_manual_is_sound_and_no_restore_may_overwrite_it(tmp_path):
-    page = {kind: body for _, kind, body in guide.blocks("guest-clusters.md")}
+    page = {kind: body for _, kind, body in guide.blocks("how-to/guest-clusters.md")}
     text = f"<domain><name>db1</name><devices>{page['xml']}</devices></domain>"
     (drive,) = drives.of(document.parse(text, "-"), deadline())
     well = Patient()

@@ -255,7 +255,7 @@ def _running(word: str) -> list[str]:
 
 
 def test_the_plan_that_is_shown_is_the_plan_of_the_file_shown(tmp_path: Path) -> None:
-    text = (ROOT / "docs/planning.md").read_text("utf-8")
+    text = (ROOT / "docs/how-to/planning.md").read_text("utf-8")
     (file,) = re.findall(r"^```yaml\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
     (shown,) = re.findall(r"^```text\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
     path, out = tmp_path / "vmha.yaml", io.StringIO()
@@ -265,7 +265,7 @@ def test_the_plan_that_is_shown_is_the_plan_of_the_file_shown(tmp_path: Path) ->
 
 
 def test_the_file_of_the_documentation_tolerates_what_it_asks_for() -> None:
-    name = "docs/cluster-file.md"
+    name = "docs/reference/cluster-file.md"
     text = (ROOT / name).read_text("utf-8")
     found = re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)
     (file,) = [one for one in found if "\nguests:" in one and "# wrong" not in one]

@@ -129,7 +129,7 @@ def test_findings_have_their_severity_and_lead_to_the_manual(page, vmha):
 @pytest.mark.long
 def test_the_manual_needs_no_cluster_and_reads_as_with_markdown_it(page, vmha):
     vmha.answer("watch", None, "error", "Pacemaker does not answer")
-    visit = page("manual/second-site.md")
+    visit = page("manual/how-to/second-site.md")
     visit.sees("A replica follows every deletion")
     visit.look("cluster-manual")
     visit.go("Both sites own the guest")

@@ -252,7 +252,7 @@ def _started(host: Host, folder: Path, size_mib: int) -> dict[str, Guest]:
 
 
 def _write_data(path: Path, size_mib: int) -> None:
-    text = b"".join(map(Path.read_bytes, sorted(ocf_root.CHECKOUT.glob("docs/*.md"))))
+    text = b"".join(map(Path.read_bytes, sorted(ocf_root.CHECKOUT.glob("docs/*/*.md"))))
     text = (text * (1 + MIB // len(text)))[:MIB]
     with path.open("wb") as file:
         for number in range(size_mib):

@@ -1,7 +1,7 @@
 """The guide from bare machines as a list of steps: what is typed, and where.
 
 Called by test_guide, and by test_disasters for the blocks of its page. A block of
-docs/by-hand.md is taken as it stands, except that node3 is left out, as the
+docs/tutorial/by-hand.md is taken as it stands, except that node3 is left out, as the
 guide tells those to do who have two nodes, and the NFS server, which the lab has not.
 """
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-PAGE = "by-hand.md"
+PAGE = "tutorial/by-hand.md"
 BLOCK = re.compile(
     r"^(#+) ([^\n]*)$|^```([^\n]+)\n(.*?)^```$", re.MULTILINE | re.DOTALL
 )

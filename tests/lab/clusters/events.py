@@ -8,7 +8,7 @@ import jsonschema
 from lab.checkout.source import ROOT
 
 SCHEMA = json.loads((ROOT / "heartbeat/command/events.schema.json").read_text())
-_PAGE = (ROOT / "docs/scripting.md").read_text()
+_PAGE = (ROOT / "docs/reference/scripting.md").read_text()
 EXIT_CODES = {c: int(n) for n, c in re.findall(r"(?m)^\| (\d+) \| `(\w+)` ", _PAGE)}
 
 

@@ -33,7 +33,8 @@ SERVE = f"""
     chroot . {ADMIN} --mode logicalunit --op new --tid 1 --lun 1 -b /run/lun
     chroot . {ADMIN} --mode target --op bind --tid 1 --initiator-address ALL
 """
-# As docs/san.md says. The packages would have made the name and enabled the units.
+# As docs/how-to/san.md says. The packages would have made the name and enabled the
+# units.
 CONNECT = rf"""
     echo "InitiatorName=$(iscsi-iname)" >/etc/iscsi/initiatorname.iscsi
     mkdir -p /etc/multipath/conf.d

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from .machine import Machine
     from .room import Room
 
-PAGE = "storage.md"
+PAGE = "explanation/storage.md"
 # A restore leaves 2 GiB of the file system free.
 SCALED = {"--size 20G": "--size 32M", "--size 100G": "--size 3G"}
 WEB_CONSTRAINT = re.compile(r"^(?=pcs constraint .* web\b)", re.MULTILINE)
@@ -70,7 +70,7 @@ class Cluster:
         self._lost: set[str] = set()
 
     def start(self) -> None:
-        """Form the cluster. Two nodes get the fence devices of docs/by-hand.md."""
+        """Form the cluster. Two nodes are fenced as in docs/tutorial/by-hand.md."""
         is_pair = len(self.nodes) == 2
         listed = [
             NODE.format(n.name, i, n.address) for i, n in enumerate(self.nodes, 1)
@@ -153,7 +153,7 @@ class Cluster:
         assert "Failed Resource Actions" not in status, status
 
     def type(self, heading: str, create_web: Callable[[], None] | None = None) -> None:
-        """Type the commands under a heading of docs/storage.md, each where it says.
+        """Type the commands under a heading of the manual, each where it says.
 
         They stay as they are, except for ``SCALED``. ``create_web`` is called
         before the first constraint of the guest.
@@ -190,7 +190,7 @@ class Cluster:
 
 
 def by_hand(beginning: str) -> list[str]:
-    """The commands of docs/by-hand.md that begin so, for two nodes."""
+    """The commands of docs/tutorial/by-hand.md that begin so, for two nodes."""
     text = "".join(guide.for_two(body) for _, _, body in guide.blocks())
     lines = [line for line in text.splitlines() if line.startswith(beginning)]
     assert lines, f"{guide.PAGE} has no command `{beginning}`"

@@ -33,7 +33,7 @@ PACKAGES = (
     # what vmha's packages depend on
     *("python3-jsonschema", "python3-libvirt", "python3-lxml", "python3-pyghmi"),
     *("python3-libnbd", "python3-rich", "python3-yaml"),
-    # the recipes of docs/storage.md, and their servers
+    # the recipes of docs/explanation/storage.md, and their servers
     *("dlm-controld", "drbd-utils", "gfs2-utils", "lvm2", "lvm2-lockd"),
     *("multipath-tools", "nfs-common", "nfs-kernel-server", "open-iscsi", "tgt"),
 )
@@ -51,7 +51,7 @@ STARTED_BY_TESTS = (
     *("lvmlocks", "multipathd", "nfs-server", "nfs-blkmap", "open-iscsi", "tgt"),
     *("corosync-qdevice", "corosync-qnetd", "ipmievd", "systemd-timesyncd"),
 )
-# libvirt-guests: as docs/by-hand.md says. The others only take processor time.
+# libvirt-guests: as docs/tutorial/by-hand.md says. The others only take processor time.
 MASKED = (
     *("libvirt-guests", "xendomains", "getty.target", "apt-daily.timer"),
     *("apt-daily-upgrade.timer", "dpkg-db-backup.timer", "e2scrub_reap"),

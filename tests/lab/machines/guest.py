@@ -74,7 +74,7 @@ class Web:
         cluster.any.run(f"truncate -s 16M {IMAGE}")
 
     def create(self, parameters: str = "") -> None:
-        """Write its definition and create it stopped, as docs/storage.md says."""
+        """Write its definition and create it stopped, as the manual's recipes say."""
         for node in self._cluster.nodes:
             node.write(self.config, self._xml)
         (line,) = by_hand("pcs resource create web ")

@@ -239,7 +239,7 @@ TIERS = (
         verbose=True,
         workers=2,
         by_file=True,
-        # As in docs/installation.md: pip compiles libvirt-python.
+        # As in docs/how-to/installation.md: pip compiles libvirt-python.
         long_packages=("gcc", "libvirt-dev", "pkg-config", "python3-dev"),
     ),
     Tier(

@@ -1,4 +1,4 @@
-"""UEFI variables and TPM state in a failover, and the steps of docs/firmware.md."""
+"""UEFI variables and TPM state in a failover (docs/how-to/firmware.md)."""
 
 from __future__ import annotations
 

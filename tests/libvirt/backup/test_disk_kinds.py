@@ -1,4 +1,4 @@
-"""Each kind of disk in a backup, a snapshot, a clone and a drill (docs/backup.md)."""
+"""Each kind of disk in a backup, a snapshot, a clone and a drill."""
 
 import json
 import subprocess

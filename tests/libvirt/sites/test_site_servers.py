@@ -94,7 +94,7 @@ def test_disk_variables_and_tpm_follow_it_and_the_unsent_copy_boots(servers):
     north.site("resume", GUEST, "--give-up", "--yes")
     north.site("send", "--due")
     (kept,) = north.place.glob("unsent-*")
-    script = (  # as in docs/site-failover.md
+    script = (  # as in docs/how-to/site-failover.md
         'cd "$0"; cp -a tpm "/var/lib/libvirt/swtpm/'
         "$(sed -n 's:.*<uuid>\\(.*\\)</uuid>:\\1:p' guest.xml)\"; "
         "virsh create guest.xml"

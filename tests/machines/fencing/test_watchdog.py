@@ -48,7 +48,7 @@ DEAD_CONTROLLER = {
 
 def documented():
     """Return the manual's arguments for two nodes and a witness."""
-    ((_, _, commands),) = guide.blocks("watchdog.md")
+    ((_, _, commands),) = guide.blocks("how-to/watchdog.md")
     return commands.splitlines()[-1].removeprefix("vmha setup ")
 
 

@@ -1,4 +1,4 @@
-"""Two servers of docs/getting-started.md, from their set-up to a guest's deletion.
+"""The manual's two servers, from their set-up to a guest's deletion.
 
 The tests are one story, with real DRBD and LVM. A boot sector stands in for Debian.
 """
@@ -51,7 +51,9 @@ USES = {
 def page():
     """Return the page's commands: setup, create, mirror."""
     title = "Two servers and nothing else"
-    text, _ = (t for at, _, t in guide.blocks("getting-started.md") if at == title)
+    text, _ = (
+        t for at, _, t in guide.blocks("tutorial/getting-started.md") if at == title
+    )
     for written, typed in SCALED.items():
         text = text.replace(written, typed)
     return guide.PLACE.sub("", text).splitlines()

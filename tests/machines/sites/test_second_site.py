@@ -37,7 +37,7 @@ PAIR = (
     "vmha site pair node3 --yes "
     "--folder /srv/guests/replicas --remote-folder /srv/replicas"
 )
-NO_CLUSTER = (  # as in docs/second-site.md
+NO_CLUSTER = (  # as in docs/how-to/second-site.md
     "systemctl disable --now pacemaker corosync && rm /var/lib/pacemaker/cib/cib.xml"
 )
 TIMERS = "vmha-replica.timer vmha-site-agree.timer"

@@ -70,7 +70,7 @@ def test_live_migration_is_what_the_hosts_capabilities_announce(
     assert host.announces_live_migration(text) is live
 
 
-DOCUMENT = Path(__file__).parents[3] / "docs/hypervisors.md"
+DOCUMENT = Path(__file__).parents[3] / "docs/reference/hypervisors.md"
 
 
 def _rows(first_column: str) -> list[list[str]]:

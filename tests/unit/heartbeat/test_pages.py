@@ -22,7 +22,7 @@ from vmha.heartbeat.command.streams import Streams
 from vmha.heartbeat.forecast import scheduler
 
 ROOT = Path(__file__).parents[3]
-PAGES = sorted((ROOT / "docs").glob("*.md"))
+PAGES = sorted((ROOT / "docs").rglob("*.md"))
 SAVED = ROOT / "tests/data/doctor/cib.xml"
 KNOWN = {one.name: one for group in table.GROUPS.values() for one in group}
 # These ask no cluster. The codes: done, a plan or a check that is not content.

@@ -126,7 +126,10 @@ function policyCard(guest) {
             [limits, note("They hold once they are applied.")],
             changes.applyLimits(guest),
           ]
-        : ["Limits", manualLink("Are set by class", "resizing.md#limits-by-class")],
+        : [
+            "Limits",
+            manualLink("Are set by class", "how-to/resizing.md#limits-by-class"),
+          ],
     ]),
   );
 }

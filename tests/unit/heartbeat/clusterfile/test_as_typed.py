@@ -178,7 +178,7 @@ def test_a_saved_cib_with_too_many_tags_is_refused(tmp_path):
 
 
 def test_the_manual_states_the_limits():
-    page = (Path(__file__).parents[4] / "docs/limits.md").read_text("utf-8")
+    page = (Path(__file__).parents[4] / "docs/reference/limits.md").read_text("utf-8")
     assert f"{bounds.LARGEST_BYTES >> 20} MiB; {bounds.MOST_VALUES} keys" in page
     assert f"{bounds.DEEPEST} levels" in page
     assert "{nodes} nodes, {guests} guests".format(**bounds.MOST) in page

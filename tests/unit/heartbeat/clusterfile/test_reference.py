@@ -1,4 +1,4 @@
-"""docs/cluster-file.md says what the schema says, and its examples are true."""
+"""docs/reference/cluster-file.md agrees with the schema, and its examples are true."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from vmha.heartbeat.clusterfile import reading, schema
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 
 ROOT = Path(__file__).resolve().parents[4]
-DOCUMENT = ROOT / "docs/cluster-file.md"
+DOCUMENT = ROOT / "docs/reference/cluster-file.md"
 RULES = ("spread", "together", "pin", "avoid")
 
 

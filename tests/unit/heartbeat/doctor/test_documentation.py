@@ -1,4 +1,4 @@
-"""docs/doctor.md says of each check what the catalogue says."""
+"""docs/reference/doctor.md says of each check what the catalogue says."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from vmha.heartbeat.cluster.observed import NodeState
 from vmha.heartbeat.doctor import catalogue, placement
 
 ROOT = Path(__file__).resolve().parents[4]
-TEXT = (ROOT / "docs/doctor.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/reference/doctor.md").read_text(encoding="utf-8")
 
 
 def test_the_table_holds_every_check_in_its_order() -> None:

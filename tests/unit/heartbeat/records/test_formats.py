@@ -1,4 +1,4 @@
-"""Every declared format gets the same treatment, and has its row in docs/formats.md."""
+"""All declared formats are treated alike, and are in docs/reference/formats.md."""
 
 from __future__ import annotations
 
@@ -117,6 +117,6 @@ def test_no_field_is_added_where_a_released_reader_refuses_it(name: str, count: 
 
 
 def test_the_manual_lists_each_format_with_its_version() -> None:
-    page = (ROOT / "docs/formats.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/formats.md").read_text("utf-8")
     rows = re.findall(r"^\| ([^|]+) \| (\d+) \|", page, re.MULTILINE)
     assert dict(rows) == {name: str(known.version) for name, known in FORMATS.items()}

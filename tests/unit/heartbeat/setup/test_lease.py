@@ -31,7 +31,7 @@ def commands(answer):
     return [line.strip() for line in answer.splitlines() if line.startswith("  ")]
 
 
-@pytest.mark.parametrize("page", ["getting-started.md", "by-hand.md"])
+@pytest.mark.parametrize("page", ["tutorial/getting-started.md", "tutorial/by-hand.md"])
 @pytest.mark.parametrize("text", ["", nfs()], ids=["not mounted", "default lease"])
 def test_it_prints_the_commands_of_the_guides(servers, page, text):
     mount(servers, text)
