@@ -1,3 +1,3 @@
 """The one place of vmha's version; setup.py, spec and debian read it as text."""
 
-VERSION = "0.1.0"
+VERSION = "1.0.0"

@@ -33,6 +33,9 @@ BuildRequires:  novnc, python3 >= 3.9
 Requires:       vmha-agents = %{version}-%{release}
 Requires:       vmha-cluster = %{version}-%{release}
 Requires:       vmha-fence = %{version}-%{release}
+# libvirt-daemon-kvm only recommends virsh, and brings no default network.
+Requires:       libvirt-client
+Recommends:     (libvirt-daemon-config-network if libvirt-daemon-driver-qemu)
 Recommends:     (corosync or pacemaker-remote), (pacemaker or pacemaker-remote), pcs
 Suggests:       vmha-cockpit
 
@@ -255,6 +258,9 @@ fi
 %{_unitdir}/pacemaker_remote.service.d/vmha.conf
 /usr/lib/vmha/stop-remote
 %{_tmpfilesdir}/vmha.conf
+%dir /etc/needrestart
+%dir /etc/needrestart/conf.d
+%config(noreplace) /etc/needrestart/conf.d/vmha.conf
 %{_mandir}/man7/ocf_vmha_*.7*
 %exclude %{_mandir}/man7/ocf_vmha_LockstepMachine.7*
 
@@ -323,5 +329,5 @@ fi
 %{_datadir}/cockpit/vmha
 
 %changelog
-* Fri Nov 27 2026 The vmha developers <vmha@example.org> - 0.1.0-1
+* Sat Jan 02 2027 The vmha developers <vmha@example.org> - %{version}-1
 - See CHANGELOG.md.

@@ -117,6 +117,7 @@ FIXED = {
         "/usr/share/vmha/switch-over",
     },
     "vmha-agents": {
+        "/etc/needrestart/conf.d/vmha.conf",
         "/usr/lib/systemd/system/pacemaker.service.d/vmha.conf",
         "/usr/lib/systemd/system/pacemaker_remote.service.d/vmha.conf",
         "/usr/lib/vmha/stop-remote",

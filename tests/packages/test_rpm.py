@@ -87,6 +87,7 @@ def test_they_need_what_the_target_calls_so(rpms: dict[str, Path]) -> None:
     assert {"python3-libvirt", "python3-lxml"} <= needed["vmha-agents"]
     assert {"python3-pyyaml", "python3-jsonschema"} <= needed["vmha-cluster"]
     assert "python3-libnbd >= 1.14" in needed["vmha-cluster"]
+    assert "libvirt-client" in needed["vmha"]
     assert "qemu-img" in needed["vmha-lockstep"]
     assert "python(abi) = 3.9" in needed["vmha-common"]
     for name in ("vmha-fence", "vmha-cluster", "vmha-common"):

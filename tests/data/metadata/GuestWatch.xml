@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="GuestWatch" version="0.1.0">
+<resource-agent name="GuestWatch" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Listens to libvirt's events on its node. If a guest of an ocf:vmha:VirtualMachine

@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="LockstepMachine" version="0.1.0">
+<resource-agent name="LockstepMachine" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Runs one QEMU guest, and keeps a secondary of it on another node. If the primary's node

@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="Mirror" version="0.1.0">
+<resource-agent name="Mirror" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Attaches and connects each mirror that vmha has made on this node, and sets two node

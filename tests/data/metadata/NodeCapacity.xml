@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="NodeCapacity" version="0.1.0">
+<resource-agent name="NodeCapacity" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Keeps the node's utilization capacity in the cluster's configuration: cpu (processors),

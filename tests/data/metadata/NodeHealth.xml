@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="NodeHealth" version="0.1.0">
+<resource-agent name="NodeHealth" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Checks the node's hardware and network: memory errors, the management controller

@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="StorageGuard" version="0.1.0">
+<resource-agent name="StorageGuard" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Checks a file system, volume group or Ceph pool each second, on each node. If it is

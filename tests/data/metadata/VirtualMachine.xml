@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="VirtualMachine" version="0.1.0">
+<resource-agent name="VirtualMachine" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Starts, stops, monitors and live-migrates one virtual machine through libvirt.

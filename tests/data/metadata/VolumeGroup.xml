@@ -1,5 +1,5 @@
 <?xml version="1.0"?>
-<resource-agent name="VolumeGroup" version="0.1.0">
+<resource-agent name="VolumeGroup" version="1.0.0">
 <version>1.1</version>
 <longdesc lang="en">
 Starts the locks of a volume group that vmha setup --lvm has made, and activates all its
