@@ -46,10 +46,12 @@ def test_the_reference_is_current(tmp_path: Path) -> None:
     assert not outdated, "run packaging/write-manual --reference docs/reference"
 
 
-@pytest.mark.parametrize("folder", ["docs", "docs/decisions"])
+@pytest.mark.parametrize(
+    "folder", [".", "tutorial", "how-to", "explanation", "reference", "decisions"]
+)
 def test_every_page_is_in_its_index(folder: str) -> None:
-    index = (ROOT / folder / "README.md").resolve()
-    assert set(index.parent.glob("*.md")) - dict(links(index)).keys() == {index}
+    index = (DOCS / folder / "README.md").resolve()
+    assert set(index.parent.glob("*.md")) - dict(links(index)).keys() <= {index}
 
 
 def test_every_link_leads_to_a_file_and_its_heading() -> None:

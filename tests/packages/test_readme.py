@@ -1,4 +1,4 @@
-"""The examples of README.md, run as they stand on an empty cluster configuration."""
+"""The examples of README.md and its tutorial, run on an empty configuration."""
 
 from __future__ import annotations
 
@@ -9,42 +9,49 @@ import pytest
 from packages.conftest import ROOT
 from packages.overlay import OverlayRoot
 
-README = (ROOT / "README.md").read_text(encoding="utf-8")
+TUTORIAL = "docs/tutorial/existing-cluster.md"
 CIB = "/tmp/readme-cib.xml"
-DEVICES = {"fence-node1", "fence-node2", "fence-node3"}
+DEVICES = {
+    "README.md": {"fence-node1"},
+    TUTORIAL: {"fence-node1", "fence-node2", "fence-node3"},
+}
 
 
-def _blocks(shell: str) -> list[str]:
+def _blocks(page: str, shell: str) -> list[str]:
     """Return the fenced blocks marked as commands of one cluster shell."""
-    return re.findall(rf"^```sh {shell}\n(.*?)^```$", README, re.MULTILINE | re.DOTALL)
+    text = (ROOT / page).read_text(encoding="utf-8")
+    return re.findall(rf"^```sh {shell}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
 
 
 def _run(installed: OverlayRoot, script: str) -> str:
     return installed.output(["env", f"CIB_file={CIB}", "sh", "-euc", script])
 
 
+@pytest.mark.parametrize("page", DEVICES)
 @pytest.mark.parametrize("shell", ["pcs", "crm"])
 def test_the_example_configures_a_valid_cluster(
-    installed: OverlayRoot, shell: str
+    installed: OverlayRoot, page: str, shell: str
 ) -> None:
-    example, describe = _blocks(shell)
+    example = _blocks(page, shell)[0]
     _run(installed, f"rm -f {CIB}; cibadmin --empty > {CIB}")
     if shell == "pcs":
         example = re.sub(r"^pcs ", f"pcs -f {CIB} ", example, flags=re.MULTILINE)
     _run(installed, example)
     _run(installed, f"crm_verify --xml-file={CIB}")
     primitives = _primitives(_run(installed, f"cat {CIB}"))
-    assert primitives == dict.fromkeys(DEVICES, "fence_vmha_ipmi") | {
+    assert primitives == dict.fromkeys(DEVICES[page], "fence_vmha_ipmi") | {
         "web": "VirtualMachine"
     }
-    assert "fence_vmha_ipmi" in _run(installed, describe)
+    if page == TUTORIAL:
+        assert "fence_vmha_ipmi" in _run(installed, _blocks(page, shell)[1])
 
 
-def test_both_examples_configure_the_same(installed: OverlayRoot) -> None:
+@pytest.mark.parametrize("page", DEVICES)
+def test_both_examples_configure_the_same(page: str) -> None:
     pcs, crm = (
         {
             re.sub(r"^\S+ ", "", value)
-            for line in _blocks(shell)[0].splitlines()
+            for line in _blocks(page, shell)[0].splitlines()
             for value in re.findall(r'[a-z_]+=(?:"[^"]*"|\S+)', line)
         }
         for shell in ("pcs", "crm")
@@ -55,7 +62,7 @@ def test_both_examples_configure_the_same(installed: OverlayRoot) -> None:
 def test_the_switch_over_tables_know_every_parameter_of_the_predecessors(
     installed: OverlayRoot,
 ) -> None:
-    page = (ROOT / "docs/how-to/switching.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/other-agents.md").read_text(encoding="utf-8")
     told = set(re.findall(r"`([a-z_*]+)`", page))
     for predecessor in (
         ["crm_resource", "--show-metadata", "ocf:heartbeat:VirtualDomain"],

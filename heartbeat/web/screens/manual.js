@@ -7,7 +7,7 @@ import { redraw } from "../store.js";
 import { link, message, waiting } from "../widgets.js";
 
 const CONTENTS = "README.md";
-const PLACE = /^((?:[\w-]+\/)?[\w-]+\.md)(?:\/([\w-]+))?$/;
+const PLACE = /^((?:[\w-]+\/)?[\w.-]+\.md)(?:\/([\w-]+))?$/;
 const ROOT = new URL("manual/", location.href).href;
 /** The page that was asked for last. @type {{file: string, view: View}} */
 let shown = { file: "", view: null };

@@ -59,7 +59,7 @@ Try:  sudo tests/lab/lab shell{0} node1    opens a shell on the node; then: vmha
       sudo tests/lab/lab down{0}           removes the lab
 
 The lab is kept simple: `vmha check` shows what a real cluster should add.
-You can type README.md's "Five minutes" into a node's shell. The files are there.
+You can type docs/tutorial/existing-cluster.md into a node. The files are there.
 {1}"""
 FENCED = "Skip the three fence-node lines: fencing is set up."
 UNFENCED = "In the fence-node lines, use the controllers above and username={0}."

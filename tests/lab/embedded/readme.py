@@ -1,4 +1,4 @@
-"""What README.md expects of every node, so that its commands can be tried in the lab.
+"""What the example of README.md and its tutorial expects of every node of the lab.
 
 Root's access to the other nodes over SSH, the definition of the guest ``web``, and the
 BMCs' passwords. Called by the command ``lab up``; tests make what they need themselves.

@@ -37,7 +37,7 @@ PEERS = Suite(
 def fencing_words(lab: Lab, suite: Suite, node: str) -> list[str]:
     """Return the words of ``pcs`` that make a node's fencing device.
 
-    The action limit is the README's. The device is sticky, as in a cluster from a
+    The action limit is the manual's. The device is sticky, as in a cluster from a
     cluster file: otherwise Pacemaker moves it during a failover, only for balance.
     """
     bmc = lab.node(node).bmc
