@@ -3,7 +3,7 @@
 Source of the format: libvirt's domain XML, ``os/loader``, ``os/nvram``, ``os
 firmware='efi'`` and ``devices/tpm/backend type='emulator'``; the default folders are
 those of libvirt's QEMU driver for qemu:///system. A TPM whose state is on a volume
-has a note of ours in ``metadata`` (docs/how-to/firmware.md).
+has a note of ours in ``metadata`` (docs/explanation/uefi-and-tpm.md).
 """
 
 from __future__ import annotations

@@ -37,7 +37,7 @@ SEEDED = "If it has cloud-init, that now renews these, and sets the IP address."
 SAME_ADDRESS = "Static IP addresses are still those of the original."
 RENEWED_CONTAINER = "It has a new host name, SSH host keys and machine id."
 SAME_INSIDE = "IP addresses that its own files set are still those of the original."
-NO_NETWORK = "It has no network. To give it one, see docs/how-to/containers.md."
+NO_NETWORK = "It has no network. To give it one, see docs/reference/containers.md."
 UNPLUGGED = (
     "Its network cards are unplugged. Check its addresses with vmha console, then "
     "plug them in: vmha resize {} --connect"

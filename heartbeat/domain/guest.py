@@ -44,7 +44,7 @@ class Feature(Enum):
 
 _LOCKSTEP = (
     "{{guest}} is a lockstep guest, which rules out {}: stop it and turn lockstep off "
-    "first (docs/explanation/lockstep.md)"
+    "first (docs/how-to/lockstep-guest.md)"
 )
 _NO_COPIES = _LOCKSTEP.format("backups, clones and snapshots")
 

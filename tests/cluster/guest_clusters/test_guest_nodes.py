@@ -19,7 +19,9 @@ from lxml import etree
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 KEY, GUESTS, STANDBY, HAPROXY, SHARING = (
-    body for _, _, body in guide.blocks("how-to/guest-nodes.md")
+    body
+    for page in ("how-to/guest-nodes.md", "how-to/guest-services.md")
+    for _, _, body in guide.blocks(page)
 )
 AUTHKEY, SETTLE = "/etc/pacemaker/authkey", ("--yes", "--wait", "180")
 HEAD = """\

@@ -126,10 +126,7 @@ function policyCard(guest) {
             [limits, note("They hold once they are applied.")],
             changes.applyLimits(guest),
           ]
-        : [
-            "Limits",
-            manualLink("Are set by class", "how-to/resizing.md#limits-by-class"),
-          ],
+        : ["Limits", manualLink("Are set by class", "how-to/guest-limits.md")],
     ]),
   );
 }
