@@ -280,7 +280,7 @@ def _lacks(place: Place, whole: Place) -> bool:
     Severity.WARNING,
     "If that storage fails, it takes the guest's disks and their backups.",
     "Keep the backups on another machine, or off site: offsite_file in the cluster "
-    "file (docs/how-to/backup.md).",
+    "file (docs/how-to/off-site.md).",
     (CIB,),
 )
 def backup_beside_disks(evidence: Evidence) -> Iterator[Finding]:

@@ -1,12 +1,10 @@
-"""docs/how-to/backup.md, "If the site is lost", typed as it stands in a new cluster."""
+"""docs/how-to/lost-site.md, typed as it stands in a new cluster."""
 
 import json
 import os
-import re
 import shutil
 import sys
 from contextlib import contextmanager
-from textwrap import dedent
 
 import pytest
 from cluster.counting import COUNT, definition
@@ -18,15 +16,13 @@ from lab.images.cache import RUN
 from lab.waiting import until
 
 
-def blocks(title):
-    """Return the commands in the steps of a section."""
-    page = (guide.DOCS / "how-to/backup.md").read_text(encoding="utf-8")
-    section = page.split(f"\n## {title}\n")[1].split("\n## ")[0]
-    return [dedent(one) for one in re.findall(r"(?s)```sh nodes\n(.*?) *```", section)]
+def blocks(page):
+    """Return the commands in the steps of a page."""
+    return [body for _, kind, body in guide.blocks(page) if kind == "sh nodes"]
 
 
-SETTINGS, INIT, *_ = blocks("Off site")
-LOST = blocks("If the site is lost")
+SETTINGS, INIT = blocks("how-to/off-site.md")
+LOST = blocks("how-to/lost-site.md")
 FAR = ("sftp:backup@far.example.org:/srv/restic", "/shared/far")
 GUEST, CONFIG, DISK = "db1", "/srv/guests/db1.xml", "/srv/guests/db1.qcow2"
 STEP_S = 300.0

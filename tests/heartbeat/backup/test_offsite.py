@@ -31,12 +31,13 @@ from vmha.heartbeat.records import copies
 from vmha.heartbeat.records.copies import Copy
 from vmha.heartbeat.render.model import Backup
 
-PAGE = (ROOT / "docs/how-to/backup.md").read_text(encoding="utf-8")
+PAGES = ("how-to/backup.md", "how-to/off-site.md", "how-to/restore-by-hand.md")
+MANUAL = "".join((ROOT / "docs" / page).read_text(encoding="utf-8") for page in PAGES)
 
 
 def as_documented(site: Site, part: str, **places: str) -> None:
-    """Run a line of the page; ``places`` replace parts of it."""
-    line = next(one.strip() for one in PAGE.splitlines() if part in one)
+    """Run a line of the manual; ``places`` replace parts of it."""
+    line = next(one.strip() for one in MANUAL.splitlines() if part in one)
     line = line.replace("/etc/vmha-restic.env", str(site.file))
     for name, place in places.items():
         line = line.replace(f"/srv/{name}", place)
@@ -113,7 +114,7 @@ def test_without_vmha_restic_and_qemu_img_bring_a_disk_back(
 
 
 def test_the_settings_on_the_page_are_those_of_the_cluster_file() -> None:
-    (text,) = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
+    (text,) = re.findall(r"```yaml\n(.*?)```", MANUAL, re.DOTALL)
     file = parse(f"cluster: {{name: a}}\nnodes: {{n1: {{}}}}\n{dedent(text)}", "a")
     assert file.classes["gold"].backup == Backup("/srv/backup", 4, rpo_h=24)
 

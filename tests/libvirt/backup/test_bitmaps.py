@@ -170,7 +170,7 @@ def test_what_a_killed_backup_left_on_another_node_goes_and_the_chain_stays(subj
 def test_a_snapshot_of_virsh_is_reverted_once_the_bitmaps_are_removed(
     subject, has_memory
 ):
-    """The steps of docs/how-to/backup.md."""
+    """The steps of docs/explanation/backups.md."""
     host, name = subject.host, subject.guest.name
     host.virsh("define", guests.config_path(subject.guest))
     try:
