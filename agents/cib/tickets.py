@@ -1,4 +1,4 @@
-"""Which site may run a guest, as the CIB has it (docs/explanation/site-ownership.md).
+"""Which site may run a guest, as the CIB has it (docs/explanation/two-sites.md).
 
 Pure. Ownership is a cluster property, which each node has on disk. The ticket is in the
 status, which Pacemaker never writes to disk. ``vmha apply`` owns neither.

@@ -77,7 +77,7 @@ class PeerStatus(NamedTuple):
     unproven: Mapping[str, str] = {}
 
 
-FORMAT = Record("ownership", Ownership, remedy="see docs/explanation/site-ownership.md")
+FORMAT = Record("ownership", Ownership, remedy="see docs/how-to/site-resume.md")
 PEER_STATUS = Record("answer about ownership", PeerStatus)
 
 

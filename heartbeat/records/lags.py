@@ -187,7 +187,7 @@ class Lag(NamedTuple):
         return text
 
     def as_json(self) -> dict[str, object]:
-        """Return it for programs; docs/how-to/second-site.md describes it."""
+        """Return it for programs; docs/reference/replicas.md describes it."""
         labels = {"place": self.place, "behind": self.behind, "drilled": self.drilled}
         return {**self._asdict(), "labels": labels}
 

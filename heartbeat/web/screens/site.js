@@ -66,7 +66,7 @@ const unpairedView = () =>
         "A second site keeps bootable copies of your guests, minutes behind. If this site is lost, you start them there. It can be another cluster, or a single server.",
       ),
       offer(pair, { class: "primary" }),
-      manualLink("What both sites need", "how-to/second-site.md#set-it-up"),
+      manualLink("What both sites need", "how-to/second-site.md"),
     ),
   );
 
@@ -83,7 +83,7 @@ function pairingView(cluster, site, replicas) {
           null,
           "Run vmha edit, name the site under “sites”, and give a guest or its class a “replica”. The first copy begins within a minute.",
         ),
-        manualLink("An example", "how-to/second-site.md#set-it-up"),
+        manualLink("An example", "how-to/second-site.md#choose-the-guests"),
       ),
     );
   }

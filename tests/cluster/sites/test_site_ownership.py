@@ -19,7 +19,7 @@ from lab.progress import Progress
 from lab.waiting import until
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
-PAGE = Path(__file__).parents[3] / "docs/explanation/site-ownership.md"
+PAGE = Path(__file__).parents[3] / "docs/how-to/site-proof.md"
 SUITE = "trixie"  # Debian 12's booth hangs on Linux 6.9 and later
 
 

@@ -132,6 +132,7 @@ def test_the_manual_needs_no_cluster_and_reads_as_with_markdown_it(page, vmha):
     visit = page("manual/how-to/second-site.md")
     visit.sees("A replica follows every deletion")
     visit.look("cluster-manual")
+    visit.go("states and limits")
     visit.go("Both sites own the guest")
     expect(visit.frame.get_by_role("heading", name="Two owners")).to_be_in_viewport()
     reference = MarkdownIt().enable("table")
