@@ -69,7 +69,7 @@ _PAGES = {
     backups: "how-to/backup.md",
     ceph: "how-to/ceph.md",
     cluster_file: "how-to/applying.md",
-    corosync: "explanation/timing.md",
+    corosync: "explanation/failover.md#detection",
     fence_devices: "explanation/fencing.md",
     fencing: "explanation/fencing.md",
     guest_clusters: "how-to/guest-clusters.md",
@@ -84,7 +84,7 @@ _PAGES = {
     remote_hosts: "reference/remote-hosts.md",
     replicas: "how-to/second-site.md",
     shutdown: "how-to/shutdown.md",
-    throttle: "explanation/timing.md",
+    throttle: "explanation/failover.md#many-guests-at-once",
     watchdog: "how-to/watchdog.md",
 }
 GROUPS = {

@@ -62,7 +62,7 @@ TRANSITION_DELAY = "100ms"
 
 Without it the controller asks for the configuration while its own updates are still
 under way, and then pauses for a whole second in many failures
-(docs/explanation/timing.md).
+(docs/explanation/failover.md).
 """
 MANY_GUESTS = 100
 MANY_GUESTS_DELAY = "500ms"

@@ -2,8 +2,8 @@
 
 Pure. Called by ``rendering``, the import, the forecast and the doctor. Every 30 s each
 node compares its load average with ``load-threshold`` times its processors
-(controld_throttle.c, the same in Pacemaker 2.1 and 3.0). docs/explanation/timing.md has
-the reasons for the values.
+(controld_throttle.c, the same in Pacemaker 2.1 and 3.0). docs/explanation/failover.md
+has the reasons for the values.
 """
 
 from __future__ import annotations

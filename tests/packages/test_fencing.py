@@ -9,9 +9,15 @@ import pytest
 from packages.conftest import ROOT
 from packages.overlay import OverlayRoot
 
-TEXT = (ROOT / "docs/explanation/fencing.md").read_text(encoding="utf-8")
+PAGES = (
+    "docs/how-to/fence-devices.md",
+    "docs/how-to/fencing-levels.md",
+    "docs/how-to/crash-dumps.md",
+    "docs/how-to/tie-break.md",
+)
+TEXT = "".join((ROOT / page).read_text(encoding="utf-8") for page in PAGES)
 CIB = "/tmp/fencing-cib.xml"
-START = "The devices that the recipes start from"
+START = "Create the devices"
 NODES = ("node1", "node2")
 FENCES = {"node1": "fence-node1", "node2": "fence-node2"}
 WEB = (
@@ -28,7 +34,9 @@ def sections() -> dict[str, str]:
     return dict(zip(parts[1::2], parts[2::2]))
 
 
-RECIPES = [name for name in sections() if name.startswith("Recipe: ")]
+RECIPES = [
+    name for name, text in sections().items() if "```sh" in text and name != START
+]
 
 
 def commands(section: str, shell: str) -> str:

@@ -220,10 +220,9 @@ def _feeds(evidence: Evidence) -> Mapping[str, str]:
     Severity.ERROR,
     "If the link between two nodes fails, both have quorum and fence each other. "
     "Without a delay for one of them, both may go down with all guests.",
-    "Apply the cluster file (vmha apply), or as "
-    "docs/explanation/fencing.md describes for two "
-    "nodes: set priority-fencing-delay, and priorities for the guests and one of the "
-    "devices; or use a quorum device.",
+    "Apply the cluster file (vmha apply), or as docs/how-to/tie-break.md describes "
+    "for two nodes: set priority-fencing-delay, and priorities for the guests and one "
+    "of the devices; or use a quorum device.",
     (CIB,),
 )
 def two_node_race(evidence: Evidence) -> Iterator[Finding]:

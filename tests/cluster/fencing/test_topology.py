@@ -1,4 +1,4 @@
-"""Several fence devices: the recipes of docs/explanation/fencing.md, on a cluster.
+"""Several fence devices: the recipes of docs/how-to/fencing-levels.md, on a cluster.
 
 A device that cannot fence says why in time, the next one has its turn, and the guest
 runs elsewhere once, after a proof. What the fencer did is read from its own log.

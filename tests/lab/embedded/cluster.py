@@ -138,7 +138,7 @@ class Cluster:
         self.run(["crm_attribute", "--name", "load-threshold", "--update", "1000%"])
 
     def hear_all_first(self) -> None:
-        """Let Pacemaker wait for related news (docs/explanation/timing.md).
+        """Let Pacemaker wait for related news (docs/explanation/failover.md).
 
         Not with pcs, which takes only whole seconds here.
         """
