@@ -1,7 +1,7 @@
 """The clone of ``ocf:vmha:GuestWatch``, and which guests it watches.
 
 Pure. Called by ``rendering`` and the doctor. No constraint names the clone, so it never
-stops or delays a guest. docs/explanation/watching.md describes its effect.
+stops or delays a guest. docs/explanation/recovery.md describes its effect.
 """
 
 from __future__ import annotations

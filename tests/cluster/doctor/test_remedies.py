@@ -38,7 +38,7 @@ def of_the_page() -> str:
     """Return the last command of the section about guests that do not start."""
     (text,) = [
         body
-        for title, kind, body in guide.blocks("how-to/disasters.md")
+        for title, kind, body in guide.blocks("how-to/guest-down.md")
         if title == SECTION and kind == "sh nodes"
     ]
     return re.sub(r"\bweb\b", GUEST, text.splitlines()[-1])

@@ -1,4 +1,4 @@
-"""The commands of docs/how-to/disasters.md work, at the moment they are for.
+"""The manual's commands for dead nodes work, at the moment they are for.
 
 The blocks are taken from the page as they stand; only the nodes' names are the lab's.
 """
@@ -28,11 +28,11 @@ STOPS_S = 60.0
 TYPED_S = 120.0
 
 
-def commands(heading: str) -> list[str]:
+def commands(page: str, heading: str) -> list[str]:
     """Return the lines that a section of the page has for a node."""
     (text,) = [
         body
-        for title, kind, body in guide.blocks("how-to/disasters.md")
+        for title, kind, body in guide.blocks(page)
         if title == heading and kind == "sh nodes"
     ]
     return [line for line in text.splitlines() if not line.startswith("#")]
@@ -61,7 +61,7 @@ def wait_stopped(lab: Lab, node: Node) -> None:
         time.sleep(0.2)
 
 
-FIRST, *SAME = commands(SILENT)
+FIRST, *SAME = commands("how-to/dead-node.md", SILENT)
 LONG = [pytest.param(line, marks=pytest.mark.long) for line in SAME]
 
 
@@ -93,7 +93,7 @@ def test_the_last_of_three_nodes_goes_on_when_it_is_told_to(
     wait_stopped(lab, survivor)
     stopped_s = time.monotonic()
     dead = dict(zip(("node1", "node2"), (node.name for node in others)))
-    text = "\n".join(commands(ALONE))
+    text = "\n".join(commands("how-to/no-quorum.md", ALONE))
     assert set(re.findall(r"\bnode\d\b", text)) == set(dead)
     typed(survivor, re.sub(r"\bnode\d\b", lambda found: dead[found[0]], text))
     for guest in GUESTS:

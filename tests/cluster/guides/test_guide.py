@@ -219,8 +219,8 @@ def install(node: Node, text: str) -> None:
 
 
 def searched(node: Node, fenced: Node) -> list[str]:
-    """What docs/how-to/maintenance.md finds in a journal, of both agents."""
-    page = [body for _, _, body in guide.blocks("how-to/maintenance.md")]
+    """What docs/how-to/history.md finds in a journal, of both agents."""
+    page = [body for _, _, body in guide.blocks("how-to/history.md")]
     lines = [x for x in "".join(page).splitlines() if x.startswith("journalctl -t")]
     assert len(lines) == len(("VirtualMachine(web)", "fence_vmha_ipmi(192.0.2.11)"))
     return [typed(node, x.replace("192.0.2.11", fenced.bmc.address)) for x in lines]

@@ -164,10 +164,10 @@ def test_of_twenty_times_always_one_survives_and_nearly_always_the_right_one(
 def test_after_a_power_cut_one_node_goes_on_alone_only_if_the_other_is_off(
     whole: Lab,
 ) -> None:
-    """Types docs/how-to/disasters.md; the other node's devices are asked."""
+    """Types docs/how-to/no-quorum.md; the other node's devices are asked."""
     plain, confirmed = (
         text.splitlines()[-1]
-        for title, _, text in guide.blocks("how-to/disasters.md")
+        for title, _, text in guide.blocks("how-to/no-quorum.md")
         if title == POWER_CUT
     )
     first, second = whole.nodes
