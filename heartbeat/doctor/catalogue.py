@@ -68,7 +68,7 @@ _PAGES = {
     alerts: "how-to/alerts.md",
     backups: "how-to/backup.md",
     ceph: "how-to/ceph.md",
-    cluster_file: "how-to/applying.md",
+    cluster_file: "explanation/configuration.md",
     corosync: "explanation/failover.md#detection",
     fence_devices: "explanation/fencing.md",
     fencing: "explanation/fencing.md",

@@ -236,7 +236,7 @@ def test_one_file_comes_from_a_backup(week):
 
 def test_a_colleague_starts_one_guest_and_is_named_for_it(week):
     node = week.nodes[1]
-    blocks = guide.blocks("how-to/colleagues.md")
+    blocks = guide.blocks("how-to/sudo.md")
     (recipe,) = [text for _, kind, text in blocks if kind == "sudoers"]
     rules = f"Defaults !authenticate\n{recipe.replace('web1', 'tmpl')}"
     typed(node, "cat >/etc/sudoers.d/vmha", rules)

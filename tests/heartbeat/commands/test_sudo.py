@@ -1,4 +1,4 @@
-"""The recipe of docs/how-to/colleagues.md, with the real sudo in a mount namespace."""
+"""The recipe of docs/how-to/sudo.md, with the real sudo in a mount namespace."""
 
 import re
 import subprocess
@@ -46,7 +46,7 @@ ELSEWHERE = "reader -D /tmp vmha status"
 
 @pytest.fixture(scope="module")
 def answers():
-    page = (ROOT / "docs/how-to/colleagues.md").read_text()
+    page = (ROOT / "docs/how-to/sudo.md").read_text()
     (recipe,) = re.findall(r"```sudoers\n(.*?)```", page, re.DOTALL)
     lines = [*ALLOWED, *DENIED, ELSEWHERE]
     typed = "".join(f"{line}\n" for line in lines).replace("vmha", "/usr/sbin/vmha")
