@@ -403,6 +403,6 @@ def _risk(context: Context, design: Design) -> str:
     if not assessment.forecast.cib.utilization_counts:
         return (
             "Pacemaker does not count the sizes of guests here "
-            "(docs/explanation/capacity.md)"
+            "(docs/how-to/capacity.md)"
         )
     return ""

@@ -46,7 +46,7 @@ REMEDIES = {
     "fence-device-fails": "vmha check asks the device from every node, and says why.",
     "no-fence-device": "Give it a fence device in the cluster file: vmha edit",
     "margin-not-met": "vmha plan shows the reason for each node.",
-    "capacity-not-counted": "docs/explanation/capacity.md shows how to turn that on.",
+    "capacity-not-counted": "docs/how-to/capacity.md shows how to turn that on.",
     "lockstep-unprotected": "A secondary is attached as soon as that is possible.",
     "replica-late": "To ask both sites now: vmha site status {}",
     "replica-unknown": "To ask both sites now: vmha site status {}",

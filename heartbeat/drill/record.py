@@ -23,7 +23,7 @@ OK, DIFFERENT, INTERRUPTED = "ok", "different", "interrupted"
 
 
 class Record(NamedTuple):
-    """One drill; times are seconds since 1970. ``docs/how-to/drills.md`` describes it.
+    """One drill; times are seconds since 1970. See ``docs/reference/operations.md``.
 
     ``result`` is OK, DIFFERENT or INTERRUPTED, and ``ended_s`` is None until it ends.
     """

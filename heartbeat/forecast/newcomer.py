@@ -28,7 +28,7 @@ def objections(
     if not now.cib.utilization_counts:
         yield (
             "Pacemaker does not count the sizes of guests here, so it is unknown "
-            f"whether {guest} fits: see docs/explanation/capacity.md"
+            f"whether {guest} fits: see docs/how-to/capacity.md"
         )
     yield from harms(now, then, guest, tolerate, progress)
 

@@ -2,7 +2,7 @@
 
 Pure. Called by ``vmha plan`` and the drill. The model is Pacemaker's queue: starts are
 ordered by priority, and each holds one of its node's actions and one of the cluster's,
-also during its start-delay. docs/how-to/planning.md lists what the model leaves out.
+also during its start-delay. docs/explanation/forecasts.md lists what is left out.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Where Pacemaker puts a guest, with NodeCapacity's attributes and without: simulated.
 
-The scheduler is the real one; the rule is the one that docs/explanation/capacity.md
+The scheduler is the real one; the rule is the one that docs/how-to/capacity.md
 tells.
 """
 

@@ -9,7 +9,7 @@ import pytest
 from packages.conftest import ROOT
 from packages.overlay import OverlayRoot
 
-TEXT = (ROOT / "docs/explanation/capacity.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/how-to/capacity.md").read_text(encoding="utf-8")
 CIB = "/tmp/capacity-cib.xml"
 WEB = (
     "pcs -f {cib} resource create web ocf:vmha:VirtualMachine config=/srv/web.xml\n"

@@ -179,7 +179,7 @@ def health_restarts_clone(evidence: Evidence) -> Iterator[Finding]:
     Severity.INFO,
     "ocf:vmha:NodeHealth moves guests away before a node fails. It can only judge what "
     "the node's drivers and programs report.",
-    "Add the missing agent, driver or program; see docs/explanation/health.md.",
+    "Add the missing agent, driver or program; see docs/explanation/placement.md.",
     (CIB, FACTS + "health"),
 )
 def health_unwatched(evidence: Evidence) -> Iterator[Finding | Unknown]:

@@ -1,7 +1,7 @@
 """The cluster goes off and comes back: by a person, and by NUT with its dummy driver.
 
 These nodes boot systemd, so the packaged units of vmha, Pacemaker and NUT do the work.
-NUT is set up by typing docs/how-to/shutdown.md; only the three times are shorter.
+NUT is set up by typing docs/how-to/ups.md; only the three times are shorter.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ def with_nut(lab: Lab) -> None:
     first, *others = lab.nodes
     typed(first, DRIVER)
     (text,) = [
-        text for _, kind, text in guide.blocks("how-to/shutdown.md") if "nodes" in kind
+        text for _, kind, text in guide.blocks("how-to/ups.md") if "nodes" in kind
     ]
     assert TIMES[0] in text
     _, *parts = guide.PLACE.split(text.replace(*TIMES))
