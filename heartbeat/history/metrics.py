@@ -3,7 +3,7 @@
 What prometheus-hacluster-exporter has is not repeated. A state has one line for each
 value that it can have, 0 or 1, so that no line's absence means anything. Outages are
 gauges over the last days: what is learnt later corrects them, and a counter may not
-fall. Called by ``api.metrics``; docs/reference/metrics.md lists all names.
+fall. Called by ``api.metrics``; docs/reference/monitoring.md lists all names.
 """
 
 from __future__ import annotations

@@ -65,7 +65,7 @@ def values(facts: Facts) -> dict[str, float]:
 def test_every_metric_has_its_help_and_its_line_in_the_page() -> None:
     names = {name for name, _, _ in metrics.samples(WHOLE)}
     assert names == set(HELP)
-    page = (ROOT / "docs/reference/metrics.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/monitoring.md").read_text(encoding="utf-8")
     assert [name for name in names if f"`vmha_{name}" not in page] == []
 
 
