@@ -73,8 +73,10 @@ def source_date_epoch() -> int:
     return int((ROOT / "CHANGELOG.md").stat().st_mtime)
 
 
-def copy_tree(tree: Path) -> None:
-    """Copy what the packages are made of, with fixed modes."""
+def copy_tree(tree: Path, site: Path | None = None) -> None:
+    """Copy what the packages are made of, with fixed modes; ``site`` becomes html/."""
+    if site and not (site / "index.html").is_file():
+        raise BuildError(f"{site} has no index.html: make it with packaging/build-site")
     ignore = shutil.ignore_patterns("__pycache__", "*.pyc", ".*", "*~")
     tree.mkdir()
     for name in SOURCES:
@@ -84,6 +86,8 @@ def copy_tree(tree: Path) -> None:
         else:
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, tree / name)
+    if site:
+        shutil.copytree(site, tree / "html", copy_function=shutil.copy)
     # The umask of the clone must not affect the packages.
     for path in tree.rglob("*"):
         executable = path.is_dir() or path.stat().st_mode & 0o100

@@ -1,7 +1,7 @@
 # vmha for the RHEL 9 family: the same split and the same files as Debian's packages,
 # because packaging/layout lays out both. Built by packaging/build-rpm.
 #
-# novnc, python3-pyghmi and python3-rich come from EPEL, pacemaker and pcs from the
+# novnc and python3-rich come from EPEL, pacemaker and pcs from the
 # HighAvailability repository, everything else from BaseOS and AppStream.
 #
 # SELinux: nothing is labelled here. Agents below /usr/lib/ocf are bin_t as everybody's,
@@ -106,7 +106,7 @@ Recommends:     rrdtool, xorriso
 Suggests:       guestfs-tools, virt-v2v, nut-client, booth-site
 Suggests:       python3-libguestfs
 Recommends:     tar
-Suggests:       zstd
+Suggests:       sos, zstd
 
 %description cluster
 The command of the cluster side: vmha reads one file that says which nodes and
@@ -229,7 +229,7 @@ fi
 
 %files
 %license LICENSE
-%doc README.md CHANGELOG.md docs
+%doc README.md CHANGELOG.md docs %{?site_folder}
 
 %files common
 %license LICENSE

@@ -17,6 +17,7 @@ from lab import Lab, LabError, Progress
 from lab.checkout.builds import built_once
 from lab.errors import TimedOut
 from lab.images.cache import CACHE, hold
+from lab.releases.publishing import Publisher, new_publisher
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -47,6 +48,14 @@ def pytest_collection_modifyitems(
 def debs(tmp_path_factory: pytest.TempPathFactory) -> list[Path]:
     """Return the suite's packages, built from this tree."""
     return list(built_once(tmp_path_factory.getbasetemp()).values())
+
+
+@pytest.fixture(scope="session")
+def publisher() -> Iterator[Publisher]:
+    """Yield the publisher of a whole release of this tree; for long tests."""
+    with new_publisher() as new:
+        new.build().checked()
+        yield new
 
 
 @pytest.fixture(scope="session")

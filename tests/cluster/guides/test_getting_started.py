@@ -1,5 +1,6 @@
 """docs/tutorial/getting-started.md, on bare machines: four guests survive a drill.
 
+vmha comes from a release, which is served on the loopback of each machine.
 The stand-ins are those of test_setup. The nodes have no kernel of their own for
 virt-v2v, so the OVA is copied as it is; libvirt/guests/test_foreign converts one.
 """
@@ -7,12 +8,17 @@ virt-v2v, so the OVA is copied as it is; libvirt/guests/test_foreign converts on
 from __future__ import annotations
 
 import re
+import shutil
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster.guides.test_guide import HOME, install, machines, typed
+from cluster.guides.test_guide import HOME, executes, install, machines, typed
 from cluster.setup.test_setup import (
     PAGE,
+    SETUP,
+    UNWANTED,
+    add_guest,
     at_a_terminal,
     cuts,
     deliver,
@@ -39,10 +45,29 @@ SENTENCE = r"web runs on node1, answers at (\S+) after .*, and survives the loss
 
 
 @pytest.mark.long
-@pytest.mark.timeout(5400)
-def test_guests_from_an_image_an_iso_vmware_and_proxmox_survive_a_drill(machines, debs):
+@pytest.mark.timeout(2400)
+def test_a_small_guest_survives_a_drill(machines, publisher):
     *nodes, desk = machines.nodes
-    make_cluster(nodes, desk, debs)
+    first, second = nodes
+    make_cluster(nodes, desk, publisher)
+    add_guest(nodes, desk)
+    assert first.guests() == ["web"]
+    at_a_terminal(second, "\n".join(lines("Test a failover")), "y\n")
+    assert cuts(nodes)[0] > 1
+    assert (first.guests(), second.guests()) == ([], ["web"])
+    assert executes(second)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(5400)
+def test_guests_from_an_image_an_iso_vmware_and_proxmox_survive_a_drill(
+    machines, publisher
+):
+    *nodes, desk = machines.nodes
+    make_cluster(nodes, desk, publisher)
+    install(desk, "apt-get install --no-install-recommends dnsmasq-base")
+    typed(desk, DHCP)
+    mount_storage(nodes)
     from_an_image(nodes[0], desk)
     from_an_iso(nodes[0])
     from_other_hypervisors(nodes[0])
@@ -50,21 +75,47 @@ def test_guests_from_an_image_an_iso_vmware_and_proxmox_survive_a_drill(machines
     delete(nodes[0])
 
 
-def lines(title):
+def lines(title, page=PAGE):
     """Return the commands of a section."""
     (text,) = [
-        t for at, kind, t in guide.blocks(PAGE) if (at, kind) == (title, "sh nodes")
+        t for at, kind, t in guide.blocks(page) if (at, kind) == (title, "sh nodes")
     ]
     return guide.PLACE.sub("", text).splitlines()
 
 
-def make_cluster(nodes, desk, debs):
-    deliver(nodes, desk, debs)
-    install(desk, "apt-get install --no-install-recommends dnsmasq-base")
-    typed(desk, DHCP)
-    set_up_at_a_terminal(nodes, desk)
-    mount_storage(nodes)
+def install_vmha(machine, commands, publisher):
+    """Type the lines that end with apt install, without some large recommendations."""
+    unwanted = "".join(f" {name}-" for name in UNWANTED)
+    before = ["apt-get install wget", f"URL={publisher.url}"]
+    install(machine, "\n".join([*before, *commands]) + unwanted)
+
+
+def download_dependencies(node, publisher):
+    """The lab's network leads to no archive. vmha itself does not stay on the node."""
+    shutil.copytree(publisher.folder / "apt/pool/main/v/vmha", node.path("/tmp/debs"))
+    unwanted = " ".join(f"{name}-" for name in UNWANTED)
+    install(node, f"apt-get -d install /tmp/debs/* {unwanted}; rm -r /tmp/debs")
+    assert tried(node, "apt-cache show vmha").code != 0
+
+
+def make_cluster(nodes, desk, publisher):
+    """node1 gets vmha as the page on installation says, node2 from vmha setup."""
+    deliver(nodes, desk, [])
+    *commands, _ssh1, _ssh2, setup = lines("The cluster")
+    assert setup == SETUP
+    by_hand = lines("With apt", "how-to/installation.md")
+    with publisher.serving(nodes):
+        with ThreadPoolExecutor() as together:
+            jobs = [
+                together.submit(install_vmha, desk, commands, publisher),
+                together.submit(install_vmha, nodes[0], by_hand, publisher),
+                together.submit(download_dependencies, nodes[1], publisher),
+            ]
+        for job in jobs:
+            job.result()
+        set_up_at_a_terminal(nodes, desk)
     for node in nodes:
+        assert publisher.url in typed(node, "apt-cache policy vmha")
         typed(node, "apt-get clean")  # the lab is in memory
     # So that one drill hits all of them.
     pattern = f"regexp%^({'|'.join(GUESTS)})$"

@@ -62,6 +62,20 @@ DISKS = ("e2fsprogs", "fdisk", "mtools")
 # What packaging/build-deb builds with; the lab installs that package in its nodes.
 BUILD = ("debhelper", "dh-python", "dpkg-dev", "node-xterm", "novnc")
 
+# What packaging/build-release needs in addition.
+RELEASE = (
+    "ansible-core",
+    "createrepo-c",
+    "gpg",
+    "gpg-agent",
+    "mkdocs",
+    "mkdocs-material",
+    "python3-setuptools",
+    "python3-wheel",
+    "reprepro",
+    "rpm",
+)
+
 # lab.browser and lab.cockpit. A tier with nodejs gets the tools of package.json too.
 WEB = (
     "chromium",
@@ -213,6 +227,7 @@ TIERS = (
         verbose=True,
         workers=3,  # one for each row of tests/cluster/order.py
         by_file=True,
+        long_packages=RELEASE,
     ),
     Tier(
         "packages",
@@ -220,6 +235,7 @@ TIERS = (
         (
             "crmsh",
             "debootstrap",
+            "dnf",
             "drbd-utils",
             "fence-agents",
             "libvirt-clients",
@@ -231,15 +247,15 @@ TIERS = (
             "prometheus",
             "qemu-utils",
             "resource-agents",
-            "rpm",
             "rpmlint",
+            *RELEASE,
             *BUILD,
             *FENCER,
         ),
         verbose=True,
         workers=2,
         by_file=True,
-        # As in docs/how-to/installation.md: pip compiles libvirt-python.
+        # As in docs/how-to/pip.md: pip compiles libvirt-python.
         long_packages=("gcc", "libvirt-dev", "pkg-config", "python3-dev"),
     ),
     Tier(

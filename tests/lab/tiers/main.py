@@ -37,12 +37,17 @@ NOTHING_CHOSEN = 5  # pytest's exit code
 # The source; tests need no annotations.
 TYPED = (
     "tests/path/vmha",
+    "packaging/build-collection",
     "packaging/build-deb",
+    "packaging/build-release",
     "packaging/build-rpm",
+    "packaging/build-site",
+    "packaging/build-wheel",
     "packaging/installed/assemble",
     "packaging/installed/in-use",
     "packaging/installed/stop-remote",
     "packaging/layout",
+    "packaging/manual/hooks.py",
     "packaging/write-manual",
 )
 
