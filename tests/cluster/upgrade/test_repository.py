@@ -1,4 +1,4 @@
-"""A cluster of the last release gets this one from the repository, as the manual says."""
+"""A cluster of the last release is upgraded from the repository, as the manual says."""
 
 import shutil
 import time

@@ -1,1 +1,1 @@
-"""What the released commits offered and stored, and how it is recorded."""
+"""What the released commits offered and stored, and how a release is published."""
