@@ -157,7 +157,7 @@ class GuestMirror(NamedTuple):
         return self.verdict + _REMEDIES.get(self.state, "")
 
     def as_json(self) -> dict[str, object]:
-        """Return it for programs; docs/how-to/mirror.md describes it."""
+        """Return it for programs; docs/reference/mirrors.md describes it."""
         resync = self.resync
         label = self.state.replace("-", " ")
         if resync:

@@ -36,7 +36,7 @@ def advice(share: Share, guests: str) -> Iterator[str]:
     """Yield what a share means for a failover, and what would be better."""
     said = sentence(share, guests)
     if share.locks in (shares.UNTIL_BOOT, shares.LOCAL):
-        said += " Mount it with vers=4.2 (docs/explanation/storage.md)."
+        said += " Mount it with vers=4.2 (docs/how-to/nfs.md)."
     yield said
     if share.has_long_lease:
         yield from _shorten(share.source.partition(":/")[0], share.wait_s or 0)
@@ -59,7 +59,7 @@ def _shorten(server: str, lease_s: int) -> Iterator[str]:
     yield (
         f"To shorten the lease to {duration(shares.SHORT_LEASE_S, exact=True)} for "
         f"all its clients, run this on {server} (if it is not Linux: "
-        "docs/explanation/storage.md):"
+        "docs/how-to/nfs.md):"
     )
     grace_s = max(lease_s, DEFAULT_LEASE_S)
     settings = rf"[nfsd]\nlease-time={shares.SHORT_LEASE_S}\ngrace-time={grace_s}\n"

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { address } from "./widgets.js";
 
 /** A new tab keeps an open dialog, and what was being read.
- * @param {View} label @param {string} target such as "how-to/mirror.md#split-brain" */
+ * @param {View} label @param {string} target such as "reference/mirrors.md#states" */
 export const manualLink = (label, target) =>
   h("a", { href: `/vmha${manualAddress(target)}`, target: "_blank" }, label);
 

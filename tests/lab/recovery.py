@@ -48,7 +48,7 @@ class Stage:
         self._lines = []
 
     def mount(self):
-        """Configure the storage as docs/explanation/storage.md does."""
+        """Configure the storage as docs/reference/storage-recipes.md does."""
         self.export.mkdir()
         for node in self.lab.nodes:
             node.run(["mkdir", "-p", MOUNT])

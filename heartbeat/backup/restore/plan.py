@@ -256,7 +256,7 @@ class Planner:
                 f"disk {disk.target} ({disk.source or 'on the network'}) is no file or "
                 f"raw block device on this node and cannot be exchanged; {BESIDE} "
                 "--disks FOLDER, or write the backup into the disk with qemu-img (RBD: "
-                "docs/how-to/ceph.md)"
+                "docs/reference/storage-recipes.md)"
             )
         return self._image(copied, disk)
 

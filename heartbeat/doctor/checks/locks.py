@@ -37,7 +37,7 @@ BEARABLE_S = 30
     f"On a Linux NFS server, write the lines [nfsd], lease-time={shares.SHORT_LEASE_S} "
     "and grace-time=90 (at least the old lease) into /etc/nfs.conf.d/vmha.conf, then "
     "run systemctl restart nfs-server. The lease applies to all its clients. Instead "
-    "of NFS 3, mount with vers=4.2. For other servers see docs/explanation/storage.md.",
+    "of NFS 3, mount with vers=4.2. For other servers see docs/how-to/nfs.md.",
     (CIB, FACTS + "guests"),
 )
 def lock_wait(evidence: Evidence) -> Iterator[CheckResult]:
@@ -94,7 +94,7 @@ def start_timeout(evidence: Evidence) -> Iterator[Finding]:
     "failover does not wait, but the lock does not stop a second copy of the guest "
     "either. The same applies to virtlockd on this mount.",
     "Mount the export with vers=4.2, and give the server a short lease "
-    "(docs/explanation/storage.md).",
+    "(docs/how-to/nfs.md).",
     (CIB, FACTS + "guests"),
 )
 def locks_local(evidence: Evidence) -> Iterator[Finding]:

@@ -186,7 +186,7 @@ def _threshold(cib: Cib, guest: Resource) -> Iterator[Lack]:
     "A node that has lost its storage keeps its guests. They hang, and Pacemaker shows "
     "them as running. ocf:vmha:StorageGuard moves them to a node that has the storage.",
     "Run the command once. If the cluster mounts or activates the storage, start the "
-    "guard after it, as in docs/explanation/storage.md.",
+    "guard after it, as in docs/reference/storage-recipes.md.",
     (CIB, FACTS + "outlook", FACTS + "guests"),
     names_all=True,
 )

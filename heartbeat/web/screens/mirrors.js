@@ -22,11 +22,11 @@ import {
 const EVERY_S = 60;
 const PASSING = ["resync", "degraded", "unknown"];
 const SECTIONS = new Map([
-  ["split-brain", "how-to/mirror.md#split-brain"],
-  ["no-current-copy", "how-to/mirror.md#only-the-outdated-node-is-left"],
-  ["disk-failed", "how-to/mirror.md#a-failed-disk"],
-  ["differs", "how-to/mirror.md#verification"],
-  ["unmirrored-disk", "how-to/mirror.md#a-disk-outside-the-mirror"],
+  ["split-brain", "how-to/mirror-repair.md#split-brain"],
+  ["no-current-copy", "how-to/mirror-repair.md#only-the-outdated-node-is-left"],
+  ["disk-failed", "how-to/mirror-disk.md"],
+  ["differs", "how-to/mirror-repair.md#the-copies-differ"],
+  ["unmirrored-disk", "reference/mirrors.md#a-disk-outside-the-mirror"],
 ]);
 
 /** @param {Cluster} cluster */
@@ -42,7 +42,7 @@ export function mirrorsScreen(cluster) {
         listView(mirrors),
         note(
           "A guest is protected only while both copies are in sync. ",
-          manualLink("What the states mean", "how-to/mirror.md#states"),
+          manualLink("What the states mean", "reference/mirrors.md#states"),
         ),
       ),
     ],
@@ -76,7 +76,7 @@ const unmirroredView = ({ nodes }) =>
           ? "Give each node a disk with vmha setup --mirror. New guests are then mirrored."
           : `They need a cluster of two nodes; this one has ${nodes.length}.`,
       ),
-      manualLink("About mirrored disks", "how-to/mirror.md"),
+      manualLink("About mirrored disks", "reference/mirrors.md"),
     ),
   );
 
@@ -172,7 +172,7 @@ function repairView(mirror) {
   );
   return card(
     `The mirror of ${guest} needs a repair`,
-    manualLink("Read this first", SECTIONS.get(state) ?? "how-to/mirror.md#states"),
+    manualLink("Read this first", SECTIONS.get(state) ?? "reference/mirrors.md#states"),
     message("bad", text),
     h("div.nodes", null, choices),
   );

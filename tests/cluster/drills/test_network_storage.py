@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 VOLUME = "guests"
 BRICK = "/var/lib/gluster-brick"
 BEGINS_S = 60.0
-# As in docs/explanation/storage.md: the guest and the guard follow the mount.
+# As in docs/reference/storage-recipes.md: the guest and the guard follow the mount.
 ORDERED = (
     ("order", "start", f"{VOLUME}-clone", "then", f"{GUARD}-clone"),
     ("colocation", "add", f"{GUARD}-clone", "with", f"{VOLUME}-clone"),

@@ -34,11 +34,13 @@ from vmha.agents.health.storage.judgement import RETURNS_S
 from vmha.agents.health.storage.parameters import WITH_PATHS_S
 
 SECTIONS = ("Ceph RBD", "Restore a guest on RBD")
-SET_UP, DISK, RESTORE, RETURN, DELETE = (
+SECRET_AND_IMAGE, DISK, RESTORE, RETURN, DELETE = (
     body
-    for heading, _, body in guide.blocks("explanation/storage.md")
+    for heading, _, body in guide.blocks("reference/storage-recipes.md")
     if heading in SECTIONS
 )
+POOL_AND_KEY, POOL_ENTRY = (body for _, _, body in guide.blocks("how-to/ceph.md"))
+SET_UP = POOL_AND_KEY + SECRET_AND_IMAGE
 INSTALL = re.compile(r"^apt-get install (.*)\n", re.MULTILINE)
 MONITORS = [host.get("name") for host in ET.fromstring(DISK).iter("host")]  # noqa: S314
 SECRET = re.search(r"uuid='(.*?)'", DISK)[1]
@@ -292,8 +294,7 @@ def shell(node, line):
 def create_on_named_pool(lab):
     """Follow docs/how-to/ceph.md, until its first guest writes on the first node."""
     first, _, server = lab.nodes
-    set_up, entry = (body for _, _, body in guide.blocks("how-to/ceph.md"))
-    follow(lab, set_up)
+    follow(lab, POOL_AND_KEY)
 
     def has_room():
         pools = json.loads(shell(server, "ceph df --format json"))["pools"]
@@ -301,7 +302,7 @@ def create_on_named_pool(lab):
 
     until(STEP_S, has_room, "Ceph has not measured the pool")
     imported = shell(first, "vmha import --capacity 4,4096")
-    first.path("/tmp/vmha.yaml").write_text(f"{imported}\n{entry}")
+    first.path("/tmp/vmha.yaml").write_text(f"{imported}\n{POOL_ENTRY}")
     for node, fenced in itertools.product(lab.nodes, repeat=2):  # as the import asks
         secret = node.path(f"/etc/vmha/fence-{fenced.name}.secret")
         secret.parent.mkdir(exist_ok=True)

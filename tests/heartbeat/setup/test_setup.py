@@ -131,9 +131,7 @@ def test_add_and_plan_say_how_long_a_guest_on_nfs_waits(tmp_path, monkeypatch):
     assert vmha("add", str(config), "--file", str(vmha.file), "--yes", "--force") == 0
     assert "web waits for /srv/guests" in vmha.said
     (page,) = (
-        b
-        for h, _, b in guide.blocks("explanation/storage.md")
-        if h == "The server's lease"
+        b for h, _, b in guide.blocks("how-to/nfs.md") if h == "The server's lease"
     )
     for command in page.splitlines()[1:]:  # tests/machines runs them on a server
         assert command in vmha.said

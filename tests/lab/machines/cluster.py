@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from .machine import Machine
     from .room import Room
 
-PAGE = "explanation/storage.md"
+PAGE = "reference/storage-recipes.md"
 # A restore leaves 2 GiB of the file system free.
 SCALED = {"--size 20G": "--size 32M", "--size 100G": "--size 3G"}
 WEB_CONSTRAINT = re.compile(r"^(?=pcs constraint .* web\b)", re.MULTILINE)
@@ -152,14 +152,19 @@ class Cluster:
         status = self.any.run("crm_mon --one-shot --inactive")
         assert "Failed Resource Actions" not in status, status
 
-    def type(self, heading: str, create_web: Callable[[], None] | None = None) -> None:
+    def type(
+        self,
+        heading: str,
+        create_web: Callable[[], None] | None = None,
+        page: str = PAGE,
+    ) -> None:
         """Type the commands under a heading of the manual, each where it says.
 
         They stay as they are, except for ``SCALED``. ``create_web`` is called
         before the first constraint of the guest.
         """
-        found = [(k, body) for h, k, body in guide.blocks(PAGE) if h == heading]
-        assert found, f"{PAGE} has no commands under {heading}"
+        found = [(k, body) for h, k, body in guide.blocks(page) if h == heading]
+        assert found, f"{page} has no commands under {heading}"
         for kind, whole in found:
             body = whole
             for written, typed in SCALED.items():

@@ -33,7 +33,7 @@ PACKAGES = (
     # what vmha's packages depend on
     *("python3-jsonschema", "python3-libvirt", "python3-lxml", "python3-pyghmi"),
     *("python3-libnbd", "python3-rich", "python3-yaml"),
-    # the recipes of docs/explanation/storage.md, and their servers
+    # the recipes of docs/reference/storage-recipes.md, and their servers
     *("dlm-controld", "drbd-utils", "gfs2-utils", "lvm2", "lvm2-lockd"),
     *("multipath-tools", "nfs-common", "nfs-kernel-server", "open-iscsi", "tgt"),
 )

@@ -14,4 +14,5 @@ def connect(pair):
     pair.server.run(SERVE)
     for node in pair.nodes:
         node.run(NAME)
+    pair.type("Connect the LUN", page="how-to/san.md")
     pair.type("iSCSI or Fibre Channel with LVM")

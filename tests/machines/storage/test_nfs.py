@@ -46,7 +46,7 @@ def test_the_guest_runs_on_while_the_lease_is_shortened(pair, web):
     node = web.home
     boots = web.said(node, "found")
     node.run(guest.THROTTLE)
-    pair.type("The server's lease")
+    pair.type("The server's lease", page="how-to/nfs.md")
     # The server expires no client before its whole grace time is over. Only it is asked
     # meanwhile: a node that is kept busy would be too slow to reclaim its locks.
     pair.server.until("grep -x Y /proc/fs/lockd/nlm_end_grace")
