@@ -61,7 +61,10 @@ sync "$folder"
 [ ! -r "$folder.." ] || sync "$folder.."
 """
 _DEFINED = f"grep -lsFf - {LIBVIRT}/qemu/*.xml {LIBVIRT}/lxc/*.xml || :"
-_RELOAD = "systemctl try-reload-or-restart libvirtd"
+_RELOAD = """\
+for unit in libvirtd virtqemud; do
+    ! systemctl is-active --quiet $unit || systemctl reload-or-restart $unit || exit
+done"""
 
 
 def passwords(cib: Configuration) -> set[str]:

@@ -37,6 +37,7 @@ Exit codes: 0 done, or the node is empty for you; 1 refused, or stopped at a pro
 2 bad input, or the cluster does not answer."""
 EXAMPLES = """\
   vmha maintain node1 node2 node3 -- 'apt-get -y full-upgrade && systemctl reboot'
+  vmha maintain node1 node2 node3 -- 'dnf -y upgrade && systemctl reboot'
   vmha maintain node1                    # only empty it
   vmha maintain --resume                 # go on, also after this command was killed
   vmha maintain --undo                   # bring the node back, and begin no other"""

@@ -1,4 +1,4 @@
-"""``vmha setup``: makes bare Debian servers a cluster whose fencing is proven."""
+"""``vmha setup``: makes bare servers a cluster whose fencing is proven."""
 
 from __future__ import annotations
 
@@ -27,11 +27,14 @@ if TYPE_CHECKING:
     from vmha.heartbeat.setup.plan import Site
 
 DESCRIPTION = """\
-Make bare Debian nodes a cluster: packages, names, keys, Corosync over all networks
+Make bare nodes a cluster: packages, names, keys, Corosync over all networks
 that they share, accounts on the management controllers, fence devices. vmha first shows
 what is missing, and asks for confirmation. Then each node is switched off once by
 another one, which proves the fencing; vmha asks before each. The result is an ordinary
 cluster for pcs, and its cluster file.
+
+The nodes run Debian 12 or 13, Ubuntu 24.04, or a system of the RHEL 9 family. Only
+Debian is tested: on the others, run vmha acceptance afterwards.
 
 The nodes must accept root's ssh key from here. If the command was interrupted, run it
 again: it does only what is still missing. The same command replaces a lost server:
@@ -103,7 +106,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         metavar="DIR",
         type=Path,
         default=Path(),
-        help="the folder of vmha's .deb files (default: this one)",
+        help="the folder of vmha's .deb or .rpm files (default: this one)",
     )
     parser.add_argument(
         "--name",
@@ -155,7 +158,7 @@ def _add_forms(parser: argparse.ArgumentParser) -> None:
     one.add_argument(
         "--witness",
         metavar="HOST",
-        help="give that cluster a vote from a Debian machine outside (a quorum device)",
+        help="give that cluster a vote from a machine outside (a quorum device)",
     )
     # Without its own entry, --watchdog would take this abbreviation away.
     one.add_argument("--w", dest="witness", help=argparse.SUPPRESS)

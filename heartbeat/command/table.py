@@ -109,7 +109,7 @@ FORECASTS: tuple[Subcommand, ...] = (
 )
 
 NODES: tuple[Subcommand, ...] = (
-    Subcommand("setup", "make a cluster of bare Debian nodes, and prove its fencing"),
+    Subcommand("setup", "make a cluster of bare nodes, and prove its fencing"),
     Subcommand("nodes", "the nodes with their versions and processors"),
     Subcommand("networks", "the bridges of each node, their VLANs and guests"),
     Subcommand("maintain", "work on one node at a time; the guests keep running"),

@@ -1,4 +1,4 @@
-"""From bare Debian machines to a cluster with fencing that was proven.
+"""From bare machines to a cluster with fencing that was proven.
 
 ``machine`` looks at a machine, ``plan`` says what it lacks, ``steps`` does it, and then
 both look again: so a run that was killed is continued by the next one. ``proof``

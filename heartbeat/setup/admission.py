@@ -128,7 +128,7 @@ class Admission:
         name = self._name
         cib = self._site.configuration
         if self._site.witness and QDEVICE not in self._machine.packages:
-            self._steps.install({name: [QDEVICE]})
+            self._steps.install([self._machine], {name: [QDEVICE]})
         self._steps.run([name], CLEAR, Deadline(CLUSTER_S))
         paths = {*SHARED_BY_MEMBERS, *local_files.passwords(cib)}
         local_files.copy(self._nodes, self._survivor, name, paths)

@@ -138,8 +138,7 @@ def among(steps: list[Step], site: Site) -> list[Step]:
     text = f"put {cards} into a bridge {_name(site)} for guests"
     if any(map(_is_member, lacking(site))):
         text += "; one node at a time leaves the cluster for that"
-    early = (plan.INSTALL, plan.NAMES, plan.KEYS, plan.TRUST)
-    place = sum(step.kind in early for step in steps)
+    place = sum(step.kind in plan.BEFORE_BRIDGE for step in steps)
     step = Step(KIND, tuple(c.node for c in changes), text)
     return [*steps[:place], step, *steps[place:]]
 
@@ -147,7 +146,9 @@ def among(steps: list[Step], site: Site) -> list[Step]:
 def make(step: Step, site: Site, steps: Steps, nodes: Nodes) -> None:
     """Give one node after the other the bridge; raises Refused and Unreachable."""
     without = (m.name for m in site.machines if BRIDGES not in m.packages)
-    steps.install({name: [BRIDGES] for name in without if name in step.nodes})
+    steps.install(
+        site.machines, {name: [BRIDGES] for name in without if name in step.nodes}
+    )
     for name in step.nodes:
         site = steps.look()
         machine = site.machines[site.names.index(name)]

@@ -155,7 +155,7 @@ class Leaving:
         Fencing(self._nodes, self._others, rest.file).apply(rest.text)
 
     def clean(self, site: Site) -> None:
-        """Let neither side keep keys or passwords of the other.
+        """Let neither side keep keys, passwords or open ports for the other.
 
         Those of the machine on which this command runs stay: it has to log in.
         """
@@ -168,7 +168,10 @@ class Leaving:
         own = self._nodes.own
         keys = [one.keys.own for one in others if one.name != own]
         self._run(self._name, CLEAN_OWN + DROP_KEYS, keys)
+        self._steps.close_ports(leaver, leaver.firewall.rules)
         for one in others:
+            rules = [r for r in one.firewall.rules if r.is_from(leaver.plain_addresses)]
+            self._steps.close_ports(one, rules)
             self._run(one.name, CLEAN_OTHER + DROP_KEYS, [leaver.keys.own])
 
     def _run(self, node: str, script: str, keys: list[str]) -> None:

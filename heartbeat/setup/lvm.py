@@ -133,7 +133,7 @@ class SharedLvm:
                 "one dlm: vmha cannot manage a volume group beside them"
             )
         for node, member in members.items():
-            yield from lvm_locking.obstacles(node, member)
+            yield from lvm_locking.obstacles(node, member, self._transport(members))
         new = {node: members[node] for node in self._unprepared(members)}
         for group in self._groups:
             for identity in _identities(members, group):
@@ -185,14 +185,20 @@ class SharedLvm:
             if member.words("lacking") or {*self._groups} - {*member.words("prepared")}
         ]
 
+    def _transport(self, members: Mapping[str, Member]) -> str:
+        links = len(self._site.rings[self._first])
+        return lvm_locking.protocol([*members.values()], links)
+
     def _prepare(self, nodes: Sequence[str]) -> None:
         members = self._look()
         self._run(nodes, lvm_locking.MASK)
-        lacking = {node: members[node].words("lacking") for node in nodes}
-        self._steps.install({node: names for node, names in lacking.items() if names})
-        links = len(self._site.rings[self._first])
-        transport = lvm_locking.protocol([*members.values()], links)
-        self._run(nodes, lvm_locking.configuring(transport))
+        lacking = {
+            node: self._site.machine(node).os.named(names)
+            for node in nodes
+            if (names := members[node].words("lacking"))
+        }
+        self._steps.install(self._site.machines, lacking)
+        self._run(nodes, lvm_locking.configuring(self._transport(members)))
         for group in self._groups:
             if _identities(members, group):
                 self._connect(members, group, nodes)
@@ -299,7 +305,8 @@ class SharedLvm:
 
     def _look(self) -> dict[str, Member]:
         device = shlex.quote(self._wanted.device if self._wanted else "")
-        script = f"device={device}{luns.SCRIPT}{lvm_locking.LOOK}"
+        packages = " ".join(self._site.members[0].os.named(lvm_locking.PACKAGES))
+        script = f"packages='{packages}' device={device}{luns.SCRIPT}{lvm_locking.LOOK}"
         answers = self._ask(dict.fromkeys(self._site.member_names, script))
         return {node: Member(text) for node, text in answers.items()}
 

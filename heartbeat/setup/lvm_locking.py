@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 
 from vmha.agents.lvm.volumes import ANCHOR
+from vmha.heartbeat.setup.installers import QUERY
 from vmha.heartbeat.setup.luns import Member
 
 DLM_CONF = "/etc/dlm/dlm.conf"
@@ -13,10 +14,10 @@ FENCE_FILE = "/etc/dlm/vmha-fence"
 RULES = "/etc/udev/rules.d/57-vmha-lvm.rules"
 PREPARED = "/var/lib/vmha/lvm"  # has an empty file for each group
 
-LOOK = rf"""
-for name in lvm2 lvm2-lockd dlm-controld; do
-    dpkg-query -Wf '${{Status}}' $name | grep -q ' installed' || echo "lacking $name"
-done
+PACKAGES = ("lvm2", "lvm2-lockd", "dlm-controld")
+LOOK = rf"""{QUERY}
+for name in $packages; do installed $name >/dev/null || echo "lacking $name"; done
+modinfo sctp >/dev/null || echo unavailable sctp
 [ -e /usr/lib/ocf/resource.d/heartbeat/lvmlockd ] || echo lacking resource-agents
 ! command -v vmha >/dev/null || [ -e /usr/lib/ocf/resource.d/vmha/VolumeGroup ] ||
     echo fault old
@@ -29,7 +30,7 @@ echo active $(ls /dev/*/{ANCHOR} | cut -d / -f 3)
 """
 FAULTS = {
     "old": "vmha on {} has no shared LVM yet: upgrade it first",
-    "kernel": "the kernel of {} has no dlm: use Debian's standard kernel",
+    "kernel": "the kernel of {} has no dlm: use the distribution's standard kernel",
     "scans": "LVM on {} would scan the guests' disks: set scan_lvs = 0 in "
     "/etc/lvm/lvm.conf",
     "units": "only the cluster may start dlm and lvmlockd: run systemctl disable --now "
@@ -98,10 +99,15 @@ done
 """
 
 
-def obstacles(node: str, member: Member) -> Iterator[str]:
+def obstacles(node: str, member: Member, transport: str) -> Iterator[str]:
     """Yield what a person must repair on a member."""
     for fault in member.words("fault"):
         yield FAULTS[fault].format(node)
+    if transport in member.words("unavailable"):
+        yield (
+            f"the kernel of {node} has no SCTP, which dlm needs for several links: "
+            "install its extra modules (on RHEL: kernel-modules-extra)"
+        )
 
 
 def protocol(members: Sequence[Member], links: int) -> str:

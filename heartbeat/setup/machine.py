@@ -17,7 +17,7 @@ from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster import shares
 from vmha.heartbeat.corosync import cards
 from vmha.heartbeat.records.event import FORMAT as EVENT
-from vmha.heartbeat.setup import interfaces
+from vmha.heartbeat.setup import firewalld, installers, interfaces, selinux, systems
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -46,7 +46,11 @@ TIME_KEEPERS = ("chrony", "systemd-timesyncd", "ntpsec", "ntp", "openntpd")
 READS_CONTROLLERS = "ipmitool"
 BRIDGES = "bridge-utils"
 QDEVICE, QNETD = "corosync-qdevice", "corosync-qnetd"
-UNITS = ("pacemaker", "corosync", "libvirt-guests", "sbd", QDEVICE, QNETD, REMOTE_UNIT)
+LIBVIRT_UNITS = ("virtqemud.socket", "libvirtd.socket", "libvirtd")
+UNITS = (
+    *("pacemaker", "corosync", "libvirt-guests", "sbd", QDEVICE, QNETD, REMOTE_UNIT),
+    *(firewalld.UNIT, *LIBVIRT_UNITS),
+)
 FENCED_OK = {"kind": "fenced", "result": "ok"}
 
 # Each part begins with a line of @@ and its name. A guest is a process: libvirt may be
@@ -64,16 +68,20 @@ part kvm; ls /dev/kvm
 part addresses; ip -o address show scope global | awk '{print $4}'
 part bridged; ip -o address show type bridge scope global | awk '{print $4}'
 part cards
-{cards}
-{interfaces}
+{parts}
+part fips; grep -x 1 /proc/sys/crypto/fips_enabled
 part shares
 findmnt -rno TARGET -t nfs,nfs4,cifs,smb3,ceph,fuse.ceph-fuse,gfs2,ocfs2,fuse.glusterfs
 part mounts; grep -E '^(no )?device |^.(opts|nfsv4):' /proc/self/mountstats
 part unproven; ls /var/lib/vmha/unproven
 part failed-proofs; find /var/lib/vmha/unproven -type f -size +0 -printf '%f\n'
-part packages; dpkg-query -W -f '${db:Status-Status} ${Package}\n' {packages}
+part packages; installed {packages}
 part features; pacemakerd --features | sed -n 's/^ *Supporting v\([0-9.]*\):.*/\1/p'
-part offers; apt-cache show vmha | head -n 1
+part offers
+if [ ! -e /etc/redhat-release ]; then apt-cache show vmha | head -n 1
+else installed vmha || timeout 20 dnf -q --cacheonly repoquery vmha </dev/null
+fi
+part repository; cat {repositories}
 part hosts; cat /etc/hosts
 part guests
 for process in /proc/[0-9]*; do
@@ -92,7 +100,8 @@ part known
 for name in {names}; do
     ssh-keygen -F "$name" -f ~root/.ssh/known_hosts | sed -n "s/^[^# ][^ ]*/$name/p"
 done
-part held; grep '^PCMK_node_start_state=standby$' /etc/default/pacemaker
+part held
+grep -x PCMK_node_start_state=standby /etc/default/pacemaker /etc/sysconfig/pacemaker
 ls /var/lib/vmha/joining
 part replacing; ls /var/lib/vmha/replacing
 part remote-key; [ ! -s /etc/pacemaker/authkey ] || sha256sum </etc/pacemaker/authkey
@@ -138,7 +147,8 @@ class Machine(NamedTuple):
     ``locking`` are its shares whose treatment of a dead node's locks vmha knows.
     ``is_remote`` is its intended role. ``remote_key`` is a digest. ``is_controlled``:
     a cluster is connected to its pacemaker-remoted. ``features`` is the feature set of
-    its Pacemaker, such as 3.16.1.
+    its Pacemaker, such as 3.16.1. ``repository`` is its file of vmha's repository, and
+    ``booleans`` are those of SELinux that it lacks.
     """
 
     name: str
@@ -177,6 +187,20 @@ class Machine(NamedTuple):
     features: str = ""
     is_remote: bool = False
     is_replacing: bool = False
+    repository: str = ""
+    firewall: firewalld.Firewall = firewalld.Firewall()
+    booleans: tuple[str, ...] = ()
+    has_fips: bool = False
+
+    @property
+    def os(self) -> systems.System:
+        """Its system. An unsupported one can only leave, and is treated as Debian."""
+        return systems.of(self.system) or systems.DEBIAN_12
+
+    @property
+    def finds_vmha(self) -> bool:
+        """Whether it has vmha, or a source of it."""
+        return "vmha" in self.packages or self.offers_vmha or bool(self.repository)
 
     @property
     def plain_addresses(self) -> tuple[str, ...]:
@@ -213,9 +237,14 @@ def look(nodes: Nodes, name: str, others: Sequence[str], deadline: Deadline) -> 
 def script(others: Sequence[str]) -> str:
     """Return what the machine's shell is given."""
     wanted = (*PACKAGES, *TIME_KEEPERS, READS_CONTROLLERS, BRIDGES, QDEVICE, QNETD)
-    words = {"packages": (*wanted, REMOTE), "units": UNITS, "names": others}
-    made = SCRIPT.replace("{cards}", cards.SCRIPT)
-    made = made.replace("{interfaces}", interfaces.SCRIPT)
+    words = {
+        "packages": systems.every_name((*wanted, REMOTE)),
+        "repositories": (installers.APT.repository, installers.DNF.repository),
+        "units": UNITS,
+        "names": others,
+    }
+    parts = (cards.SCRIPT, interfaces.SCRIPT, firewalld.SCRIPT, selinux.SCRIPT)
+    made = installers.QUERY + SCRIPT.replace("{parts}", "\n".join(parts))
     for place, names in words.items():
         made = made.replace(f"{{{place}}}", shlex.join(names))
     return f"{{ {made}\n}} 2>/dev/null"
@@ -265,6 +294,10 @@ def parse(name: str, text: str, asked_s: float = 0.0, error_s: float = 0.0) -> M
         bool(parts.get("controlled")),
         parts.get("features", ""),
         is_replacing=bool(parts.get("replacing")),
+        repository=parts.get("repository", ""),
+        firewall=firewalld.read(parts),
+        booleans=selinux.lacking(parts),
+        has_fips=bool(parts.get("fips")),
     )
 
 

@@ -22,6 +22,7 @@ from vmha.heartbeat.setup.empty_disk import EMPTY
 from vmha.heartbeat.setup.empty_disk import SCRIPT as DEVICE
 from vmha.heartbeat.setup.plan import Site, Step
 from vmha.heartbeat.setup.steps import CLUSTER_S, Steps
+from vmha.heartbeat.setup.systems import MIRRORS
 from vmha.heartbeat.storage.local_mirror import FOLDER, LINK, LINK_FILE, Link
 from vmha.heartbeat.storage.volumes import EXTENT_BYTES, GROUP
 from vmha.heartbeat.text.sizes import size
@@ -133,6 +134,10 @@ class Mirroring(NamedTuple):
 
     def planned(self, site: Site, steps: Steps) -> tuple[list[Step], list[Refusal]]:
         """Return a step for each server that lacks something, or the obstacles."""
+        for machine in site.machines:
+            if why := machine.os.lacks.get(MIRRORS):
+                text = f"{machine.name} cannot have mirrors, since {why}"
+                return [], [Refusal(KIND, f"{text}: use shared storage")]
         servers, link, reasons = self._look(site, steps)
         if reasons:
             return [], [Refusal(KIND, reason) for reason in reasons]
@@ -149,7 +154,7 @@ class Mirroring(NamedTuple):
         (name,) = step.nodes
         servers, link, reasons = self._look(site, steps)
         if servers[name].lacking and not reasons:
-            steps.install({name: servers[name].lacking.split()})
+            steps.install(site.machines, {name: servers[name].lacking.split()})
             servers, link, reasons = self._look(site, steps)
         if reasons:
             raise Refused("; ".join(reasons))
@@ -239,7 +244,10 @@ def _of_server(name: str, server: Server) -> Iterator[str]:
         )
     if not server.drbd.startswith("8.4."):
         has = f"DRBD {server.drbd}" if server.drbd else "no DRBD"
-        yield f"{name} has {has}: mirrors need 8.4, as in Debian's standard kernel"
+        yield (
+            f"{name} has {has}: mirrors need 8.4, as in Debian's standard kernel and "
+            "Ubuntu's linux-generic"
+        )
     if server.service == "enabled":
         yield f"only the cluster may start DRBD: run systemctl disable drbd on {name}"
     if server.global_filter and not server.global_filter.startswith(f"[{REJECTED}"):

@@ -5,20 +5,44 @@ from __future__ import annotations
 from ipaddress import ip_address, ip_interface
 
 from vmha.heartbeat.forecast.notes import listed
+from vmha.heartbeat.setup import systems
 from vmha.heartbeat.text.durations import duration
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator, Mapping, Sequence
 
+    from vmha.heartbeat.setup.machine import Machine
     from vmha.heartbeat.setup.plan import Site
 
 CLOCKS_S = 1.0
 
 
+def of_systems(machines: Sequence[Machine]) -> Iterator[str]:
+    """Yield the warnings: a system that is not tested, a firewall that stays closed."""
+    untested = {m.os.family: m.os.only_read for m in machines if m.os.only_read}
+    for family, only_read in untested.items():
+        yield (
+            f"warning: vmha has not been tested on a real {family} yet. firewalld, "
+            "NetworkManager and netplan were tested on Debian. What vmha assumes of "
+            f"{only_read} was only read ({systems.PAGE}). Run vmha acceptance on a "
+            "node before you rely on this cluster."
+        )
+    for name in sorted({machine.firewall.other for machine in machines} - {""}):
+        nodes = listed([m.name for m in machines if m.firewall.other == name])
+        yield (
+            f"warning: the firewall {name} is active on {nodes}, and vmha configures "
+            f"only firewalld. Open the ports of {systems.PAGE} to all nodes first, or "
+            "Corosync and migrations will fail."
+        )
+
+
 def of_site(site: Site, has_storage: bool = False) -> Iterator[str]:
     """Yield what is known before the first change."""
     machines = site.machines
+    if lacks := machines[0].os.lacks:
+        each = listed([f"{feature} ({why})" for feature, why in lacks.items()])
+        yield f"This system cannot have {each}."
     if len({one.processor for one in machines}) > 1:
         kinds = "; ".join(f"{one.name}: {one.processor or '?'}" for one in machines)
         yield (

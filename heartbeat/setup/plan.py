@@ -13,8 +13,9 @@ from vmha.heartbeat.forecast import fencing, proof
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.render import lvm
-from vmha.heartbeat.setup import hosts
+from vmha.heartbeat.setup import hosts, ports, systems
 from vmha.heartbeat.setup.machine import (
+    LIBVIRT_UNITS,
     PACKAGES,
     READS_CONTROLLERS,
     REMOTE_PACKAGES,
@@ -30,11 +31,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Site", "cluster_of", "has_resources", "is_whole"]  # the terms of a plan
 
-SYSTEMS = {"debian 12": "3.16.1", "debian 13": "3.20.0"}
-"""Each with the feature set of the Pacemaker that it would install."""
 WATCHERS = ("GuestWatch", "Mirror", "NodeCapacity", "NodeHealth", "StorageGuard")
 WITNESSED = "a witness needs an even number of nodes: first run vmha setup --no-witness"
+BY_HAND = "docs/tutorial/by-hand.md describes the way by hand"
 INSTALL = "install"
+FIREWALL = "firewall"
+SELINUX = "selinux"
+LIBVIRT = "libvirt"
 NAMES = "names"
 KEYS = "keys"
 TRUST = "trust"
@@ -43,6 +46,7 @@ CLUSTER = "cluster"
 JOIN = "join"
 START = "start"
 FENCING = "fencing"
+BEFORE_BRIDGE = (INSTALL, FIREWALL, SELINUX, LIBVIRT, NAMES, KEYS, TRUST)
 
 
 class Step(NamedTuple):
@@ -56,10 +60,11 @@ class Step(NamedTuple):
 def obstacles(site: Site, has_packages: bool) -> list[Refusal]:
     """Return all that a person must decide or repair first.
 
-    ``has_packages``: vmha's own packages are at hand.
+    ``has_packages``: vmha's own packages, or the file of their repository, are at hand.
     """
     return [
         *_of_machines(site.machines, has_packages),
+        *_of_families(site.machines),
         *_of_names(site.machines),
         *_of_host_keys(site),
         *_of_members(site._replace(machines=site.members)),
@@ -67,14 +72,27 @@ def obstacles(site: Site, has_packages: bool) -> list[Refusal]:
     ]
 
 
+def _of_families(machines: Sequence[Machine]) -> Iterator[Refusal]:
+    """Yield that guests could not move: QEMU's machine types and firmware differ."""
+    known = [machine for machine in machines if systems.of(machine.system)]
+    if len({machine.os.family for machine in known}) > 1:
+        each = listed([f"{machine.name} runs {machine.system}" for machine in known])
+        yield Refusal(
+            "mixed-systems",
+            f"{each}, and guests cannot move safely between their builds of QEMU: "
+            "install the same distribution on all",
+        )
+
+
 def _of_versions(site: Site) -> Iterator[Refusal]:
     """Yield a new member whose Pacemaker is older than that of all the others.
 
     The oldest member is the DC, and it rejects an older one (controld_join_dc.c). In a
     new cluster that happens when the proof of its fencing has restarted that member.
+    Some systems tell their version only after the installation.
     """
-    members = [one for one in site.members if one.system in SYSTEMS]
-    if is_whole(site.machines):
+    members = [one for one in site.members if systems.of(one.system)]
+    if is_whole(site.machines) or not all(m.features or m.os.features for m in members):
         return
     for one in members:
         others = [other for other in members if other.name != one.name]
@@ -90,7 +108,7 @@ def _of_versions(site: Site) -> Iterator[Refusal]:
 
 def _features(machine: Machine) -> list[int]:
     """Return the two numbers of the feature set that a DC compares."""
-    text = machine.features or SYSTEMS[machine.system]
+    text = machine.features or machine.os.features
     return [cibs.number(part) for part in text.split(".")[:2]]
 
 
@@ -122,18 +140,19 @@ def _of_machines(machines: Sequence[Machine], has_packages: bool) -> Iterator[Re
                 f"{twin} and {one.name} are the same machine, or one is a copy of the "
                 "other: their /etc/machine-id is the same",
             )
-        if one.system not in SYSTEMS:
-            yield Refusal(
-                "system",
-                f"{one.name} runs {one.system or 'an unknown system'}, and vmha setup "
-                "supports Debian 12 and 13: "
-                "docs/how-to/rhel.md describes the way by hand",
-            )
-        elif not (has_packages or one.offers_vmha or "vmha" in one.packages):
+        yield from ports.obstacles(one)
+        if one.has_fips:
+            text = f"{one.name} is in FIPS mode, which forbids vmha's Ed25519 keys"
+            yield Refusal("system", f"{text}: {BY_HAND}")
+        if not systems.of(one.system):
+            text = systems.unsupported(one.name, one.system)
+            yield Refusal("system", f"{text}: {BY_HAND}")
+        elif not (has_packages or one.finds_vmha):
             yield Refusal(
                 "packages",
-                f"{one.name} cannot install vmha from its package sources: name the "
-                "folder of its .deb files with --packages",
+                f"{one.name} cannot install vmha from its package sources: add the "
+                "repository (docs/how-to/installation.md), or name the folder of "
+                f"{one.os.installer.files} with --packages",
             )
 
 
@@ -275,6 +294,9 @@ def steps(site: Site) -> list[Step]:
     newcomers = [name for name in site.newcomers if name in site.member_names]
     missing = {
         INSTALL: [one.name for one in machines if lacking(one)],
+        FIREWALL: [one.name for one in machines if ports.closed(site, one)],
+        SELINUX: [one.name for one in machines if one.booleans],
+        LIBVIRT: [one.name for one in machines if _lacks_sockets(one)],
         NAMES: [one.name for one in machines if not _finds_all(one, machines)],
         KEYS: [one.name for one in machines if not one.keys.own],
         TRUST: [one.name for one in machines if not _trusts_all(one, machines)],
@@ -303,6 +325,9 @@ def steps_of(missing: Mapping[str, Sequence[str]], texts: dict[str, str]) -> lis
 
 TEXTS = {
     INSTALL: "install the packages on {}",
+    FIREWALL: "open the cluster's ports in firewalld on {}, only to the other nodes",
+    SELINUX: "let SELinux allow guests on shared storage on {}",
+    LIBVIRT: "start the sockets of libvirt's daemons on {}, now and at boot",
     NAMES: "write the nodes' names into /etc/hosts on {}",
     KEYS: "make an ssh key for root on {}",
     TRUST: "let root log in from the other nodes on {}, for live migration",
@@ -316,13 +341,18 @@ TEXTS = {
 
 def lacking(machine: Machine) -> tuple[str, ...]:
     """Return the packages that a machine lacks."""
-    wanted = REMOTE_PACKAGES if machine.is_remote else PACKAGES
+    wanted = machine.os.named(REMOTE_PACKAGES if machine.is_remote else PACKAGES)
     missing = [name for name in wanted if name not in machine.packages]
     if not machine.packages.intersection(TIME_KEEPERS):
         missing.append(TIME_KEEPERS[0])
     if machine.has_controller and READS_CONTROLLERS not in machine.packages:
         missing.append(READS_CONTROLLERS)
     return tuple(missing)
+
+
+def _lacks_sockets(machine: Machine) -> bool:
+    """A machine that runs libvirtd keeps it: the modular daemons would stop it."""
+    return bool(machine.os.sockets) and not any(map(machine.is_active, LIBVIRT_UNITS))
 
 
 def _finds_all(machine: Machine, machines: Sequence[Machine]) -> bool:

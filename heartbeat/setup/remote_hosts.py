@@ -101,10 +101,11 @@ def obstacles(site: Site) -> Iterator[Refusal]:
         if host.is_remote and (plan.cluster_of(host) or plan.has_resources(host)):
             yield Refusal("other-cluster", plan.foreign(host))
         elif other in host.packages:
+            command = host.os.installer.exchange.format(wanted=wanted, other=other)
             yield Refusal(
                 "packages",
                 f"{host.name} has the package {other}, which excludes {wanted}: if no "
-                f'cluster uses it, run "apt-get install {wanted}" there',
+                f'cluster uses it, run "{command}" there',
             )
     if not site.remote_hosts:
         return

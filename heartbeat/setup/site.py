@@ -29,6 +29,10 @@ class Site(NamedTuple):
         """The machines' names."""
         return tuple(one.name for one in self.machines)
 
+    def machine(self, name: str) -> Machine:
+        """Return the machine of a name."""
+        return self.machines[self.names.index(name)]
+
     @property
     def members(self) -> tuple[Machine, ...]:
         """The machines that run Corosync, or are to."""

@@ -1,5 +1,4 @@
-"""Does the steps of a plan on the machines, over ssh and with the tools of Debian, pcs
-and Corosync.
+"""Does the steps of a plan on the machines, over ssh and with their own tools.
 
 Called by ``vmha setup``. Each step may be done twice, and may have been killed in the
 middle. Nothing that others have written is replaced: files keep their other lines, an
@@ -8,11 +7,8 @@ existing password file stays.
 
 from __future__ import annotations
 
-import base64
-import io
 import secrets
 import shlex
-import tarfile
 from functools import partial
 from typing import TypeVar
 
@@ -22,15 +18,25 @@ from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import cards, timing
 from vmha.heartbeat.records.unproven import FOLDER
-from vmha.heartbeat.setup import hosts, links, machine, plan, starting
+from vmha.heartbeat.setup import (
+    hosts,
+    installers,
+    links,
+    machine,
+    plan,
+    ports,
+    selinux,
+    starting,
+)
 from vmha.heartbeat.setup.plan import Site
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Mapping, Sequence
     from pathlib import Path
 
     from vmha.heartbeat.cluster.remote import Nodes
+    from vmha.heartbeat.setup.firewalld import Rule
     from vmha.heartbeat.setup.machine import Machine
     from vmha.heartbeat.setup.plan import Step
 
@@ -44,48 +50,10 @@ ONLINE_S = 120
 
 PING = "for a in {}; do (ping -c 2 -W 2 $a >/dev/null 2>&1 && echo $a) & done; wait"
 
-UNWANTED = (
-    "fence-agents",
-    "qemu-system-gui",
-    *(f"gstreamer1.0-{name}" for name in ("libav", "plugins-base", "plugins-good")),
-)
-"""Recommended by other packages, large, and of little use on these servers.
-
-SPICE recommends GStreamer to compress video, and works without it. On Debian 12 it
-brings 188 packages with 500 MB.
-"""
-
-# The sandbox user of apt must read the files. An installation that was interrupted is
-# completed first; what a person has changed in /etc stays.
-INSTALL = """\
-set -eu
-export DEBIAN_FRONTEND=noninteractive
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-chmod 755 "$folder"
-base64 -d | tar -xC "$folder"
-set -- {packages}
-for file in "$folder"/*.deb; do [ ! -e "$file" ] || set -- "$@" "$file"; done
-for name in {unwanted}; do
-    dpkg-query -W "$name" >/dev/null 2>&1 || set -- "$@" "$name-"
-done
-exec </dev/null
-{{
-    dpkg --configure -a || :
-    apt-get -q update || :
-    apt-get -qy --no-remove -o DPkg::Lock::Timeout=300 \\
-        -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold \\
-        install "$@" || touch "$folder/failed"
-}} >"$folder/said" 2>&1
-if [ -e "$folder/failed" ]; then
-    {{ grep '^E: ' "$folder/said" || tail -n 1 "$folder/said"; }} | head -n 1 >&2
-    exit 1
-fi
-modprobe -q -a ipmi_si ipmi_devintf || :
-"""
+# The copy has the file's SELinux label too.
 WRITE_HOSTS = """\
 set -eu
-cp -p /etc/hosts /etc/hosts.vmha
+cp --preserve=all /etc/hosts /etc/hosts.vmha
 cat >/etc/hosts.vmha
 sync /etc/hosts.vmha
 mv /etc/hosts.vmha /etc/hosts
@@ -144,8 +112,8 @@ MAKE_CLUSTER = "pcs cluster setup {setup}"
 HOLD = """\
 set -eu
 pcs cluster destroy
-sed -i '/^PCMK_node_start_state=/d' /etc/default/pacemaker
-echo PCMK_node_start_state=standby >>/etc/default/pacemaker
+sed -i '/^PCMK_node_start_state=/d' {settings}/pacemaker
+echo PCMK_node_start_state=standby >>{settings}/pacemaker
 """
 FORGET = """\
 if grep -q '^[[:space:]]*name: *{name}$' /etc/corosync/corosync.conf; then
@@ -163,13 +131,13 @@ WARN = f"mkdir -p {FOLDER} && cd {FOLDER} && touch {{}} && sync ."
 WARN_NO_MORE = f"cd {FOLDER} && rm -f {{}} && sync ."
 RELOAD = "corosync-cfgtool -R"
 RELEASE = "crm_attribute --type nodes --node {} --name standby --delete"
-NOT_HELD = "sed -i '/^PCMK_node_start_state=/d' /etc/default/pacemaker"
+NOT_HELD = "sed -i '/^PCMK_node_start_state=/d' {settings}/pacemaker"
 
 
 class Steps:
     """The machines ``names`` on their way to a cluster called ``cluster``.
 
-    ``debs`` are vmha's packages. ``newcomer`` is the last machine if it is to join the
+    ``files`` are vmha's packages. ``newcomer`` is the last machine if it is to join the
     cluster of the others. Methods raise Refused and Unreachable with a sentence
     that names the machine. ``remote`` are the remote hosts among the names.
     """
@@ -179,14 +147,14 @@ class Steps:
         nodes: Nodes,
         names: Sequence[str],
         cluster: str,
-        debs: Sequence[Path],
+        files: Sequence[Path],
         newcomer: str = "",
         remote: Sequence[str] = (),
     ) -> None:
         self._nodes = nodes
         self._names = names
         self._cluster = cluster
-        self._debs = debs
+        self._files = files
         self._newcomer = newcomer
         self._remote = remote
 
@@ -220,6 +188,9 @@ class Steps:
         """Do a step, all but that of fencing, which needs accounts."""
         does: dict[str, Callable[[Step, Site], None]] = {
             plan.INSTALL: self._install,
+            plan.FIREWALL: self._open_ports,
+            plan.SELINUX: self._set_booleans,
+            plan.LIBVIRT: self._start_libvirt,
             plan.NAMES: self._write_hosts,
             plan.KEYS: lambda s, _: self._on_all(s, MAKE_KEY),
             plan.TRUST: self._trust,
@@ -231,26 +202,56 @@ class Steps:
         does[step.kind](step, site)
 
     def _install(self, step: Step, site: Site) -> None:
-        self.install(
-            {m.name: plan.lacking(m) for m in site.machines if m.name in step.nodes}
-        )
+        lacking = {name: plan.lacking(site.machine(name)) for name in step.nodes}
+        self.install(site.machines, lacking)
 
-    def install(self, packages: Mapping[str, Sequence[str]]) -> None:
-        """Install each machine's packages; vmha from its files, if there are any."""
+    def install(
+        self, machines: Sequence[Machine], packages: Mapping[str, Sequence[str]]
+    ) -> None:
+        """Install packages on some of the machines; vmha preferably from its files."""
         deadline = Deadline(INSTALL_S)
         scripts = {}
         archives = {}
-        for node, lacking in packages.items():
-            files = self._debs if "vmha" in lacking else ()
-            names = [name for name in lacking if not (name == "vmha" and files)]
-            words = {"packages": shlex.join(names), "unwanted": shlex.join(UNWANTED)}
-            scripts[node] = INSTALL.format(**words)
-            archives[node] = base64.b64encode(_archive(files)).decode()
+        for node in (m for m in machines if m.name in packages):
+            names = [*packages[node.name]]
+            source = {}
+            if "vmha" in names:
+                text = "" if node.finds_vmha else repository(machines)
+                source = node.os.installer.source(self._files, text)
+            if source and installers.REPOSITORY not in source:
+                names.remove("vmha")
+            scripts[node.name] = node.os.installer.script(names)
+            archives[node.name] = installers.archive(source)
         self._each(
             list(packages),
             lambda name: self._nodes.run(name, scripts[name], deadline, archives[name]),
             deadline,
         )
+
+    def unavailable(self, node: Machine) -> list[str]:
+        """Return what a machine lacks, and dnf finds in no enabled repository."""
+        wanted = [name for name in plan.lacking(node) if name != "vmha"]
+        if node.os.installer != installers.DNF or not wanted:
+            return []
+        script = installers.DNF_OFFERS.format(packages=shlex.join(wanted))
+        offered = self.run([node.name], script, Deadline(PCS_S))[node.name].split()
+        return [name for name in wanted if name not in offered]
+
+    def _open_ports(self, step: Step, site: Site) -> None:
+        nodes = map(site.machine, step.nodes)
+        self.run_own({m.name: m.firewall.adding(ports.closed(site, m)) for m in nodes})
+
+    def close_ports(self, node: Machine, rules: Collection[Rule]) -> None:
+        """Remove some of vmha's rules from a machine's firewalld."""
+        if rules:
+            self.run_own({node.name: node.firewall.removing(rules)})
+
+    def _set_booleans(self, step: Step, site: Site) -> None:
+        self.run_own({n: selinux.setting(site.machine(n).booleans) for n in step.nodes})
+
+    def _start_libvirt(self, step: Step, site: Site) -> None:
+        sockets = shlex.join(site.machine(step.nodes[0]).os.sockets)
+        self._on_all(step, f"systemctl enable --quiet --now {sockets}")
 
     def _write_hosts(self, step: Step, site: Site) -> None:
         wanted = {name: rings[0] for name, rings in site.addresses.items()}
@@ -284,7 +285,8 @@ class Steps:
         A node that already knows it, from a run that was killed, removes it first.
         """
         (newcomer,) = step.nodes
-        self.run([newcomer], HOLD, Deadline(CLUSTER_S))
+        hold = HOLD.format(settings=site.machine(newcomer).os.settings)
+        self.run([newcomer], hold, Deadline(CLUSTER_S))
         addresses = [f"addr={one}" for one in site.addresses[newcomer]]
         words = {"name": shlex.quote(newcomer), "addresses": shlex.join(addresses)}
         self.let_pcs(ADD.format(wait_s=ONLINE_S, **words), site)
@@ -309,10 +311,12 @@ class Steps:
         """Let pcs take a node out of the cluster; the others forget it."""
         self.let_pcs(REMOVE.format(name=shlex.quote(name)), site)
 
-    def release(self, name: str) -> None:
+    def release(self, name: str, site: Site) -> None:
         """Let guests run on a node that has joined."""
         self.run(self._names[:1], RELEASE.format(shlex.quote(name)), Deadline(SHORT_S))
-        script = f"rm -f {machine.HELD}" if name in self._remote else NOT_HELD
+        script = NOT_HELD.format(settings=site.machine(name).os.settings)
+        if name in self._remote:
+            script = f"rm -f {machine.HELD}"
         self.run([name], script, Deadline(SHORT_S))
 
     def warn(self, site: Site, unproven: Sequence[str]) -> None:
@@ -347,6 +351,11 @@ class Steps:
             names, lambda name: ask(name, stdin=given.get(name, "")), deadline
         )
 
+    def run_own(self, scripts: Mapping[str, str]) -> None:
+        """Run each machine's own script, which may be too long for a command line."""
+        groups = {name: f"{{ {text}\n}} </dev/null\n" for name, text in scripts.items()}
+        self.run([*scripts], "sh", Deadline(PCS_S), groups)
+
     def _each(
         self,
         names: Sequence[str],
@@ -359,6 +368,12 @@ class Steps:
         if failed:
             raise Refused("; ".join(failed))
         return {n: a for n, a in answers.items() if not isinstance(a, AgentError)}
+
+
+def repository(machines: Sequence[Machine]) -> str:
+    """Return the file of vmha's repository: that of a node, else this machine's."""
+    theirs = (machine.repository for machine in machines if machine.repository)
+    return next(theirs, "") or machines[0].os.installer.own_repository()
 
 
 def first_timers(site: Site) -> timing.Timers:
@@ -389,12 +404,3 @@ def cluster_words(cluster: str, site: Site) -> list[str]:
         words += ["link", *pings]
     words += ["crypto", "cipher=aes256", "hash=sha256"]
     return [*words, "totem", f"token={timers.token_ms}", "token_coefficient=0"]
-
-
-def _archive(files: Sequence[Path]) -> bytes:
-    """Return files as a tar archive, an empty one for none."""
-    made = io.BytesIO()
-    with tarfile.open(fileobj=made, mode="w") as archive:
-        for file in files:
-            archive.add(file, file.name)
-    return made.getvalue()

@@ -15,7 +15,7 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.setup import bridge, plan
 from vmha.heartbeat.setup.controllers import PASSWORD_FILE
 from vmha.heartbeat.setup.leaving import DROP_KEYS
-from vmha.heartbeat.setup.plan import CLUSTER, FENCING, GUESTS, TRUST, Step
+from vmha.heartbeat.setup.plan import CLUSTER, FENCING, FIREWALL, GUESTS, TRUST, Step
 from vmha.heartbeat.setup.steps import CLUSTER_S, NOT_HELD
 
 TYPE_CHECKING = False
@@ -32,6 +32,7 @@ TEXTS = {
     GUESTS: "leave starting and stopping of guests to libvirt again on {}",
     bridge.KIND: "remove the bridge that vmha made on {}",
     TRUST: "no longer let root log in from the other nodes on {}",
+    FIREWALL: "close the ports that vmha opened in firewalld on {}",
 }
 
 STOP = "systemctl stop pacemaker"
@@ -85,6 +86,7 @@ def missing(site: Site, own: str) -> list[Step]:
         GUESTS: [m.name for m in machines if m.at_boot("libvirt-guests") == "masked"],
         bridge.KIND: [m.name for m in machines if bridge.reversal(site, m)],
         TRUST: [m.name for m in machines if _keys(m, site, own)],
+        FIREWALL: [m.name for m in machines if m.firewall.rules],
     }
     return plan.steps_of(left, TEXTS)
 
@@ -101,7 +103,11 @@ def take(step: Step, site: Site, steps: Steps, own: str) -> None:
     if step.kind == CLUSTER:
         # Everywhere first: a Pacemaker that still ran could fence a node that vanishes.
         steps.run(step.nodes, STOP, deadline)
-        steps.run(step.nodes, DESTROY, deadline)
+        settings = site.machine(step.nodes[0]).os.settings
+        steps.run(step.nodes, DESTROY.format(settings=settings), deadline)
+    elif step.kind == FIREWALL:
+        for machine in site.machines:
+            steps.close_ports(machine, machine.firewall.rules)
     elif step.kind == FENCING:
         files = shlex.join(PASSWORD_FILE.format(name) for name in site.names)
         for name in step.nodes:

@@ -21,6 +21,7 @@ from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.render import watchdog
 from vmha.heartbeat.render.marks import WATCHDOG_PROVEN
 from vmha.heartbeat.setup import plan
+from vmha.heartbeat.setup.machine import Machine
 from vmha.heartbeat.setup.plan import Site
 from vmha.heartbeat.setup.steps import CLUSTER_S, Steps
 
@@ -28,7 +29,8 @@ LATE_S = 4  # a timer of hardware is coarse; sbd's own test allows 6 s
 # Debian enables the unit at its installation, and Corosync would then need it.
 DISABLE = "systemctl disable --quiet sbd"
 # A node that is back before the others have counted it as reset would be fenced again.
-# SBD_DELAY_START would also delay every start after a clean stop.
+# SBD_DELAY_START would also delay every start after a clean stop. Ubuntu loads no
+# watchdog's module by itself, not even one that modules-load.d names.
 CONFIGURE = """\
 set -eu
 systemctl stop pacemaker
@@ -39,8 +41,8 @@ if grep -qsE '^(qemu-system|qemu-kvm|kvm$|libvirt_lxc)' /proc/[0-9]*/comm; then
     echo "it still runs a guest, and was not reset" >&2
     exit 1
 fi
-sed -i -E '/^SBD_(PACEMAKER|WATCHDOG_TIMEOUT)=/d' /etc/default/sbd
-printf 'SBD_PACEMAKER=yes\\nSBD_WATCHDOG_TIMEOUT={timeout_s}\\n' >>/etc/default/sbd
+sed -i -E '/^SBD_(PACEMAKER|WATCHDOG_TIMEOUT)=/d' {settings}/sbd
+printf 'SBD_PACEMAKER=yes\\nSBD_WATCHDOG_TIMEOUT={timeout_s}\\n' >>{settings}/sbd
 mkdir -p /etc/systemd/system/sbd.service.d /var/lib/vmha
 cat >/etc/systemd/system/sbd.service.d/vmha.conf <<'END'
 [Service]
@@ -49,11 +51,15 @@ ExecStartPre=/bin/sh -ec '{load}; [ ! -e {armed} ] || sleep {delay_s}'
 ExecStartPost=-/bin/sh -c 'touch {armed}; sync {armed}'
 ExecStopPost=-/bin/rm -f {armed}
 END
+if module=$(readlink /sys/class/watchdog/watchdog0/device/driver/module); then
+    echo "ExecStartPre=-/sbin/modprobe ${{module##*/}}" \\
+        >>/etc/systemd/system/sbd.service.d/vmha.conf
+fi
 {load}
 """
 # Whatever follows the test runs only if the watchdog has failed. The V disarms it.
 EXPIRE = """\
-. /etc/default/sbd
+. {settings}/sbd
 device=${{SBD_WATCHDOG_DEV:-/dev/watchdog}}
 systemctl enable --quiet sbd || exit 1
 sync
@@ -62,10 +68,20 @@ timeout {limit_s} sbd -w "$device" -1 {timeout_s} test-watchdog >/dev/null 2>&1
 sync
 [ ! -c "$device" ] || printf V >"$device"
 {start}
-echo "$device has not reset it within {timeout_s} s. It is late, or off: enable it" \\
-    "in the firmware, and let nothing else use it (RuntimeWatchdogSec of systemd)" >&2
+echo "$device has not reset it within {timeout_s} s." {advice} >&2
 exit 1
 """
+LATE_OR_OFF = (
+    "It is late, or off: enable it in the firmware, and let nothing else use it "
+    "(RuntimeWatchdogSec of systemd)"
+)
+# Linux corrects that only for the first version of the timer (iTCO_wdt.c).
+INTEL = "iTCO_wdt"
+SECOND_EXPIRY = (
+    "On some boards Intel's watchdog resets only at its second expiry, which is too "
+    f"late. If it is enabled in the firmware, blacklist {INTEL} and load another "
+    "driver, such as ipmi_watchdog"
+)
 # On another node, and to its end: the command may run on the node that is reset.
 OBSERVE = """\
 set -eu
@@ -98,17 +114,22 @@ FIXED = (
 def reset(steps: Steps, site: Site, node: str, state: Sbd, timeout_s: int) -> None:
     """Let the watchdog reset a node, and record that; raises Refused."""
     if not state.is_installed:
-        steps.install({node: ["sbd"]})
+        steps.install(site.machines, {node: ["sbd"]})
         steps.run([node], DISABLE, Deadline(CLUSTER_S))
     partner = next(name for name in site.names if name != node)
     is_new = any(machine.name == node for machine in site.replacements)
     is_relied_on = is_new or bool(waits_s(site))
-    text = script(node, state.driver or SOFTDOG, timeout_s, is_relied_on, is_new)
+    driver = state.driver or SOFTDOG
+    text = script(site.machine(node), driver, timeout_s, is_relied_on, is_new)
     steps.run([partner], text, Deadline(BOOT_S + CLUSTER_S + timeout_s))
 
 
 def script(
-    node: str, driver: str, timeout_s: int, is_relied_on: bool, is_new: bool = False
+    machine: Machine,
+    driver: str,
+    timeout_s: int,
+    is_relied_on: bool,
+    is_new: bool = False,
 ) -> str:
     """Return the partner's script. If it fails, a node that is relied on stays out.
 
@@ -116,6 +137,7 @@ def script(
     """
     delay_s = watchdog.wait_s(timeout_s) + timeout_s
     configure = CONFIGURE.format(
+        settings=machine.os.settings,
         start="" if is_new else qdevice.START_NODE,
         timeout_s=timeout_s,
         delay_s=delay_s,
@@ -124,12 +146,14 @@ def script(
         load=f"modprobe {SOFTDOG}" if driver == SOFTDOG else "true",
     )
     expire = EXPIRE.format(
+        settings=machine.os.settings,
+        advice=shlex.quote(SECOND_EXPIRY if driver == INTEL else LATE_OR_OFF),
         timeout_s=timeout_s,
         limit_s=timeout_s + LATE_S,
         disable=f"{DISABLE} pacemaker" if is_relied_on else DISABLE,
         start="" if is_relied_on else qdevice.START_NODE,
     )
-    name = shlex.quote(node)
+    name = shlex.quote(machine.name)
     return OBSERVE.format(
         node=name,
         configure=shlex.quote(configure),
@@ -179,7 +203,8 @@ def obstacles(states: Mapping[str, Sbd], accepts_softdog: bool) -> Iterator[Refu
             yield Refusal(
                 "no-watchdog",
                 f"{name} has no hardware watchdog (/dev/watchdog): enable it in the "
-                f"firmware, or add --softdog. {sbd.WEAKNESS}",
+                "firmware, load its driver with modprobe (Ubuntu loads none by "
+                f"itself), or add --softdog. {sbd.WEAKNESS}",
             )
 
 

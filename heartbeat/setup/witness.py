@@ -20,7 +20,7 @@ from vmha.heartbeat.corosync import reading
 from vmha.heartbeat.corosync.qdevice import PORT
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.setup import machine, plan, tiebreak, watchdog
+from vmha.heartbeat.setup import machine, plan, ports, systems, tiebreak, watchdog
 from vmha.heartbeat.setup.machine import QDEVICE, QNETD
 from vmha.heartbeat.setup.plan import Step
 
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 INSTALL, VOTE, FILE, DISMISS = "install", "vote", "file", "dismiss"
 TEXTS = {
     INSTALL: "install the packages of the quorum device on {}",
+    plan.FIREWALL: "open the witness's ports in firewalld on {}, only to the nodes",
     VOTE: "give {} a vote, now and at boot",
     FILE: "write {} into the cluster file, and apply it",
     DISMISS: "remove the witness {} from the cluster and from the cluster file",
@@ -51,6 +52,8 @@ for address in {addresses}; do
 done 2>/dev/null
 """
 START = "systemctl enable --quiet --now {}"
+# Only Debian's package makes the certificates.
+CERTIFY = "ls /etc/corosync/qnetd/nssdb/cert?.db 2>&1 || pcs qdevice setup model net"
 ADD = "pcs quorum device add model net host={address} algorithm=ffsplit"
 REMOVE = "pcs quorum device remove"
 _FACT = re.compile(r"^(\w[\w ]*): +(.*?) *$", re.MULTILINE)
@@ -130,10 +133,9 @@ def unfit(site: Site, host: Host) -> Iterator[Refusal]:
             f"{own.name} is a node or a guest of this cluster, so it would fail with a "
             "node: choose a machine outside",
         )
-    if own.system not in plan.SYSTEMS:
-        system = own.system or "an unknown system"
-        text = f"{own.name} runs {system}, and vmha setup supports Debian 12 and 13"
-        yield Refusal("system", text)
+    if not systems.of(own.system):
+        yield Refusal("system", systems.unsupported(own.name, own.system))
+    yield from ports.obstacles(own)
     if present not in (None, own.name, *own.plain_addresses):
         text = f"the cluster has the witness {present}: run vmha setup --no-witness"
         yield Refusal("other-witness", text)
@@ -158,6 +160,7 @@ def missing(
     is_voting = {*units} == {"enabled"} and all(v.has_witness for v in votes.values())
     wanted = {
         INSTALL: list(_lacking(site, own)),
+        plan.FIREWALL: [own.name] if ports.closed_on_witness(site, own) else [],
         VOTE: [] if is_voting else [own.name],
         FILE: [] if in_file and in_file == site.witness else [own.name],
     }
@@ -165,10 +168,10 @@ def missing(
 
 
 def _lacking(site: Site, host: Machine) -> dict[str, list[str]]:
-    """Return what apt is given on each machine; pcs would recommend Pacemaker."""
+    """Return what is installed on each machine; pcs would recommend Pacemaker."""
     found = {m.name: [QDEVICE] for m in site.machines if QDEVICE not in m.packages}
     if not host.packages >= {"pcs", QNETD}:
-        found[host.name] = ["--no-install-recommends", "pcs", QNETD]
+        found[host.name] = [host.os.installer.minimal, "pcs", QNETD]
     return found
 
 
@@ -196,10 +199,16 @@ class Witness:
 
     def install(self, host: Machine) -> None:
         """Install what the nodes and the witness lack."""
-        self._steps.install(_lacking(self._site, host))
+        self._steps.install([*self._site.machines, host], _lacking(self._site, host))
+
+    def open_ports(self, host: Machine) -> None:
+        """Let the nodes through the witness's firewalld."""
+        if rules := ports.closed_on_witness(self._site, host):
+            self._steps.run_own({host.name: host.firewall.adding(rules)})
 
     def add(self, host: Machine) -> None:
         """Let pcs add the device, and wait until every node counts its vote."""
+        self._on(host.name, CERTIFY)
         self._on(host.name, START.format(QNETD))
         if not self.address:
             self.address = self._reached(host)

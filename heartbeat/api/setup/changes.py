@@ -23,12 +23,13 @@ from vmha.heartbeat.setup import (
     fencing,
     leaving,
     mirror,
+    notes,
     tiebreak,
     undoing,
     watchdog,
     witness,
 )
-from vmha.heartbeat.setup.plan import Site, Step, cluster_of
+from vmha.heartbeat.setup.plan import FIREWALL, Site, Step, cluster_of
 from vmha.heartbeat.setup.steps import Steps
 
 RENAME = "file"
@@ -151,6 +152,9 @@ class SetWitness(ServerOperation[None]):
         device = reading.read(self.path).qdevice
         if refusals := list(witness.obstacles(site, votes, host)):
             return Checklist(site).planned(refusals)
+        if host:
+            for note in notes.of_systems([host.machine]):
+                context.notice(note)
         todo = witness.missing(site, votes, host, device.host if device else None)
         if todo:
             _current(self.path, self._nodes, names[0])
@@ -180,6 +184,8 @@ class SetWitness(ServerOperation[None]):
             tiebreak.settle(nodes, names, path)
         elif step.kind == witness.INSTALL:
             work.install(host.machine)
+        elif step.kind == FIREWALL:
+            work.open_ports(host.machine)
         elif step.kind == witness.VOTE:
             work.add(host.machine)
         else:

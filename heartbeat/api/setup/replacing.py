@@ -39,7 +39,7 @@ TEXTS = {
     "fencing is proven",
     PCS: "let pcs on the other nodes reach {}",
 }
-PREPARATIONS = (plan.INSTALL, plan.NAMES, plan.KEYS, plan.TRUST, plan.GUESTS)
+PREPARATIONS = (*plan.BEFORE_BRIDGE, plan.GUESTS)
 PAUSE_S = 2.0
 
 

@@ -23,7 +23,7 @@ from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent
 from vmha.heartbeat.render.watchdog import NEEDS_VOTES, SYNC_S, least_s, wait_s
-from vmha.heartbeat.setup import detection, fencing, plan, watchdog, witness
+from vmha.heartbeat.setup import detection, fencing, notes, plan, watchdog, witness
 from vmha.heartbeat.setup.machine import QDEVICE
 from vmha.heartbeat.setup.plan import FENCING, Site, Step
 from vmha.heartbeat.setup.proof import Proof
@@ -79,6 +79,8 @@ class Watchdogs:
         states = self._states(site)
         if name:
             host = witness.Witness(self.steps, site).look(name)
+            for note in notes.of_systems([host.machine]):
+                context.notice(note)
             yield from witness.unfit(site, host)
             yield from watchdog.against_witness(site, is_wanted=True)
         elif len(site.names) == 2 and not site.witness:
@@ -128,6 +130,7 @@ class Watchdogs:
                 work = witness.Witness(self.steps, site)
                 host = work.look(step.nodes[0]).machine
                 work.install(host)
+                work.open_ports(host)
                 work.add(host)
             return []
         has_begun = any(machine.is_active("sbd") for machine in site.machines)

@@ -42,9 +42,9 @@ from lab.embedded.plan import BMC_OPERATOR
 
 from vmha.heartbeat.records.revisions import PROPERTY
 from vmha.heartbeat.setup.detection import LENGTHEN
+from vmha.heartbeat.setup.installers import UNWANTED
 from vmha.heartbeat.setup.machine import PACKAGES, QDEVICE, QNETD
 from vmha.heartbeat.setup.shells import LOCK
-from vmha.heartbeat.setup.steps import UNWANTED
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -30,7 +30,7 @@ class Servers:
         site = Site(machines, ({"n1": "10.0.0.1", "n2": "10.0.0.2"},))
         self.lvm = lvm.SharedLvm(wanted, site, self, "/nonexistent/vmha.yaml")
 
-    def install(self, packages):
+    def install(self, _machines, packages):
         assert not packages
 
     def run(self, names, script, _deadline, stdin):
