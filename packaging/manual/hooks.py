@@ -96,7 +96,7 @@ def site_link(link: re.Match[str], page: str) -> str:
 
 
 def indent_lists(markdown: str) -> str:
-    """Indent the content of list items by four spaces, instead of the marker's width."""
+    """Indent the content of list items by four spaces, not by the marker's width."""
     lines = []
     margins: list[int] = []  # where the text of each open item begins
     is_code = False
@@ -122,7 +122,10 @@ def indent_lists(markdown: str) -> str:
 
 
 def on_page_content(html: str, **_: Any) -> str:
-    """Mark warnings, and let a click open a picture in its full size."""
+    """Mark warnings, let long keys and paths wrap, and let a click open a picture."""
+    html = re.sub(
+        r"<code>[^<]{24,}", lambda code: re.sub(r"\w[./]", r"\g<0><wbr>", code[0]), html
+    )
     html = html.replace("<p><strong>Warning:", '<p class="warning"><strong>Warning:')
     return re.sub(r'<img [^>]*src="([^"]+)"[^>]*>', r'<a href="\1">\g<0></a>', html)
 

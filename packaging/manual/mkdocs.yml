@@ -29,7 +29,7 @@ theme:
 
 markdown_extensions:
   - pymdownx.escapeall
-  - pymdownx.highlight
+  - pymdownx.highlight: { line_spans: __line }
   - pymdownx.superfences
   - sane_lists
   - toc: { permalink: true, toc_depth: 3 }
