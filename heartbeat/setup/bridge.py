@@ -1,7 +1,8 @@
 """The bridge that connects guests to the nodes' network: who lacks it, who may get it.
 
 Called by ``vmha setup``. A node is without network for some seconds, so one with guests
-is never changed. ``interfaces`` writes the configuration, and ``trial`` tries it.
+is never changed. ``ifupdown``, ``netplan`` or ``network_manager`` writes the
+configuration, and ``trial`` tries it.
 """
 
 from __future__ import annotations
@@ -13,14 +14,22 @@ from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.setup import interfaces, links, plan, trial
+from vmha.heartbeat.setup import (
+    ifupdown,
+    interfaces,
+    links,
+    netplan,
+    network_manager,
+    plan,
+    trial,
+)
 from vmha.heartbeat.setup.machine import BRIDGES, Machine
 from vmha.heartbeat.setup.plan import Site, Step
 from vmha.heartbeat.setup.steps import Steps
 
 KIND = "bridge"
 NAME = "br0"
-BY_HAND = "docs/how-to/nodes.md shows how to make it by hand"
+BY_HAND = "docs/how-to/bridge.md shows how to make it by hand"
 
 
 def _link(site: Site) -> Mapping[str, str]:
@@ -70,15 +79,39 @@ def change(site: Site, machine: Machine) -> trial.Change:
     if site.newcomer and theirs and len(lacking(site)) > 1:
         raise Refused(f"vmha cannot tell which card belongs in {min(theirs)}")
     card = network.holder(address)
-    path = interfaces.file_of(network, card, name)
+    tool = network.tool(card)
+    interfaces.require_fit(network, card, name)
+    beside = ""
+    if tool == interfaces.NETWORK_MANAGER:  # its profile has the zone
+        path, after, beside = network_manager.bridged(network, card, name)
+    else:
+        _require_zone(machine, card, name)
+        rewrite = netplan.bridged if tool == interfaces.NETPLAN else _with_ifupdown
+        path, after = rewrite(network, card, name)
+    files = (path, network.files[path], after, beside)
+    return trial.Change(machine.name, address, card, card, name, *files)
+
+
+def _with_ifupdown(
+    network: interfaces.Network, card: str, bridge: str
+) -> tuple[str, str]:
+    path = ifupdown.file_of(network, card)
     before = network.files[path]
     device = network.devices[card]
-    if device.kind == "bond":
-        interfaces.require_way_back(network, before, card)
-        after = interfaces.bridged_bond(before, card, name, device.mac)
-    else:
-        after = interfaces.bridged(before, card, name)
-    return trial.Change(machine.name, address, card, card, name, path, before, after)
+    if device.kind != "bond":
+        return path, ifupdown.bridged(before, card, bridge)
+    ifupdown.require_way_back(network, before, card)
+    return path, ifupdown.bridged_bond(before, card, bridge, device.mac)
+
+
+def _require_zone(machine: Machine, card: str, bridge: str) -> None:
+    """Raise Refused if the node's address would get other rules of firewalld."""
+    zones = machine.firewall.zones_of(card)
+    if zones != machine.firewall.zones_of(bridge):
+        raise Refused(
+            f'{bridge} needs the zone of {card}: run "firewall-cmd --zone={zones[0]} '
+            f'--change-interface={bridge}" there, and again with --permanent'
+        )
 
 
 def _is_member(machine: Machine) -> bool:
@@ -145,13 +178,16 @@ def among(steps: list[Step], site: Site) -> list[Step]:
 
 def make(step: Step, site: Site, steps: Steps, nodes: Nodes) -> None:
     """Give one node after the other the bridge; raises Refused and Unreachable."""
-    without = (m.name for m in site.machines if BRIDGES not in m.packages)
-    steps.install(
-        site.machines, {name: [BRIDGES] for name in without if name in step.nodes}
-    )
+    without = [
+        machine.name
+        for machine in map(site.machine, step.nodes)
+        if BRIDGES not in machine.packages
+        and interfaces.tool_of(change(site, machine).path) == interfaces.IFUPDOWN
+    ]
+    steps.install(site.machines, {name: [BRIDGES] for name in without})
     for name in step.nodes:
         site = steps.look()
-        machine = site.machines[site.names.index(name)]
+        machine = site.machine(name)
         if reason := in_use(site, machine):
             raise Refused(reason)
         trial.run(nodes, change(site, machine), _peer(site, name), _is_member(machine))
@@ -178,6 +214,8 @@ def reversal(site: Site, machine: Machine) -> trial.Change | None:
     if network.ports(name) != [card] or network.holder(address) != name:
         return None
     if any(device.parent in (card, name) for device in network.devices.values()):
+        return None
+    if network.files.get(network_manager.BRIDGE_FILE, "") != kept.get("beside", ""):
         return None
     for path, text in network.files.items():
         if text == kept.get("after"):

@@ -34,7 +34,7 @@ PASSWORD_FILE = "/etc/pacemaker/bmc-{}"  # noqa: S105 - a path
 ACCOUNT_S = 120.0
 FIELDS = "NODE ADDRESS USER PASSWORD"
 
-# What docs/explanation/capacity.md recommends: a node's own needs, and virtual
+# What docs/how-to/capacity.md recommends: a node's own needs, and virtual
 # processors for each real one.
 RESERVE_CPU = 1
 RESERVE_MIB = 2048

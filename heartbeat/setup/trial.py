@@ -15,6 +15,7 @@ from typing import NamedTuple
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster.remote import Nodes
+from vmha.heartbeat.setup import ifupdown, interfaces, netplan, network_manager
 from vmha.heartbeat.setup.interfaces import BYTES, KEPT
 from vmha.heartbeat.setup.shells import LOCK
 from vmha.heartbeat.setup.steps import CLUSTER_S, ONLINE_S
@@ -26,10 +27,10 @@ ASKS_S = 20.0
 WHOLE_S = 600.0
 READY, DONE, FAILED = "ready", "done", "failed: "
 
-# dhclient keeps its identity (DUID) in the device's lease file: with another one it
-# would get another address. bridge-utils switches IPv6 off on a port, and leaves it so.
-# ifdown deletes a bond and stops its cards; those with bond-master join by their ifup.
-SERVICE = r"""
+# A tool's SWITCH is between the two parts. It defines forward, which tries the file
+# "after", and back. It may define prepare and keep, which run before and after /etc
+# gets that file.
+_FUNCTIONS = r"""
 facts() {
     {
         echo "the MAC address $(cat "/sys/class/net/$1/address")"
@@ -38,51 +39,38 @@ facts() {
             awk '!/temporary|deprecated|tentative/ {print "the address", $4}'
         for family in -4 -6; do ip $family route show table all dev "$1"; done |
             awk '!/table local/ {print "the route", $1 ($2 == "via" ? " via " $3 : "")}'
+        ip -4 route show default | sed -n "1s/.* dev $1 .*/the first default route/p"
         grep -E '^(nameserver|search|domain)' /etc/resolv.conf
-        [ -z "$is_bond" ] || cards | sed 's/^/the bonded card /'
+        cards | sed 's/^/the bonded card /'
     } | sort -u
 }
-move() {
-    for leases in /var/lib/dhcp/dhclient /var/lib/dhcp/dhclient6; do
-        [ ! -e "$leases.$1.leases" ] ||
-            sed "s/\"$1\"/\"$3\"/" "$leases.$1.leases" >"$leases.$3.leases"
-    done
-    timeout -k 5 30 ifdown --force --ignore-errors -i "$PWD/$2" "$1"
-    ip address flush dev "$card"
-    ip link set dev "$card" down
-    if [ "$3" = "$card" ]; then
-        [ ! -e "/sys/class/net/$1" ] || ip link delete "$1"
-        ip link set dev "$card" addrgenmode eui64
-    fi
-    if [ "$is_bond" ]; then
-        [ "$1" = "$card" ] ||
-            timeout -k 5 30 ifdown --force --ignore-errors -i "$PWD/$2" "$card"
-        timeout -k 5 90 ifup --force $5 -i "$PWD/$4" "$card" || [ "$5" ] || return
-        for member in $members; do timeout -k 5 30 ifup --force $5 "$member"; done
-        [ "$3" != "$card" ] || return 0
-    fi
-    timeout -k 5 90 ifup --force $5 -i "$PWD/$4" "$3"
-}
-cards() { xargs -r -n 1 <"/sys/class/net/$card/bonding/slaves"; }
+cards() { [ -z "$is_bond" ] || xargs -r -n 1 <"/sys/class/net/$card/bonding/slaves"; }
 within() {
     for _ in $(seq "$1"); do $2 && return; sleep 1; done
     return 1
 }
-is_complete() { lost=$(facts "$to" | comm -13 - facts | head -n 1); [ -z "$lost" ]; }
+is_complete() { lost=$(facts "$1" | comm -13 - facts | head -n 1); [ -z "$lost" ]; }
+prepare() { :; }
+keep() { :; }
 save() {
     if [ "$from" = "$card" ]; then
-        mkdir -p "$kept" && install -m 600 before after "$kept" &&
+        mkdir -p "$kept" && install -m 600 before after beside "$kept" &&
             echo "$from $to" >"$kept/names" && sync "$kept"/* "$kept" || return
     fi
     real=$(readlink -f "$path") && new=${real%/*}/.vmha && cmp before "$real" &&
         cp -p "$real" "$new" && cat after >"$new" && sync "$new" &&
-        mv "$new" "$real" || return
+        prepare && mv "$new" "$real" || return
     sync "${real%/*}"
-    [ "$from" = "$card" ] || rm -rf "$kept"
 }
 end() {
-    if ! cmp -s after "$path"; then
-        move "$to" after "$from" before --ignore-errors
+    trap : TERM
+    if cmp -s after "$path"; then
+        keep
+        [ "$from" = "$card" ] || rm -rf "$kept"
+        result=done
+    else
+        back
+        within "$settle_s" "is_complete $from"
         # What somebody had added with ip is in no file.
         while read -r address; do ip address add "$address" dev "$from"; done <addresses
         for family in -4 -6; do
@@ -95,11 +83,22 @@ end() {
     $start || result="failed: its cluster has not started again ($result)"
     echo "$result" | tee state
 }
-is_bond= members=
-if [ -d "/sys/class/net/$card/bonding" ]; then
-    is_bond=yes
-    members=$(cards | xargs -r -n 1 ifquery --state | cut -d = -f 1)
+if [ "$from" = "$card" ]; then bridge=$to; else bridge=$from; fi
+[ ! -d "/sys/class/net/$card/bonding" ] || echo yes >bond
+is_bond=$(cat bond 2>/dev/null)
+"""
+# systemd runs it once more when the service has ended, however that has happened.
+_MAIN = r"""
+if [ "${1-}" = ended ]; then
+    while read -r pid <pid && grep -qsa service "/proc/$pid/cmdline"; do
+        kill "$pid"
+        sleep 1
+    done
+    result="its trial was killed"
+    ! grep -qx 'begun\|ready' state || end
+    exit 0
 fi
+echo $$ >pid
 facts "$from" >facts
 ip -o address show dev "$from" scope global permanent | awk '{print $4}' >addresses
 for family in -4 -6; do
@@ -110,15 +109,20 @@ done
 sleep 1
 trap end EXIT
 trap exit TERM
-result="ifup $to has failed"
-move "$from" before "$to" after || exit
-within "$settle_s" is_complete || { result="$to did not get $lost"; exit; }
+result="$to could not be started"
+forward || exit
+within "$settle_s" "is_complete $to" || { result="$to did not get $lost"; exit; }
 result="it did not answer over $to"
 echo ready >state
 within "$confirm_s" "test -e confirmed" || exit
 result="$path could not be replaced"
-save && result=done
+save
 """
+_SWITCHES = {
+    interfaces.IFUPDOWN: ifupdown.SWITCH,
+    interfaces.NETPLAN: netplan.SWITCH,
+    interfaces.NETWORK_MANAGER: network_manager.SWITCH,
+}
 # The lock lets a later vmha setup wait. The DHCP client outlives the service.
 # pcs refuses a stop that would cost the others their quorum.
 BEGIN = """\
@@ -127,11 +131,15 @@ if systemctl is-active --quiet vmha-bridge; then
     echo "another vmha setup changes its network" >&2; exit 1
 fi
 rm -rf {folder}; mkdir -m 700 {folder}; cd {folder}
-for file in before after service; do read -r text; echo "$text" | base64 -d >$file; done
+for file in before after beside service; do
+    read -r text; echo "$text" | base64 -d >$file
+done
 cmp -s before {path} || {{ echo {path} has changed meanwhile >&2; exit 1; }}
 {stop}
 echo begun >state
 systemd-run --quiet --collect --unit vmha-bridge --same-dir -E LC_ALL=C \\
+    -p TimeoutStopSec=600 \\
+    -p ExecStopPost='/usr/bin/flock --shared --close {lock} sh service ended' \\
     -p KillMode=process flock --shared --close {lock} sh service
 """
 STATE = f"cat {FOLDER}/state 2>/dev/null || echo '{FAILED}it has rebooted meanwhile'"
@@ -145,7 +153,8 @@ LOG_IN = (
 class Change(NamedTuple):
     """A node's ``address`` goes from one device to another; one of them is ``card``.
 
-    ``before`` and ``after`` are the texts of ifupdown's file ``path``.
+    ``before`` and ``after`` are the texts of the card's file ``path``. ``beside`` is
+    that of the bridge, if it has a file of its own.
     """
 
     node: str
@@ -156,6 +165,12 @@ class Change(NamedTuple):
     path: str
     before: str
     after: str
+    beside: str = ""
+
+
+def service(path: str) -> str:
+    """Return the node's script for a change of this file."""
+    return _FUNCTIONS + _SWITCHES[interfaces.tool_of(path)] + _MAIN
 
 
 def run(nodes: Nodes, change: Change, peer: str, stops_cluster: bool = False) -> None:
@@ -204,8 +219,10 @@ def begin(nodes: Nodes, change: Change, stops_cluster: bool = False) -> None:
         "start": f"pcs cluster start --wait={ONLINE_S}" if stops_cluster else "true",
     }
     head = "".join(f"{name}={shlex.quote(text)}\n" for name, text in variables.items())
-    files = [text.encode(BYTES) for text in (change.before, change.after)]
-    files.append((head + SERVICE).encode())
+    files = [
+        text.encode(BYTES) for text in (change.before, change.after, change.beside)
+    ]
+    files.append((head + service(change.path)).encode())
     stdin = "".join(f"{base64.b64encode(file).decode()}\n" for file in files)
     stop = "pcs cluster stop" if stops_cluster else ""
     path = shlex.quote(change.path)

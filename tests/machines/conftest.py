@@ -55,7 +55,7 @@ def pytest_runtest_makereport(item):
 def room(request, tmp_path_factory, pytestconfig):
     """Its machines are emulated, unless the test's module has ``USER_MODE = True``.
 
-    With ``BARE = True`` they are freshly installed. Emulated ones also get the module's
+    With ``BARE = True`` they are freshly installed. They also get the module's
     ``MORE_PACKAGES``.
     """
     progress = pytestconfig.stash[PROGRESS]

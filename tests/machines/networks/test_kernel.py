@@ -10,7 +10,7 @@ from lab.images import root
 from lab.machines import kernel
 
 from vmha.agents.network import request
-from vmha.heartbeat.setup import interfaces, trial
+from vmha.heartbeat.setup import ifupdown, trial
 
 pytestmark = pytest.mark.long
 INSTALLED = f"""
@@ -132,6 +132,7 @@ cd /run
 try() {
     printf %s "$3" >before
     printf %s "$4" >after
+    touch beside
     from=$1 to=$2 sh -c "$service" || :
 }
 works() {
@@ -195,7 +196,8 @@ def test_guests_keep_their_vlan_wherever_the_agent_runs_them(passes):
 
 @pytest.mark.parametrize("mode", BONDS)
 def test_a_bond_goes_into_the_bridge_and_back(mode, passes):
-    texts = {"mode": mode, "plain": BONDS[mode], "service": trial.SERVICE}
-    texts["bridged"] = interfaces.bridged_bond(BONDS[mode], "bond0", "br0", MAC)
+    texts = {"mode": mode, "plain": BONDS[mode]}
+    texts["service"] = trial.service("/etc/network/interfaces")
+    texts["bridged"] = ifupdown.bridged_bond(BONDS[mode], "bond0", "br0", MAC)
     head = "".join(f"{name}={shlex.quote(text)}\n" for name, text in texts.items())
     passes(head + TRIAL)

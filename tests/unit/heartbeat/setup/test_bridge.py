@@ -11,7 +11,8 @@ from unit.heartbeat.setup.test_command import said, servers
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.command import consent
 from vmha.heartbeat.setup import bridge, plan, trial, undoing
-from vmha.heartbeat.setup.interfaces import Device, Network, bridged, bridged_bond
+from vmha.heartbeat.setup.ifupdown import bridged, bridged_bond
+from vmha.heartbeat.setup.interfaces import Device, Network
 
 __all__ = ["servers"]  # a fixture
 
