@@ -50,6 +50,7 @@ STARTED_BY_TESTS = (
     *("corosync", "pacemaker", "pcsd", "pcsd-ruby", "sbd", "dlm", "lvmlockd"),
     *("lvmlocks", "multipathd", "nfs-server", "nfs-blkmap", "open-iscsi", "tgt"),
     *("corosync-qdevice", "corosync-qnetd", "ipmievd", "systemd-timesyncd"),
+    *("firewalld", "NetworkManager"),
 )
 # libvirt-guests: as docs/tutorial/by-hand.md says. The others only take processor time.
 MASKED = (
@@ -121,7 +122,9 @@ def cached(
     kernel = ""
     if is_user_mode:
         kernel = str(root.base(KERNEL_SUITE, progress, wanted=["user-mode-linux"]))
-        base.insert(0, root.extra_layer("tools", USER_MODE, base[0], progress))
+        base.insert(
+            0, root.extra_layer("tools", [*USER_MODE, *more], base[0], progress)
+        )
     elif more:
         base.insert(0, root.extra_layer("tools", list(more), base[0], progress))
     layer = root.layer(base, debs, progress)
