@@ -240,7 +240,7 @@ def _of_server(name: str, server: Server) -> Iterator[str]:
     elif not server.group and server.verdict != EMPTY:
         yield (
             f"{server.device} on {name} {server.verdict or 'cannot be read'}: name an "
-            "empty disk or partition (docs/how-to/nodes.md says how to empty one)"
+            "empty disk or partition (docs/reference/setup.md says how to empty one)"
         )
     if not server.drbd.startswith("8.4."):
         has = f"DRBD {server.drbd}" if server.drbd else "no DRBD"

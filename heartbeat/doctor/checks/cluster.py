@@ -52,7 +52,7 @@ def no_quorum_policy(evidence: Evidence) -> Iterator[Finding]:
     "A node that is down runs no guest, but counts for quorum. So the cluster "
     "survives fewer failures.",
     "Start it (pcs cluster start NODE), or remove it permanently (pcs cluster node "
-    "remove NODE). vmha setup replaces a lost server: docs/how-to/nodes.md.",
+    "remove NODE). vmha setup replaces a lost server: docs/how-to/replacing.md.",
     (STATUS,),
 )
 def node_down(evidence: Evidence) -> Iterator[Finding]:

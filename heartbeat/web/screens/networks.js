@@ -54,7 +54,7 @@ function networksView({ networks, unknown }) {
       "A ",
       manualLink("VLAN", "how-to/vlans.md"),
       " needs no set-up on the nodes: give its tag to a guest's card. A ",
-      manualLink("new bridge", "how-to/nodes.md#the-bridge-for-guests"),
+      manualLink("new bridge", "how-to/bridge.md"),
       " is made while its node is out of the cluster.",
     ),
   ];
