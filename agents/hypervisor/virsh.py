@@ -233,6 +233,13 @@ def console(uri: str, uuid: str, takes_over: bool) -> str:
     return f"exec {_line(uri, 'console', uuid, *flags)}"
 
 
+def serial_lines(uri: str, domain: str, count: int, limit_s: int) -> str:
+    """Return a script that prints the next lines of a guest's console, if they come."""
+    terminal = 'terminal=$($virsh ttyconsole "$uuid") || exit 1\n'
+    lines = f'timeout {limit_s} head --lines={count} "$terminal" || :\n'
+    return _about(uri, domain) + terminal + lines
+
+
 def define(uri: str) -> str:
     """Return the script that defines the guest on its standard input."""
     return f"{_line(uri, 'define', '/dev/stdin')} >&2"

@@ -7,7 +7,7 @@ from typing import NamedTuple, NoReturn
 
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.shutdown import MAINS, SUPPLIES, stored_cib
-from vmha.heartbeat.nodes.shutdown import hosts, nut, ups
+from vmha.heartbeat.nodes.shutdown import handover, hosts, nut, ups
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 
@@ -35,6 +35,10 @@ def look(context: Context) -> Readiness:
     for unit in ("nut-monitor", "vmha-ups"):
         if hosts.run_on(context, [context.nodes.own], f"systemctl is-active {unit}"):
             problems.append(f"{unit} does not run: systemctl enable --now {unit}")
+    # Only nut.target starts nut-monitor at a boot, and not every package enables it.
+    for unit in ("nut.target", "vmha-ups"):
+        if hosts.run_on(context, [context.nodes.own], f"systemctl is-enabled {unit}"):
+            problems.append(f"{unit} does not start at boot: systemctl enable {unit}")
     return Readiness(supply, list(devices.feeds), problems)
 
 
@@ -45,6 +49,8 @@ def serve(context: Context, policy: Policy) -> NoReturn:
     try:
         while True:
             service.step(nut.follow(nut.monitored()))
+            with hosts.noticed(context):
+                handover.answer(lambda: ups.power_off(context))
             context.deadline().sleep(ups.POLL_S)
     finally:
         with suppress(AgentError):
@@ -56,6 +62,10 @@ def power_off(context: Context, consent: runner.Consent) -> None:
     runner.require_root(context, "ups")
     if not consent.agrees("Stop all guests of the cluster, and switch this node off?"):
         raise Refused(runner.DECLINED.text)
+    if handover.is_confined():
+        if handover.request(context):
+            return
+        context.notice("vmha-ups.service does not answer: the guests stop in no order")
     ups.power_off(context)
 
 

@@ -12,7 +12,7 @@ Three invariants, which tests/lab/ownership/sites.pml checks:
 
 from __future__ import annotations
 
-from vmha.heartbeat.cluster.ownership import LEASE, Holding, Ownership
+from vmha.heartbeat.cluster.ownership import Holding, Ownership, lease_of
 
 
 def is_released(theirs: Ownership | None, is_active: bool) -> bool:
@@ -138,7 +138,7 @@ def without_lease(record: Ownership) -> Ownership:
 
 def leased(ours: Ownership, stop_s: int) -> Ownership:
     """Return the record of an owner that holds its lease."""
-    return ours._replace(lease=LEASE + ours.site, stop_s=stop_s)
+    return ours._replace(lease=lease_of(ours.site), stop_s=stop_s)
 
 
 def withdrawn(ours: Ownership, theirs: Ownership | None) -> Ownership:

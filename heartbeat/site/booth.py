@@ -15,32 +15,65 @@ from pathlib import Path
 from vmha.agents.cib import Configuration, is_false, is_true, number, tickets, times
 from vmha.agents.protocol import process
 from vmha.agents.protocol.errors import AgentError, Refused
-from vmha.heartbeat.cluster import answers, ownership
+from vmha.heartbeat.cluster import answers
+from vmha.heartbeat.cluster.ownership import lease_of
 from vmha.heartbeat.operation.context import Context
 
 CONFIG = "/etc/booth/vmha.conf"
-PREFIX = ownership.LEASE
+DAEMON = "/usr/sbin/boothd"
+KEY_SWITCH = "enable-authfile"
 STOPS_S, FENCES_S = 20, 60  # Pacemaker's defaults
 NOTICES_S = 60
 _SETTING = re.compile(r'^\s*([\w-]+)\s*=\s*"?([^"#\s]*)', re.MULTILINE)
 
 
-def settings(site: str) -> dict[str, str]:
-    """Return the settings of a site's lease, none without booth; raises Refused."""
+def _lines() -> list[tuple[str, str]]:
+    """Return each key of booth's file with its value; raises Refused."""
     try:
         text = Path(CONFIG).read_text("utf-8", "replace")
     except FileNotFoundError:
-        return {}
+        return []
     except OSError as error:
         raise Refused(f"{CONFIG} cannot be read: {error.strerror}") from error
+    return _SETTING.findall(text)
+
+
+def settings(site: str) -> dict[str, str]:
+    """Return the settings of a site's lease, none without booth; raises Refused."""
     stanzas: dict[str, dict[str, str]] = {}
     stanza: dict[str, str] = {}
-    for key, value in _SETTING.findall(text):
+    for key, value in _lines():
         if key == "ticket":
             stanza = stanzas[value] = dict(stanzas.get("__defaults__", {}))
             stanza.pop("acquire-after", None)  # not inherited: config.c, add_ticket
         stanza[key] = value
-    return stanzas.get(PREFIX + site, {})
+    return stanzas.get(lease_of(site), {})
+
+
+def warnings(site: str) -> list[str]:
+    """Say what is wrong with booth's file, if this node has one; raises Refused."""
+    given = dict(_lines())
+    if not given:
+        return []
+    faults = []
+    if not settings(site):
+        ticket = f'ticket = "{lease_of(site)}"'
+        faults.append(f"this site has no lease, because {CONFIG} lacks {ticket}")
+    is_switched_on = given.get(KEY_SWITCH, "").lower() in ("yes", "on", "1")
+    if "authfile" in given and not is_switched_on and _has_key_switch():
+        faults.append(
+            f"this booth ignores its key, so leases can be forged: add {KEY_SWITCH} = "
+            f"yes to {CONFIG}, and restart booth"
+        )
+    return faults
+
+
+def _has_key_switch() -> bool:
+    """Return whether booth has Red Hat's patch; other builds reject that setting."""
+    try:
+        return KEY_SWITCH.encode() in Path(DAEMON).read_bytes()
+    except OSError:
+        return False
 
 
 def acquire_after_s(site: str) -> int:
@@ -69,7 +102,7 @@ def holds(context: Context, cib: Configuration, site: str) -> bool:
 
     A dead boothd leaves its ticket granted. The clock alone does not end a lease.
     """
-    state = cib.root.find(f"{tickets.STATES}[@id='{PREFIX}{site}']")
+    state = cib.root.find(f"{tickets.STATES}[@id='{lease_of(site)}']")
     if state is None or not is_true(state.get("granted")):
         return False
     if number(state.get("expires") or "0") < context.now_s():
@@ -82,7 +115,7 @@ def holds(context: Context, cib: Configuration, site: str) -> bool:
 
 def call(context: Context, verb: str, *sites: str) -> None:
     """Run booth's client for the leases of these sites; raises AgentError."""
-    words = ["booth", verb, "-c", CONFIG, *(PREFIX + site for site in sites)]
+    words = ["booth", verb, "-c", CONFIG, *map(lease_of, sites)]
     result = process.run(words, context.deadline(15))
     if result.exit_code:
         raise Refused(f"{' '.join(words)} failed: {answers.reason(result)}")

@@ -73,6 +73,7 @@ def agree(context: Context, paired: Pairing) -> None:
     # The lease is read first: an answer from before its return proves nothing.
     has_booth = not paired.is_single and bool(booth.settings(paired.own))
     has_lease = has_booth and booth.holds(context, cib, paired.own)
+    _warn_of_booth(context, paired)
     peer_status = takeover.ask(paired, cib)
     sent = {g for g, how in replica.replicated(cib).items() if how.site == paired.site}
     new = _newcomers(cib, paired, peer_status, sent)
@@ -112,6 +113,12 @@ def agree(context: Context, paired: Pairing) -> None:
     _return_lease(context, paired, after, owners.all(after).values())
     if has_booth and not has_lease:
         booth.call(context, "grant", paired.own)
+
+
+def _warn_of_booth(context: Context, paired: Pairing) -> None:
+    if not paired.is_single:
+        for fault in booth.warnings(paired.own):
+            context.notice(f"warning: {fault}")
 
 
 def _created_anew(

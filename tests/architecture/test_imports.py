@@ -49,6 +49,8 @@ CAPABILITIES = (
     "recovery",
     "service",
     "load",
+    "support",
+    "acceptance",
 )
 
 # What they stand on: each imports only those that are named after it.

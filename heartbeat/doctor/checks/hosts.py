@@ -20,7 +20,7 @@ from vmha.heartbeat.doctor.check import (
     check,
 )
 from vmha.heartbeat.doctor.cib import Resource
-from vmha.heartbeat.doctor.evidence import Evidence
+from vmha.heartbeat.doctor.evidence import Evidence, Reading
 
 
 @check(
@@ -308,6 +308,10 @@ def guest_size(evidence: Evidence) -> Iterator[Finding]:
 
 
 MANAGERS = ("lockd", "sanlock")
+# virtlockd runs as virtlogd_t, which may make files in these. On NFS it may only
+# append, even with virt_use_nfs. Source: virt.te of CentOS Stream 9's policy.
+LOCKSPACE_TYPES = ("virt_var_lockd_t", "virt_var_lib_t")
+NEEDS_TYPE = f"with SELinux, virtlockd needs a lockspace of type {LOCKSPACE_TYPES[0]}"
 
 
 @check(
@@ -320,7 +324,7 @@ MANAGERS = ("lockd", "sanlock")
     "a lockspace on shared storage, or use sanlock.",
     (CIB, FACTS + "libvirt", FACTS + "guests"),
 )
-def disk_locks(evidence: Evidence) -> Iterator[Finding]:
+def disk_locks(evidence: Evidence) -> Iterator[CheckResult]:
     """Look for a lock manager on nodes whose guests have disks on shared storage."""
     shared: dict[str, set[str]] = {}
     for guest, node, one in evidence.hosted():
@@ -328,10 +332,31 @@ def disk_locks(evidence: Evidence) -> Iterator[Finding]:
             shared.setdefault(node, set()).add(guest)
     for node, libvirt in evidence.parts("libvirt"):
         manager = libvirt.text("lock_manager")
+        is_enforcing = libvirt.text("selinux") == "enforcing"
+        if is_enforcing and manager == "lockd":
+            yield from _lockspaces(node, libvirt, node in shared)
         if node in shared and manager not in MANAGERS:
             guests = ", ".join(sorted(shared[node])[:3])
             text = f"no lock manager is set for QEMU, and {guests} have shared disks"
+            if is_enforcing:
+                text += f"; {NEEDS_TYPE}"
             yield Finding(f"node {node}", text)
+
+
+def _lockspaces(node: str, libvirt: Reading, has_shared: bool) -> Iterator[CheckResult]:
+    """Yield only warnings: a local policy module may allow other types."""
+    subject = f"node {node}"
+    lockspaces = list(libvirt.objects("lockspaces"))
+    if has_shared and not lockspaces:
+        yield Finding(subject, f"qemu-lockd.conf names no lockspace; {NEEDS_TYPE}")
+    for lockspace in lockspaces:
+        path = lockspace.text("path")
+        kind = lockspace.text("type")
+        if not kind:
+            yield Unknown(subject, f"the SELinux type of {path} cannot be read")
+        elif kind not in LOCKSPACE_TYPES:
+            text = f"{path} has the type {kind}, so guests may not start: {NEEDS_TYPE}"
+            yield Finding(subject, text)
 
 
 def _missing(evidence: Evidence, kinds: tuple[str, ...]) -> Iterator[CheckResult]:

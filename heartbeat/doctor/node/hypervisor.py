@@ -14,6 +14,7 @@ from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.protocol import files
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
+from vmha.heartbeat.doctor.node import lockspaces
 
 QEMU_CONF = "/etc/libvirt/qemu.conf"
 USERFAULTFD = "/proc/sys/vm/unprivileged_userfaultfd"
@@ -60,6 +61,7 @@ def _of(connection: Connection, deadline: Deadline) -> dict[str, object]:
         "networks": [_shown(n) for n in inventory.networks(connection, deadline)],
         "pools": [_shown(p) for p in inventory.pools(connection, deadline)],
         "lock_manager": lock_manager(deadline),
+        **lockspaces.tell(deadline),
         "userfaultfd": has_userfaultfd(
             host.security(text), suitability.releases(connection, deadline), deadline
         ),

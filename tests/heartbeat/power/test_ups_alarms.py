@@ -10,8 +10,10 @@ import pytest
 from lab.operations.shutdown import _pair
 from lab.waiting import ENDLESS_S
 
+from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.api import ups as api
 from vmha.heartbeat.cluster import shutdown, transition
-from vmha.heartbeat.nodes.shutdown import hosts, nut, ups
+from vmha.heartbeat.nodes.shutdown import handover, hosts, nut, ups
 
 SILENT = ""
 POLICY = ups.Policy(60, 300, 120)
@@ -152,3 +154,58 @@ def test_only_a_power_failure_changes_the_cib_during_a_migration(
     ups.Service(cluster.context, POLICY).step(supply)
     is_published = cluster.cib.find(f".//nvpair[@name='{shutdown.SUPPLY}']") is not None
     assert (is_published, bool(cluster.log)) == (is_urgent, is_urgent)
+
+
+@pytest.fixture
+def upsmon(cluster, tmp_path, monkeypatch):
+    """Return the context of a SHUTDOWNCMD under SELinux: it reaches nothing."""
+    (tmp_path / "label").write_text("system_u:system_r:nut_upsmon_t:s0\0")
+    monkeypatch.setattr(handover, "OWN_LABEL", tmp_path / "label")
+    monkeypatch.setattr(handover, "REQUEST", tmp_path / "request")
+    return type(cluster.context)()
+
+
+def serve_once(cluster, monkeypatch):
+    readings = iter([nut.follow(nut.monitored())])
+    with monkeypatch.context() as patch:
+        patch.setattr(nut, "follow", lambda _: next(readings))
+        with pytest.raises(StopIteration):
+            api.serve(cluster.context, POLICY)
+
+
+@pytest.mark.parametrize(
+    ("status", "last"), [("OB LB", hosts.POWER_OFF), ("OL BYPASS", ups.WATCH_AGAIN)]
+)
+def test_under_selinux_the_service_does_the_work_of_upsmons_command(
+    cluster, upsmon, monkeypatch, status, last
+):
+    cluster.status = status
+    serve_once(cluster, monkeypatch)
+    assert cluster.scripts == []  # only upsmon decides that a node goes off
+    upsmon.sleep = lambda _: serve_once(cluster, monkeypatch)
+    assert upsmon.vmha("ups", "--power-off", "--yes")[0] == 0
+    assert cluster.scripts[-1] == ("n1", last)
+    assert bool(cluster.places) == (last == ups.WATCH_AGAIN)
+
+
+@pytest.mark.parametrize("has_accepted", [False, True])
+def test_under_selinux_the_node_goes_off_although_the_service_is_dead(
+    cluster, upsmon, has_accepted
+):
+    if has_accepted:
+        handover.REQUEST.mkdir()
+        (handover.REQUEST / handover.ACCEPTED).touch()
+    poll(cluster, "OB LB")
+    assert stops(cluster)
+    assert not handover.REQUEST.exists()
+
+
+def test_a_upsmon_that_would_be_gone_after_a_boot_is_a_problem(cluster):
+    def run(node, script, deadline):
+        if script == "systemctl is-enabled nut.target":
+            raise Refused("exit code 1")
+
+    poll(cluster, "OL")
+    assert "nut.target" not in cluster.context.vmha("ups")[1]
+    cluster.run = run
+    assert "systemctl enable nut.target" in cluster.context.vmha("ups")[1]

@@ -1,4 +1,7 @@
-"""The status as a DC writes it since Pacemaker 2.1.7, read by this machine's tools."""
+"""The status as a DC writes it since Pacemaker 2.1.7, read by this machine's tools.
+
+Ubuntu 24.04's 2.1.6 reads it as Debian 12's 2.1.5 does (lib/pengine/unpack.c).
+"""
 
 import json
 from contextlib import suppress
