@@ -25,6 +25,18 @@ LEASE, HEARD = "vmha-lease-", "vmha-heard-"
 """With a site's name: booth's ticket, and the ticket of its answer (``leases``)."""
 
 
+def lease_of(site: str) -> str:
+    """Return the name of a site's ticket in booth, which accepts neither "." nor "_".
+
+    Two sites must never share a ticket. No site's name begins with "-", so that marks
+    an escaped name.
+    """
+    if "." not in site and "_" not in site:
+        return LEASE + site
+    escaped = site.replace("-", "--").replace(".", "-d").replace("_", "-u")
+    return f"{LEASE}-{escaped}"
+
+
 class Ownership(NamedTuple):
     """``site`` owns a guest since ``epoch``; ``peer`` is always the other site's name.
 
@@ -55,7 +67,7 @@ class Ownership(NamedTuple):
     @property
     def own_lease(self) -> str:
         """The lease, if it is that of the site that stores this record."""
-        return "" if self.lease == LEASE + self.peer else self.lease
+        return "" if self.lease == lease_of(self.peer) else self.lease
 
 
 class Holding(NamedTuple):
