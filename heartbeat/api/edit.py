@@ -1,6 +1,7 @@
 """``vmha edit``: the cluster's file in an editor, until it is applied or given up.
 
 The edited text is in a file of its own, which is deleted only once it is applied.
+Programs give their settings to ``merge`` instead.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from vmha.heartbeat.apply.cluster_file import NAME, Draft, Overtaken
 from vmha.heartbeat.apply.comparison import Scope
 from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.cluster.live import Migrating, Moved
-from vmha.heartbeat.clusterfile import reading
+from vmha.heartbeat.clusterfile import editing, merging, reading
 from vmha.heartbeat.clusterfile.errors import BadClusterFile
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
@@ -32,6 +33,7 @@ from vmha.heartbeat.records.revisions import FOLDER, Revision
 
 EDITORS = ("editor", "nano", "vi")
 AGAIN = "Edit it again?"
+RESTLESS = "nothing was changed: the cluster changes all the time"
 TRIES = 3
 
 
@@ -63,6 +65,40 @@ def edit(
                 return outcome
     finally:
         copy.close()
+
+
+def merge(
+    context: Context, limits: Limits, consent: Consent, scope: Scope, path: str
+) -> ChangeOutcome:
+    """Apply the cluster's file with the settings at ``path``.
+
+    Raises BadClusterFile and CannotDo.
+    """
+    settings = merging.parse(reading.read_text(path), path)
+    for _ in range(TRIES):
+        checksum, revision = cluster_file.current(context)
+        try:
+            text = merging.merged(revision.text, settings, path)
+        except editing.Unfit as error:
+            raise CannotDo(str(error), "--merge") from error
+        draft = Draft(text, reading.parse(text, NAME), checksum)
+        operation = Apply(limits, draft, scope, command="edit")
+        if outcome := _attempt(operation, context, consent):
+            return outcome
+    raise CannotDo(RESTLESS)
+
+
+def _attempt(
+    operation: Apply, context: Context, consent: Consent
+) -> ChangeOutcome | None:
+    """Run it; return None if it must be planned again."""
+    try:
+        return runner.run(operation, context, consent)
+    except Migrating:
+        context.await_migrations()
+    except (Moved, Overtaken):
+        context.notice("The cluster has changed meanwhile.")
+    return None
 
 
 class WorkingCopy:
@@ -107,16 +143,10 @@ class WorkingCopy:
             text = reading.read_text(str(self.path))
             draft = Draft(text, reading.parse(text, NAME), self.revision)
             operation = Apply(limits, draft, scope, command="edit")
-            try:
-                outcome = runner.run(operation, self.context, consent)
-            except Migrating:
-                self.context.await_migrations()
-            except (Moved, Overtaken):
-                self.context.notice("The cluster has changed meanwhile.")
-            else:
+            if outcome := _attempt(operation, self.context, consent):
                 self.is_applied = outcome.state == runner.EXECUTED
                 return outcome
-        raise CannotDo("nothing was changed: the cluster changes all the time")
+        raise CannotDo(RESTLESS)
 
     def _merge(self) -> None:
         """Work in what others have changed; raises CannotDo if it overlaps."""

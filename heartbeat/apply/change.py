@@ -8,7 +8,7 @@ change is then planned again, and made if that plan is the same.
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Optional
 
@@ -17,6 +17,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.apply import cluster_file, starts
 from vmha.heartbeat.apply.proposal import Proposal
+from vmha.heartbeat.apply.target import Conflict
 from vmha.heartbeat.apply.undo import FOLDER, Journal
 from vmha.heartbeat.cluster import fence_keys
 from vmha.heartbeat.cluster.live import Moved
@@ -35,10 +36,14 @@ ChangeOutcome = Outcome[Optional[Proposal], str]
 
 
 class Limits(NamedTuple):
-    """How long Pacemaker's tools may take, and how long its work is waited for."""
+    """How long Pacemaker's tools may take, and how long its work is waited for.
+
+    Unless it ``may_restart``, a change that would restart a guest is a conflict.
+    """
 
     timeout_s: float
     wait_s: float | None = None
+    may_restart: bool = True
 
 
 def journal(context: Context) -> Journal:
@@ -47,8 +52,19 @@ def journal(context: Context) -> Journal:
     return Journal(f"{saved}.undo" if saved else FOLDER)
 
 
-def planned(proposal: Proposal) -> ChangePlan:
+def _restarts(proposal: Proposal) -> Iterator[Conflict]:
+    """Pacemaker's "move" is a stop and a start; a live one is called "migrate"."""
+    for action in proposal.actions:
+        if action.kind in ("restart", "move"):
+            text = f"{action.resource} would be restarted, which --no-restart forbids"
+            yield Conflict(f"resource {action.resource}", text)
+
+
+def planned(proposal: Proposal, may_restart: bool = True) -> ChangePlan:
     """Return the plan for a proposal; no flag accepts a conflict as it stands."""
+    if not may_restart:
+        conflicts = (*proposal.conflicts, *_restarts(proposal))
+        proposal = proposal._replace(conflicts=conflicts)
     refusals = [
         Refusal(
             "conflict", c.sentence, facts={"subject": c.subject, "option": c.option}
@@ -114,7 +130,7 @@ class ConfigurationChange(Operation[Optional[Proposal], str]):
         ``objections`` repeats the caller's own checks, after a change of the status.
         """
         proposal = plan.details
-        (timeout_s, wait_s) = self.limits
+        timeout_s, wait_s, _ = self.limits
         if proposal is None:
             raise Refused("there is no change to make")
         proposal = self._changed(context, proposal, objections)

@@ -60,7 +60,8 @@ class Apply(ConfigurationChange):
         restores = open_restores.objections(
             context, Configuration(proposal.before), Configuration(proposal.after)
         )
-        plan = planned(proposal._replace(reasons=(*proposal.reasons, *restores)))
+        proposal = proposal._replace(reasons=(*proposal.reasons, *restores))
+        plan = planned(proposal, self.limits.may_restart)
         is_edit = proposal.file_changes and not self.draft.path
         return replace(plan, is_empty=False) if is_edit else plan
 

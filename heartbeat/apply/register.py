@@ -124,7 +124,7 @@ class SingleChange(ConfigurationChange):
         proposal = proposed(
             view.document, after, view.deadline, context.progress, self.when_ready
         )
-        return planned(proposal._replace(reasons=reasons))
+        return planned(proposal._replace(reasons=reasons), self.limits.may_restart)
 
     def _objections(
         self, context: Context, now: Forecast, then: Forecast

@@ -112,6 +112,20 @@ def parse(text: str) -> tuple[Section, list[Problem]]:
     return walk.section(node, ()), walk.problems
 
 
+def content(text: str) -> dict[str, Any]:
+    """Return the ``plain`` mapping that a text holds."""
+    return dict(plain(parse(text)[0]))
+
+
+def plain(value: Any) -> Any:
+    """Return a copy that can be compared, and in which aliases share nothing."""
+    if isinstance(value, dict):
+        return {key: plain(inner) for key, inner in value.items()}
+    if isinstance(value, list):
+        return [plain(inner) for inner in value]
+    return None if isinstance(value, Other) else value
+
+
 def path_text(path: Path) -> str:
     """Write a path the way messages and ``--json`` do: ``rules[2].spread[0]``."""
     text = ""

@@ -7,8 +7,10 @@ result like any other cluster file, which finds what no longer fits.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
+
+from vmha.heartbeat.clusterfile import flow
 
 INDENT = 2
 SECTION = "guests"
@@ -124,12 +126,68 @@ def without_entry(text: str, name: str, section: str) -> str:
     return "".join(lines)
 
 
-def _section(text: str, name: str) -> tuple[_Span, tuple[_Span, _Span] | None]:
-    """Return the whole mapping, and a section's key and value; raises Unfit."""
+def with_setting(text: str, path: Sequence[str], content: Mapping[str, Any]) -> str:
+    """Return the text with the value that ``content`` has at a path, or lacks there.
+
+    Only the innermost entry with lines of its own is written anew. Raises Unfit.
+    """
+    text = text.removesuffix("\n") + "\n"
+    root = mapping = _root(text)
+    if not _is_block_mapping(root):
+        raise Unfit(path[0])
+    name, *rest = path
+    pair = root.entry(name)
+    while rest and pair and _is_block_mapping(pair[1]) and content[name]:
+        mapping = pair[1]
+        content = content[name]
+        name, *rest = rest
+        pair = mapping.entry(name)
+    column = mapping.children[0].event.start_mark.column
+    written: list[str] = []
+    if name in content:
+        write = _section_lines if mapping is root else flow.block
+        written += write(name, content[name], column)
+    lines = text.splitlines()
+    if pair is None:
+        lines[mapping.end : mapping.end] = written
+    else:
+        key, value = pair
+        first = key.event.start_mark.line
+        if written and value.end == first + 1:  # the comment behind it stays
+            written[0] += text[value.end_index :].partition("\n")[0]
+        lines[first : max(key.end, value.end)] = written
+    return "\n".join(lines) + "\n"
+
+
+def _section_lines(name: str, value: Any, column: int) -> Iterator[str]:
+    """Write a section with one entry a line, so that other commands can add theirs."""
+    if not (value and isinstance(value, (dict, list))):
+        yield from flow.block(name, value, column)
+        return
+    yield f"{' ' * column}{flow.scalar(name)}:"
+    for item in value:
+        if isinstance(value, dict):
+            yield from flow.block(item, value[item], column + INDENT)
+        else:
+            yield f"{' ' * (column + INDENT)}- {flow.text(item)}"
+
+
+def _is_block_mapping(span: _Span) -> bool:
+    import yaml
+
+    return isinstance(span.event, yaml.MappingStartEvent) and not span.event.flow_style
+
+
+def _root(text: str) -> _Span:
     import yaml
 
     events = yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
-    root = _span(next(e for e in events if isinstance(e, yaml.NodeEvent)), events)
+    return _span(next(e for e in events if isinstance(e, yaml.NodeEvent)), events)
+
+
+def _section(text: str, name: str) -> tuple[_Span, tuple[_Span, _Span] | None]:
+    """Return the whole mapping, and a section's key and value; raises Unfit."""
+    root = _root(text)
     section = root.entry(name)
     value = section[1] if section else root
     is_block = value.children and not value.event.flow_style

@@ -17,11 +17,13 @@ _PLAIN = re.compile(r"[A-Za-z_/](?:[A-Za-z0-9_./+@-]|:(?=[A-Za-z0-9_/]))*")
 _WORDS = re.compile(r"y|n|yes|no|true|false|on|off|null|nan|inf", re.IGNORECASE)
 _ADDRESS = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+")
 
-Value = Union[str, int, float, bool, Sequence["Value"], Mapping[str, "Value"]]
+Value = Union[str, int, float, bool, Sequence["Value"], Mapping[str, "Value"], None]
 
 
 def text(value: Value) -> str:
     """Return a value on one line."""
+    if value is None:
+        return "null"
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, (int, float)):

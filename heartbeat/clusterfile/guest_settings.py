@@ -22,14 +22,14 @@ def changed(text: str, guest: str, settings: Mapping[str, str]) -> str:
     An empty value removes its key. A guest's backup replaces that of its class as a
     whole, so it begins as a copy of that.
     """
-    before = _content(text)
-    wanted = _content(text)
+    before = document.content(text)
+    wanted = document.content(text)
     entry = wanted["guests"][guest]
     for path in sorted(settings, key=lambda path: path != "class"):
         of_class = (before.get("classes") or {}).get(entry.get("class"), {})
         is_inherited = path.startswith("backup.") and "backup" not in entry
         if is_inherited:
-            entry["backup"] = _plain(of_class.get("backup", {}))
+            entry["backup"] = document.plain(of_class.get("backup", {}))
         _put(entry, path.split("."), _value(path, settings[path]))
         if is_inherited and entry.get("backup") == of_class.get("backup"):
             entry.pop("backup", None)
@@ -38,22 +38,9 @@ def changed(text: str, guest: str, settings: Mapping[str, str]) -> str:
             text = editing.without_value(text, guest, key)
             if key in entry:
                 text = editing.with_value(text, guest, key, flow.text(entry[key]))
-    if _content(text) != wanted:  # anchors and merge keys tie entries together
+    if document.content(text) != wanted:  # anchors and merge keys tie entries together
         raise editing.Unfit(f"guests.{guest}")
     return text
-
-
-def _content(text: str) -> dict[str, Any]:
-    return dict(_plain(document.parse(text)[0]))
-
-
-def _plain(value: Any) -> Any:
-    """Return a copy that can be compared, and in which aliases share nothing."""
-    if isinstance(value, dict):
-        return {key: _plain(inner) for key, inner in value.items()}
-    if isinstance(value, list):
-        return [_plain(inner) for inner in value]
-    return None if isinstance(value, document.Other) else value
 
 
 def _value(path: str, text: str) -> flow.Value | None:

@@ -39,6 +39,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     text = "apply FILE although it reverts later changes to the cluster's file"
     parser.add_argument("--overwrite", action="store_true", help=text)
     difference.add_change(parser, "apply it despite the objections that are listed")
+    difference.add_no_restart(parser)
 
 
 def run(arguments: argparse.Namespace, streams: Streams) -> int:

@@ -81,6 +81,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--wait", type=amounts.wait, metavar="S", help=text)
     parser.add_argument("--force", action="store_true", help="accept the objections")
+    difference.add_no_restart(parser)
     consent.add(parser)
     disks.add_dry_run(parser)
     difference.add_output(parser)
@@ -172,7 +173,7 @@ def run(arguments: argparse.Namespace, streams: Streams) -> int:
     context = terminal.context(
         arguments, streams, lambda plan: _plan(plan.details, streams)
     )
-    limits = api.Limits(arguments.timeout, wait_s)
+    limits = api.Limits(arguments.timeout, wait_s, not arguments.no_restart)
     allowed = terminal.consent(arguments, streams)
     outcome = api.create(context, limits, allowed, _source(arguments, context), options)
     if outcome.refusals and arguments.json:

@@ -82,6 +82,13 @@ def add_edit(parser: argparse.ArgumentParser) -> None:
     text = "a cluster file (default: ./vmha.yaml if it exists, else the cluster's own)"
     parser.add_argument("--file", metavar="PATH", help=text)
     add_change(parser, "do it despite the objections")
+    add_no_restart(parser)
+
+
+def add_no_restart(parser: argparse.ArgumentParser) -> None:
+    """Declare the guard for a caller who does not read the plan."""
+    text = "refuse if Pacemaker would restart a running guest, also with --force"
+    parser.add_argument("--no-restart", action="store_true", help=text)
 
 
 def request(
@@ -105,9 +112,10 @@ def request(
         else:
             show_plan(proposal, streams)
 
+    may_restart = not getattr(arguments, "no_restart", False)
     return (
         terminal.context(arguments, streams, show_change),
-        Limits(arguments.timeout, arguments.wait),
+        Limits(arguments.timeout, arguments.wait, may_restart),
         terminal.consent(arguments, streams),
     )
 

@@ -174,7 +174,8 @@ class SetUp(ServerOperation[Built]):
         if self._wants_bridge and (refusals := list(bridge.obstacles(site))):
             return Checklist(site).planned(refusals)
         self._checklist: Checklist = Checklist(site, self._missing(site) + disks)
-        return self._with_lvm().planned()
+        plan = self._with_lvm().planned()
+        return replace(plan, facts={**plan.facts, "unproven": needs.unproven(site)})
 
     def _with_lvm(self) -> Checklist:
         site, todo = self._checklist

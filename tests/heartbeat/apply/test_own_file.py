@@ -7,16 +7,13 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from lab.clusters.context import FakeContext
-from lab.clusters.examples import probed
+from lab.clusters.own_file import FILE, Site
 from lxml import etree
 
-from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.api.check import own_file
 from vmha.heartbeat.api.setup import private_copy
 from vmha.heartbeat.apply import guest_entry
 from vmha.heartbeat.backup.clone import resource
-from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.doctor import source
 from vmha.heartbeat.doctor.checks.cluster_file import file_copies
 from vmha.heartbeat.doctor.cib import Cib
@@ -24,92 +21,8 @@ from vmha.heartbeat.domain.meta import with_meta
 from vmha.heartbeat.guests.resize import utilization
 from vmha.heartbeat.operation.runner import EXECUTED, PLANNED, Consent, Outcome, Plan
 from vmha.heartbeat.records.restores import Phase, Restore, RestoreRecord
-from vmha.heartbeat.records.revisions import Revisions, named
+from vmha.heartbeat.records.revisions import named
 from vmha.heartbeat.render.marks import EXCHANGE
-
-FILE = """\
-# für den Shop
-cluster: {name: shop}
-nodes:
-  n1: {capacity: {cpu: 8, memory_mib: 65536}, fencing: [[{agent: fence_x, ip: bmc1}]]}
-  n2: {capacity: {cpu: 8, memory_mib: 65536}, fencing: [[{agent: fence_x, ip: bmc2}]]}
-guests:
-  db: {cpu: 2, memory_mib: 4G}  # large
-  web: {cpu: 1, memory_mib: 512}
-rules:
-- {pin: [db], to: [n1], hard: false}
-policy: {tolerate: 0, health: false, guest_overhead_mib: 64}
-"""
-UP = 'in_ccm="true" crmd="online" join="member" expected="member"'
-CIB = f"""\
-<cib validate-with="pacemaker-3.8" epoch="1" num_updates="0" admin_epoch="0"
-crm_feature_set="3.16.1" have-quorum="1">
-<configuration><crm_config/><nodes><node id="1" uname="n1"/>
-<node id="2" uname="n2"/></nodes><resources/><constraints/></configuration><status>
-<node_state id="1" uname="n1" {UP}/><node_state id="2" uname="n2" {UP}/></status></cib>
-"""
-
-
-class Site(Cluster):
-    """Is the cluster and its nodes; ``own`` is where commands run."""
-
-    def __init__(self, folder, monkeypatch):
-        self.folder, self.patch, self.cib = folder, monkeypatch, folder / "cib.xml"
-        super().__init__({"CIB_file": str(self.cib)})
-        self.cib.write_text(CIB)
-        self.own, self.away, self.is_busy = "n1", (), False
-        self.copy = folder / "mine.yaml"
-        self.copy.write_text(FILE)
-
-    def read(self, deadline):
-        """Pacemaker probes each new resource on every node."""
-        document = super().read(deadline)
-        for state in document.xpath("status/node_state[not(lrm)]"):
-            lrm = etree.SubElement(state, "lrm", id=state.get("id"))
-            etree.SubElement(lrm, "lrm_resources")
-        return probed(document)
-
-    def is_idle(self, deadline):
-        return not self.is_busy
-
-    def run(self, node, script, deadline, stdin=""):
-        if node in self.away:
-            raise Refused("ssh cannot reach it")
-        words = ["sh", "-c", script.replace(f"/{self.own}/files", f"/{node}/files")]
-        return subprocess.check_output(words, input=stdin, text=True)
-
-    @property
-    def context(self):
-        context, home = FakeContext(self, self), self.folder / self.own
-        context.revisions = Revisions(lambda: self, str(home / "files"))
-        self.patch.setattr("vmha.heartbeat.apply.change.FOLDER", str(home / "undo"))
-        return context
-
-    @property
-    def live(self):
-        return etree.parse(self.cib).getroot()
-
-    @property
-    def text(self):
-        return self.vmha("edit --print")
-
-    def vmha(self, line, code=0, editor=""):
-        context = self.context
-        context.environ = {"EDITOR": editor}
-        ended, out, err = context.vmha(*line.split())
-        assert ended == code, out + err
-        return out + err
-
-    def sed(self, script, code=0):
-        return self.vmha("edit --yes", code, f"sed -i '{script}'")
-
-    def by_hand(self, make):
-        """Change the CIB, and let the guests start."""
-        self.cib.write_bytes(etree.tostring(make(self.live)))
-        subprocess.check_output(["crm_simulate", "-SQx", self.cib, "-O", self.cib])
-
-    def stored(self, node):
-        return "".join(p.read_text() for p in (self.folder / node).glob("*/*"))
 
 
 @pytest.fixture
@@ -445,3 +358,32 @@ def test_set_leaves_an_unconfirmed_restore_its_folder(site, tmp_path):
     RestoreRecord(tmp_path / "db", cluster).write(Restore("a", Phase.RESTORED, ()))
     assert "backup confirm db" in site.vmha("set db backup.folder=/c --yes", code=1)
     site.vmha("set db backup.folder=/c --yes --force")
+
+
+def merge(site, text, flags="--yes", code=0):
+    (site.folder / "part.yaml").write_text(text)
+    output = site.vmha(f"edit --merge part.yaml --json-lines {flags}", code)
+    return {e["event"]: e["facts"] for e in map(json.loads, output.splitlines())}
+
+
+def test_a_merge_is_planned_made_once_and_undone(site):
+    part = "guests: {db: {priority: 7}}"
+    assert not merge(site, part, "--dry-run")["plan"]["is_empty"]
+    assert site.text == FILE
+    merge(site, part)
+    assert site.text == FILE.replace("4G}", '"4G", priority: 7}')
+    before = site.cib.read_text()
+    assert merge(site, part)["plan"]["is_empty"]
+    assert site.cib.read_text() == before
+    site.vmha("undo --yes")
+    assert site.text == FILE
+
+
+def test_force_does_not_override_no_restart(site):
+    site.by_hand(lambda live: live)
+    part = "guests: {web: {priority: 9, options: {force_stop: true}}}"
+    refusal = merge(site, part, "--yes --force --no-restart", 1)["refusal"]
+    assert refusal["subject"] == "resource web"
+    assert site.text == FILE
+    actions = merge(site, part)["plan"]["actions"]
+    assert [(a["kind"], a["guest"]) for a in actions] == [("restart", "web")]
