@@ -17,6 +17,8 @@ from lab.checkout.source import ROOT
 from lab.clusters.own_file import FILE, Site
 
 SECRET = "not-for-a-log"
+# Not the text itself: ansible-core 2.19 quotes the playbook's lines at a failed task.
+FROM_VAULT = "{{ lookup('env', 'SECRET') }}"
 # A saved CIB has no file of its own, so the subcommands that need one get the lab's.
 VMHA = """\
 #!{python}
@@ -70,7 +72,7 @@ def site(tmp_path, monkeypatch):
 
 
 def output(home, *argv, cwd=None):
-    environ = {**os.environ, "HOME": str(home), "LC_ALL": "C.UTF-8"}
+    environ = {**os.environ, "HOME": str(home), "LC_ALL": "C.UTF-8", "SECRET": SECRET}
     environ |= {"ANSIBLE_PIPELINING": "1", "ANSIBLE_REMOTE_TMP": str(home / "tmp")}
     done = subprocess.run(
         argv,
@@ -138,8 +140,8 @@ def test_a_guest_is_removed_once_and_no_setting_brings_it_back(home, site):
 @pytest.mark.long
 def test_bad_tasks_fail_without_a_change_or_a_password(home, site):
     account = {"node": "n1", "address": "bmc1", "username": "fence"}
-    accounts = [{**account, "password": f"a\n{SECRET} b c d"}]
-    fencing = [[{"agent": "fence_x", "password": SECRET}]]
+    accounts = [{**account, "password": f"a\n{FROM_VAULT} b c d"}]
+    fencing = [[{"agent": "fence_x", "password": FROM_VAULT}]]
     restarting = {"guests": {"web": {"options": {"force_stop": True}}}}
     tasks = {
         "restarted": task("cluster_file", settings=restarting, force=True),
@@ -151,7 +153,7 @@ def test_bad_tasks_fail_without_a_change_or_a_password(home, site):
         "every run": task("guest", name="web", disks=["+1G"]),
         "unknown": task("guest", name="web", disks=["1G"], state="stopped"),
         "would start": task("guest", name="new", definition="n.xml", state="stopped"),
-        "CIB_file": task("guest", name="new", image="i", user_data=SECRET),
+        "CIB_file": task("guest", name="new", image="i", user_data=FROM_VAULT),
     }
     before = site.cib.read_text()
     _, results = play(home, *tasks.values())

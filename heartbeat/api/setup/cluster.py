@@ -15,6 +15,7 @@ from vmha.heartbeat.api.setup.replacing import Replacing
 from vmha.heartbeat.api.setup.watchdog import Request
 from vmha.heartbeat.cluster.remote import Nodes
 from vmha.heartbeat.clusterfile import reading, writing
+from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation import runner
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import BadUsage, CannotDo
@@ -27,6 +28,7 @@ from vmha.heartbeat.setup import (
     controllers,
     detection,
     fencing,
+    installers,
     lvm,
     mirror,
     notes,
@@ -37,7 +39,7 @@ from vmha.heartbeat.setup import (
 )
 from vmha.heartbeat.setup import plan as needs
 from vmha.heartbeat.setup.plan import Site
-from vmha.heartbeat.setup.steps import Steps
+from vmha.heartbeat.setup.steps import Steps, repository
 from vmha.heartbeat.setup.watchdog import against_joining
 
 __all__ = ["Checklist", "Options", "Request", "join", "set_up"]
@@ -151,10 +153,9 @@ class SetUp(ServerOperation[Built]):
     def plan(self, context: Context) -> Plan[Checklist]:
         """Find what the servers lack."""
         self._nodes: Nodes = checklist.shells(context, self.names)
-        debs = sorted(self.options.packages.glob("vmha*.deb"))
-        site = self._look(debs)
-        refusals = needs.obstacles(site, bool(debs))
-        if refusals := refusals or list(remote_hosts.obstacles(site)):
+        files = installers.package_files(self.options.packages)
+        site = self._look(files)
+        if refusals := self._examine_systems(context, site, files):
             return Checklist(site).planned(refusals)
         self._lvm = lvm.SharedLvm(
             self.options.lun, site, self._steps, self.options.path
@@ -177,13 +178,36 @@ class SetUp(ServerOperation[Built]):
         plan = self._with_lvm().planned()
         return replace(plan, facts={**plan.facts, "unproven": needs.unproven(site)})
 
+    def _examine_systems(
+        self, context: Context, site: Site, files: Sequence[Path]
+    ) -> list[Refusal]:
+        """Return why these servers cannot be nodes, or give the warnings about them."""
+        installer = site.machines[0].os.installer
+        has_files = any(file.match(installer.files) for file in files)
+        refusals = needs.obstacles(site, has_files or bool(repository(site.machines)))
+        if refusals := refusals or list(remote_hosts.obstacles(site)):
+            return refusals
+        for machine in site.machines:
+            if names := self._steps.unavailable(machine):
+                text = f"dnf on {machine.name} does not find {listed(names)}"
+                refusals.append(Refusal("packages", f"{text}: {installers.ENABLE}"))
+        if refusals:
+            return refusals
+        without = [machine.name for machine in site.machines if not machine.finds_vmha]
+        if without and not has_files:
+            text = f"{installer.repository} will be copied to {listed(without)}"
+            context.notice(f"vmha comes from its repository: {text}.")
+        for note in notes.of_systems(site.machines):
+            context.notice(note)
+        return []
+
     def _with_lvm(self) -> Checklist:
         site, todo = self._checklist
         return Checklist(site, [*self._first_steps, *todo, *self._last_steps])
 
-    def _look(self, debs: Sequence[Path]) -> Site:
+    def _look(self, files: Sequence[Path]) -> Site:
         """Look at the servers; the first speaks for the cluster, so it must have it."""
-        rest = (self.options.cluster, debs, self.newcomer, self._remote)
+        rest = (self.options.cluster, files, self.newcomer, self._remote)
         self._steps: Steps = Steps(self._nodes, self.names, *rest)
         site = self._steps.look()
         if self.newcomer or site.machines[0] not in site.replacements:
@@ -278,7 +302,7 @@ class SetUp(ServerOperation[Built]):
             if unproven:
                 context.notice(f"{name} stays on standby until then.")
             else:
-                self._steps.release(name)
+                self._steps.release(name, site)
         path = self.options.path
         wait_s = None if unproven else tiebreak.settle(self._nodes, self.names, path)
         waiting = bridge.lacking(site) if self._wants_bridge else []

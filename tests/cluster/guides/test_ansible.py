@@ -1,4 +1,4 @@
-"""The playbook of the manual, run from a third machine on two servers without a cluster.
+"""The manual's playbook, run from a third machine on two servers without a cluster.
 
 The tests are one story. The servers have their packages, as in test_first_day. The
 guests are one boot sector each, so the playbook gets smaller sizes.
