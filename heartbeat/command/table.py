@@ -42,7 +42,7 @@ LONG = (
     *("apply", "undo", "add", "remove", "switch", "timing", "maintain", "reboot"),
     *("balance", "resize", "address", "limit", "power", "unblock", "drill"),
     *("backup", "snapshot", "clone", "create", "rename", "set", "setup"),
-    *("shutdown", "startup", "mirror", "site", "image"),
+    *("shutdown", "startup", "mirror", "site", "image", "acceptance"),
 )
 """These take DETACH and NO_QUEUE. The task's process is ``vmha --task ID``."""
 BEFORE_FENCING = ("setup", "install-agents")
@@ -99,6 +99,7 @@ DIAGNOSIS: tuple[Subcommand, ...] = (
     Subcommand("history", "what happened to nodes and guests, how long, and why"),
     Subcommand("load", "what nodes and guests use: now, and as graphs"),
     Subcommand("watch", "the verdict and what each node's loss does, on every change"),
+    Subcommand("support", "pack this node's state and logs, without secrets"),
 )
 
 FORECASTS: tuple[Subcommand, ...] = (
@@ -150,6 +151,7 @@ REPORTS: tuple[Subcommand, ...] = (
 INSTALLATION: tuple[Subcommand, ...] = (
     Subcommand("switch", "switch running resources to vmha's agents, without a stop"),
     Subcommand("install-agents", "install the agents after an installation with pip"),
+    Subcommand("acceptance", "try the cluster with a throw-away guest; write a report"),
 )
 
 INTERNAL: tuple[Subcommand, ...] = (

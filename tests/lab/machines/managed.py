@@ -36,7 +36,7 @@ network:
 END
 """
 LEGACY = """
-    for name in iptables ip6tables ebtables; do
+    for name in iptables ip6tables; do
         update-alternatives --quiet --set $name /usr/sbin/$name-legacy
     done
 """
@@ -55,7 +55,7 @@ def configure(node: Machine, more: str = "") -> None:
     template = NETWORK_MANAGER if node.name == "node1" else NETPLAN
     own = template.format(address=node.address)
     node.wait_booted()
-    node.run(f"rm /etc/systemd/network/*; {LEGACY}{more}\numask 077{own}sync")
+    node.run(f"rm -f /etc/systemd/network/*; {LEGACY}{more}\numask 077{own}sync")
     reboot(node)
 
 
