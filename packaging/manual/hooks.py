@@ -126,6 +126,8 @@ def on_page_content(html: str, **_: Any) -> str:
     html = re.sub(
         r"<code>[^<]{24,}", lambda code: re.sub(r"\w[./]", r"\g<0><wbr>", code[0]), html
     )
+    # Python-Markdown keeps the backslash of an escaped bar in a table's code.
+    html = re.sub(r"<td>.*</td>", lambda cell: cell[0].replace("\\|", "|"), html)
     html = html.replace("<p><strong>Warning:", '<p class="warning"><strong>Warning:')
     return re.sub(r'<img [^>]*src="([^"]+)"[^>]*>', r'<a href="\1">\g<0></a>', html)
 

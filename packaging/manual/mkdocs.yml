@@ -27,6 +27,9 @@ theme:
       scheme: slate
       toggle: { icon: material/weather-sunny, name: Light colours }
 
+plugins:
+  - search: { separator: '[\s\-,.:;=/()]+' } # finds detection_ms in cluster.detection_ms
+
 markdown_extensions:
   - pymdownx.escapeall
   - pymdownx.highlight: { line_spans: __line }
