@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.setup.plan import Step
 
 Answer = TypeVar("Answer")
-LOOK_S = 60.0
+LOOK_S = 120.0
 INSTALL_S = 3600.0
 SHORT_S = 60.0
 CLUSTER_S = 300.0
