@@ -17,7 +17,6 @@ from cluster.guides.test_guide import HOME, executes, install, machines, typed
 from cluster.setup.test_setup import (
     PAGE,
     SETUP,
-    UNWANTED,
     add_guest,
     at_a_terminal,
     cuts,
@@ -31,6 +30,8 @@ from lab.checkout import guide
 from lab.commands import run
 from lab.images import debian, foreign
 from lab.waiting import until
+
+from vmha.heartbeat.setup.installers import UNWANTED
 
 __all__ = ["machines"]  # a fixture
 

@@ -37,6 +37,7 @@ NOTHING_CHOSEN = 5  # pytest's exit code
 # The source; tests need no annotations.
 TYPED = (
     "tests/path/vmha",
+    "packaging/ansible",
     "packaging/build-collection",
     "packaging/build-deb",
     "packaging/build-release",
