@@ -8,7 +8,6 @@ and whether it has booted since. It obeys the power button.
 from __future__ import annotations
 
 import re
-import struct
 from typing import NamedTuple
 
 from vmha.agents.hypervisor import virsh
@@ -113,7 +112,7 @@ ee                 ; out dx,al
 c3                 ; ret
 """
 # For the BIOS (Enhanced Disk Drive 3.0): one sector, at 0x8000, the disk's second.
-PACKET = struct.pack("<HHHHQ", 16, 1, 0x8000, 0, 1)
+PACKET = "1000 0100 00800000 0100000000000000"
 
 
 class Count(NamedTuple):
@@ -126,7 +125,7 @@ class Count(NamedTuple):
 def image() -> bytes:
     """Return the guest's raw disk."""
     code = "".join(line.partition(";")[0] for line in PROGRAM.splitlines())
-    sector = (bytes.fromhex(code) + PACKET).ljust(510, b"\0") + b"\x55\xaa"
+    sector = bytes.fromhex(code + PACKET).ljust(510, b"\0") + b"\x55\xaa"
     return sector.ljust(DISK_BYTES, b"\0")
 
 

@@ -44,7 +44,7 @@ class Journal(NamedTuple):
         return Path(self.folder, self.guest)
 
 
-JOURNAL = Record("acceptance run", Journal, is_stamped=True)
+JOURNAL = Record("acceptance run", Journal)
 
 
 def new_guest() -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -28,6 +27,7 @@ from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.storage import kinds
 from vmha.heartbeat.support import destination, secret_files
 from vmha.heartbeat.support.masking import Masker
+from vmha.heartbeat.text.times import moment
 
 __all__ = ["Options", "accept", "clean_up"]
 LOCK = "/run/vmha/acceptance.lock"
@@ -111,7 +111,7 @@ class Acceptance(Operation[str, Report]):
         with locked(LOCK, BUSY) as lock:
             commands = Commands(context, self.program, lock, leftovers.new_guest())
             run = Run(commands, self.options)
-            steps = {**run.work, REMOVE: partial(_remove, commands), **run.review}
+            steps = {**run.work, REMOVE: lambda: _remove(commands), **run.review}
             ended = "the run has ended before this step had a result"
             results = {name: StepResult(name, NOT_RUN, ended) for name in steps}
 
@@ -159,11 +159,11 @@ def _remove(commands: Commands) -> str:
     except (AgentError, NotRun, OSError) as error:
         text = f"{journal.guest} is not cleaned up: {error}; then run {CLEAN_UP}"
         raise Refused(text) from error
-    return f"nothing is left of {journal.guest}"
+    return f"the run with {journal.guest} is cleaned up"
 
 
 def _write(context: Context, written: Report) -> None:
-    when = destination.timestamp(context)
+    when = moment(context.now_s())
     title = f"Acceptance of vmha {VERSION} on {context.host_name}, {when}"
     try:
         write_atomically(written.path, report.text(title, written.steps), 0o600)

@@ -134,7 +134,7 @@ def copies(tree: Path) -> Iterator[str]:
         except (OSError, ValueError) as error:
             yield f"{path}: {error}"
             continue
-        if "/log/libvirt/" in path and not _OF_LIBVIRT.search(content):
+        if "/var/log/libvirt/" in path and not _OF_LIBVIRT.search(content):
             yield f"{path}: it may be a guest's console"
             continue
         if not is_whole:

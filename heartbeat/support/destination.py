@@ -3,24 +3,19 @@
 from __future__ import annotations
 
 import os
-import time
 
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
+from vmha.heartbeat.text.times import stamp
 
 FOLDER = "/var/tmp"  # noqa: S108 as sos; the file is made under another name, and renamed
-
-
-def timestamp(context: Context) -> str:
-    """Return the present time for a name."""
-    return time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime(context.now_s()))
 
 
 def chosen(context: Context, given: str, kind: str, suffix: str) -> str:
     """Return the given file, or a new name in the given folder; raises CannotDo."""
     path = os.path.abspath(given or FOLDER)
     if os.path.isdir(path):
-        name = f"vmha-{kind}-{context.host_name}-{timestamp(context)}.{suffix}"
+        name = f"vmha-{kind}-{context.host_name}-{stamp(context.now_s())}.{suffix}"
         path = os.path.join(path, name)
     if os.path.lexists(path):
         raise CannotDo(f"{path} exists already: name a new file", "--output")

@@ -27,6 +27,7 @@ ABOUT_MIRRORS = {
     "doctor/node": "guests mirrors",
     "history": "metrics",
     "history/alerts": "cluster message mirrors news sender",
+    "support": "collection secret_files",
 }
 # The word is not theirs to choose.
 HOMONYMS = {

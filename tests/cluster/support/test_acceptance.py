@@ -1,15 +1,18 @@
-"""``vmha acceptance`` on three nodes, beside a guest that must notice nothing."""
+"""Acceptance and a bundle on three nodes, beside a guest that must notice nothing."""
 
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 
 import pytest
 from lab import Progress
+from lab.clusters import secretive
 from lab.embedded import readme
 from lab.embedded.sites import STEP_S, Site
+from lab.images import root
 from lab.waiting import until
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -74,6 +77,29 @@ def accept(node, *options):
     print(report)
     assert node.bmc.password not in report
     return {step["name"]: step["result"] for step in answer["steps"]}
+
+
+def test_the_bundle_of_a_running_node_has_no_password_old_or_new(site, node, suite):
+    package = "sosreport" if suite == "bookworm" else "sos"
+    base = root.base(suite, site.progress)
+    layer = root.extra_layer("sos", [package], base, site.progress)
+    shutil.copytree(layer / "usr", node.path("/usr"), symlinks=True, dirs_exist_ok=True)
+    change = ["crm_resource", "--resource=store", "--meta", "--set-parameter=password"]
+    for password in ("PLANTED-old", "PLANTED-new"):
+        node.run([*change, "--parameter-value", password])
+        site.wait_idle()
+    log = "var/log/pacemaker/pacemaker.log"
+    assert b"PLANTED-old" in node.path(f"/{log}").read_bytes()
+    answer = json.loads(site.vmha("support", "--json", on=node).stdout)
+    print(*answer["missing"], sep="\n")
+    files = secretive.unpacked(node.path(answer["path"]).read_bytes())
+    assert secretive.leaks(files) == set()
+    assert not [name for name in files if node.bmc.password.encode() in files[name]]
+    for name in ("cib.xml", "vmha.yaml", "list.txt", "crm_mon.txt"):
+        assert OWN.encode() in files[f"sos_commands/vmha/{name}"]
+    assert {log, f"run/libvirt/qemu/{OWN}.xml", f"var/log/libvirt/qemu/{OWN}.log"} <= {
+        *files
+    }
 
 
 def test_the_throw_away_guest_passes_each_step_and_is_gone(site, node):

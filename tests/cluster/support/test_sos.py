@@ -59,8 +59,8 @@ def test_no_planted_secret_is_in_the_bundle(tmp_path, debian, package):
     assert secretive.leaks(secretive.unpacked(plain.read_bytes()))  # the search works
     files = secretive.unpacked((out / "bundle.tar.gz").read_bytes())
     assert secretive.leaks(files) == set()
-    assert b"pacemaker" in files["/sos_commands/dpkg/dpkg_-l"]
-    assert b"//nas/a" in files["/etc/fstab"]
-    assert b"state is now lost" in files["/var/log/pacemaker/pacemaker.log"]
-    assert b"127.0.0.77" in files["/var/lib/pacemaker/cib/cib.xml"]
-    assert b"--label" not in files["/sos_logs/sos.log"]  # sos.conf was not read
+    assert b"pacemaker" in files["sos_commands/dpkg/dpkg_-l"]
+    assert b"//nas/a" in files["etc/fstab"]
+    assert b"state is now lost" in files["var/log/pacemaker/pacemaker.log"]
+    assert b"127.0.0.77" in files["var/lib/pacemaker/cib/cib.xml"]
+    assert b"--label" not in files["sos_logs/sos.log"]  # sos.conf was not read

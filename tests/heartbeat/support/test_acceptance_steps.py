@@ -2,13 +2,14 @@
 
 import json
 import os
+import subprocess
 from pathlib import Path
 
 import pytest
 from lab.operations.acceptance import GUEST, Cluster
 from lxml import etree
 
-from vmha.heartbeat.acceptance import leftovers
+from vmha.heartbeat.acceptance import denials, leftovers
 from vmha.heartbeat.acceptance.commands import Commands
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import revisions
@@ -132,6 +133,22 @@ def test_bad_options_change_nothing(cluster, tmp_path, options, code):
 def test_only_a_log_without_new_denials_passes(cluster, audit, result):
     cluster.audit = f"since=100\n{audit}"
     assert accept(cluster)[2].get("denials") == result
+
+
+def test_the_script_finds_a_denial_in_a_rotated_audit_log(cluster, tmp_path):
+    (tmp_path / "enforce").write_text("1")
+    (tmp_path / "audit.log").write_text("type=SYSCALL msg=audit(999.1:1): arch=c\n")
+    (tmp_path / "audit.log.1").write_text(AVC.format(900) + AVC.format(990))
+    stand_ins = "pidof() { :; }; journalctl() { :; }; date() { echo 1000; }\n"
+
+    def run(node, script, deadline):
+        for folder in ("/sys/fs/selinux", "/sys/module", "/var/log/audit"):
+            script = script.replace(folder, str(tmp_path))
+        return subprocess.check_output(["sh", "-c", stand_ins + script], text=True)
+
+    cluster.run = run
+    module, records = denials.read(cluster.context, "n1", 60)
+    assert (module, len(records)) == ("SELinux enforcing", 1)
 
 
 def test_a_secret_in_an_error_is_not_in_the_report(cluster):

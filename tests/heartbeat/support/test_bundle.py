@@ -26,7 +26,7 @@ def test_the_bundle_has_the_nodes_story_and_no_secret(context, tmp_path, monkeyp
     root = tmp_path / "node"
     secretive.plant(root)
     cib = root / "var/lib/pacemaker/cib/cib.xml"
-    cib.write_text(cib.read_text().replace("/root/", f"{root}/root/"))
+    cib.write_text(cib.read_text().replace("/srv/", f"{root}/srv/"))
     places = {f"{root}{place}": form for place, form in secret_files.PLACES.items()}
     commands = {
         collection.CLUSTER_FILE: "echo 'guests: {} # PLANTED-remark'",

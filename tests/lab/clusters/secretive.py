@@ -11,6 +11,7 @@ import bz2
 import gzip
 import io
 import lzma
+import os
 import re
 import tarfile
 
@@ -26,15 +27,15 @@ CIB = f"""\
 <nvpair id="b" value="PLANTED-ipmi" name="password"/>
 <nvpair id="c" name="hexadecimal_kg" value="PLANTED-kg"/>
 <nvpair id="d" name="community" value="PLANTED-snmp"/>
-<nvpair id="e" name="password_file" value="/root/controller"/>
+<nvpair id="e" name="password_file" value="/srv/controller"/>
 </instance_attributes></primitive>
 <primitive id="db" class="ocf" provider="vmha" type="VirtualMachine">
 <meta_attributes id="m">
-<nvpair id="f" name="vmha-backup-offsite-file" value="/root/restic.env"/>
+<nvpair id="f" name="vmha-backup-offsite-file" value="/srv/restic.env"/>
 </meta_attributes></primitive></resources><constraints/>
 <alerts><alert id="alert" path="/usr/lib/vmha/alert"><instance_attributes id="j">
-<nvpair id="g" name="webhook_file" value="/root/hook"/>
-<nvpair id="h" name="mail_login_file" value="/root/mail"/>
+<nvpair id="g" name="webhook_file" value="/srv/hook"/>
+<nvpair id="h" name="mail_login_file" value="/srv/mail"/>
 </instance_attributes></alert></alerts></configuration>
 <status><node_state id="1" uname="node1"><lrm id="1"><lrm_resources>
 <lrm_resource id="bmc" class="stonith" type="fence_ipmilan">
@@ -42,12 +43,12 @@ CIB = f"""\
 </lrm_resource></lrm_resources></lrm></node_state></status></cib>"""
 PRESENT = {
     "var/lib/pacemaker/cib/cib.xml": CIB,
-    "root/controller": "PLANTED-file\n",
-    "root/hook": "https://me:PLANTED-basic@chat.invalid/hooks/PLANTED-webhook-path\n",
-    "root/mail": "vmha\nPLANTED-mail\n",
-    "root/restic.env": "RESTIC_PASSWORD='PLANTED-restic'\n"
+    "srv/controller": "PLANTED-file\n",
+    "srv/hook": "https://me:PLANTED_basic@example.org/hooks/PLANTED-webhook-path\n",
+    "srv/mail": "vmha\nPLANTED-mail\n",
+    "srv/restic.env": "RESTIC_PASSWORD='PLANTED-restic'\n"
     "AWS_SECRET_ACCESS_KEY=PLANTED-s3\n"
-    "RESTIC_REPOSITORY=rest:https://me:PLANTED-rest@far.invalid/\n",
+    "RESTIC_REPOSITORY=rest:https://me:PLANTED_rest@example.org/\n",
     "etc/pacemaker/bmc-node1": "PLANTED-setup\n",
     "etc/pacemaker/authkey": "PLANTED-remote",
     "etc/booth/authkey": "PLANTED-booth\n",
@@ -81,7 +82,7 @@ info: Parameters to start action for bmc on node1 changed: hash was {DIGEST} vs.
 notice: Invoked: crm_resource -r bmc --set-parameter password -v PLANTED-invoked
 warning: Executing: /usr/bin/ipmitool -I lanplus -U me -P PLANTED-ipmitool power off
 warning: fence_x --password PLANTED-option
-error: https://images.invalid/a.iso?signature=PLANTED-query
+error: https://example.org/a.iso?signature=PLANTED-query
 {CEPH} {AUTHKEY.hex()}
 """
 LOG += " ".join(re.findall(r"PLANTED[\w-]+", " ".join(PRESENT.values()))) + "\n"
@@ -132,7 +133,7 @@ def unpacked(content, name=""):
     files = {}
     with tarfile.open(fileobj=io.BytesIO(content)) as archive:
         for member in filter(tarfile.TarInfo.isfile, archive):
-            inner = f"{name}/{member.name.partition('/')[2]}"
+            inner = os.path.join(name, member.name.partition("/")[2])
             files |= unpacked(archive.extractfile(member).read(), inner)
     return files
 
