@@ -28,7 +28,7 @@ pre {{ background: #8882; padding: 1rem; overflow-x: auto }}
 apt update
 apt install vmha</pre>
 <h2>The RHEL 9 family</h2>
-<p>Enable the repositories HighAvailability, CRB and EPEL first.</p>
+<p>Enable the repositories HighAvailability and CRB first.</p>
 <pre>curl -fLo /etc/yum.repos.d/vmha.repo {url}/vmha.repo
 dnf install vmha</pre>
 <h2>The key's fingerprint</h2>

@@ -31,7 +31,7 @@ from lab.commands import run
 from lab.images import debian, foreign
 from lab.waiting import until
 
-from vmha.heartbeat.setup.installers import UNWANTED
+from vmha.heartbeat.setup.installers import APT, UNWANTED
 
 __all__ = ["machines"]  # a fixture
 
@@ -114,9 +114,10 @@ def make_cluster(nodes, desk, publisher):
             ]
         for job in jobs:
             job.result()
+        nodes[0].path(APT.repository).unlink()  # in the tutorial only the desk has it
         set_up_at_a_terminal(nodes, desk)
+    assert publisher.url in typed(nodes[1], "apt-cache policy vmha")
     for node in nodes:
-        assert publisher.url in typed(node, "apt-cache policy vmha")
         typed(node, "apt-get clean")  # the lab is in memory
     # So that one drill hits all of them.
     pattern = f"regexp%^({'|'.join(GUESTS)})$"
