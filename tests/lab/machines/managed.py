@@ -43,10 +43,9 @@ LEGACY = """
 # Nothing arrives over a bridge, and vmha cannot foresee it.
 CUT = "iptables -t raw -I PREROUTING -i br+ -j DROP"
 UNCUT = CUT.replace(" -I ", " -D ")
-# Unused zones and services only take time.
+# Unused zones only take time.
 FIREWALLD = """
     rm /usr/lib/firewalld/zones/{dmz,external,home,internal,nm-shared}.xml
-    rm /usr/lib/firewalld/services/[a-ce-gi-r]*.xml
     sed -i 's/^FirewallBackend=.*/FirewallBackend=iptables/' \
         /etc/firewalld/firewalld.conf
     systemctl -q --no-reload enable firewalld
