@@ -118,7 +118,7 @@ def site(debs, suite):
 
 
 def test_check_mode_foretells_the_setup_and_leaves_the_servers_bare(site):
-    changed, output = site.play(playbook(), f"{CHECK.strip()} --limit localhost")
+    changed, output = site.play(playbook().partition("- hosts: node1")[0], CHECK)
     assert changed == 1
     assert "\nswitch node2 off and on" in output
     assert cuts(site.nodes) == [0, 0]

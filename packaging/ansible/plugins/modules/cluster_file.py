@@ -37,6 +37,7 @@ options:
     required: true
   allow_restart:
     description: Accept that Pacemaker restarts running guests for this change.
+      Without it, vmha gets C(--no-restart).
     type: bool
     default: false
   force:

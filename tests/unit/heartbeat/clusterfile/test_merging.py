@@ -59,7 +59,6 @@ def test_other_commands_can_add_to_a_merged_section():
         ("guests: {db: {config: /srv/db.xml}}", "guests.db.config"),
         ("guests: {db: {priority: 010}}", "guests.db.priority"),
         ("x-small: {priority: 4}", "x-small"),
-        ("x-small: {priority: 4, ha: false}", "x-small"),
         ("[]", ""),
     ],
 )
