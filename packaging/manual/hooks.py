@@ -63,10 +63,10 @@ def anchor(title: str, separator: str) -> str:
 
 
 def on_files(files: Any, config: Any) -> None:
-    """Add the changelog; drop the theme's source maps and other languages."""
+    """Add the changelog; drop the theme's files that the site does not use."""
     files.append(File(CHANGELOG, str(ROOT), config["site_dir"], False))
     for file in list(files):
-        if file.src_uri.endswith(".map") or "/lunr/" in file.src_uri:
+        if file.src_uri.endswith((".map", "sitemap.xml")) or "/lunr/" in file.src_uri:
             files.remove(file)
 
 

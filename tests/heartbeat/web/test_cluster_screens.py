@@ -135,6 +135,8 @@ def test_the_manual_needs_no_cluster_and_reads_as_with_markdown_it(page, vmha):
     visit.go("states and limits")
     visit.go("Both sites own the guest")
     expect(visit.frame.get_by_role("heading", name="Two owners")).to_be_in_viewport()
+    visit.go("agree by themselves")
+    expect(visit.frame.locator(".manual img")).to_have_js_property("naturalWidth", 720)
     reference = MarkdownIt().enable("table")
     texts = {str(path): path.read_text() for path in (ROOT / "docs").rglob("*.md")}
     pages = [(name, text, reference.render(text)) for name, text in texts.items()]
