@@ -32,6 +32,8 @@ options:
     description:
       - A part of a cluster file. Mappings are merged, a list such as C(rules) is
         replaced as a whole, and C(null) removes a key.
+      - A guest's own C(backup) replaces that of its class as a whole. Repeat all its
+        keys, or older backups may be deleted.
       - A cluster file has no passwords. Name a C(password_file) instead.
     type: dict
     required: true
