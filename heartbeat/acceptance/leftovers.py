@@ -99,8 +99,27 @@ def remove(
             if not (journal.folder and Path(path).is_relative_to(journal.scratch)):
                 raise Refused(f"{path} stays ({why}): delete it yourself")
     if journal.folder and journal.scratch.exists():
-        shutil.rmtree(journal.scratch)
+        _delete_own_files(journal)
+        if journal.scratch.exists():
+            context.notice(f"warning: {journal.scratch} stays: it has other files")
     shutil.rmtree(FOLDER)
+
+
+def _delete_own_files(journal: Journal) -> None:
+    """Delete what has the guest's name, and the run's folders if they are then empty.
+
+    Other guests may be there: ``vmha create`` chooses the folder of the existing disks.
+    """
+    folders = [journal.scratch / name for name in ("backups", "disks")]
+    for folder in folders:
+        for path in list(folder.glob(f"*{journal.guest}*")):
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
+    for folder in (*folders, journal.scratch):
+        if folder.is_dir() and not any(folder.iterdir()):
+            folder.rmdir()
 
 
 def _end_open_work(commands: Commands, journal: Journal) -> None:

@@ -23,7 +23,7 @@ SHORTEST = 4  # a shorter value is masked only beside its name
 UNMISTAKABLE = 8  # a shorter one is masked only as a whole word
 NAMES_A_FILE = re.compile(r"(password|login|webhook|offsite)[_-]file$")
 
-_HINT = re.compile(r"pass|pw|secret|communi|token|key|kg|authoriz|cookie|credent")
+_HINT = re.compile(r"pass|pw|secret|communi|token|key|kg|authoriz|cookie|credent|trap")
 _NAMED = re.compile(
     r"""(?<![\w-])(?:name=\\?["']([\w-]+)\\?["']"""  # an nvpair
     r"""|([\w-]+)\\?["']?\]?\s*[:=]|(--[\w-]+|shared-secret)\s)\s*"""
@@ -35,6 +35,8 @@ _BEFORE_SECRET = re.compile(
     r"|<recipient |@description=| description="
     r"""|"qom-type":"secret"|-object '?secret,|-fw_cfg |-smbios '?type=11|-append """
     r"|Invoked: \S+ |ipmitool .*?-[Pyk]|MONITOR \S+@\S+ \d+ "
+    r"|^\s*key\s*:"  # in corosync.conf
+    r"|user(?:name)?=[^\s,%]+%"  # an option of mount.cifs
 )
 _URL = re.compile(r"""://(?:([^/\s"<>]*)@)?([^/?\s"'<>]*)([^\s"'<>]*)""")
 _KEY = re.compile(
@@ -137,6 +139,8 @@ class Masker:
 
 
 def _is_secret(name: str) -> bool:
+    if name == "trap_options":  # Pacemaker's alert_snmp has its passphrases there
+        return True
     return secrets.is_secret(name) or bool(_SHORT_NAME.fullmatch(name))
 
 

@@ -181,6 +181,21 @@ def test_what_could_not_be_removed_is_remembered(cluster):
     assert cluster.is_clean()
 
 
+def test_a_guest_that_was_made_beside_the_throw_away_one_keeps_its_data(cluster):
+    cluster.instead["remove"] = lambda: {"code": "refused"}
+    accept(cluster)
+    cluster.instead.clear()
+    scratch = cluster.shared / GUEST
+    theirs = {"disks/db1-disk0.qcow2", "backups/db1/vda.qcow2"}
+    for name in (*theirs, f"disks/{GUEST}.xml", f"backups/{GUEST}/vda.qcow2"):
+        (scratch / name).parent.mkdir(exist_ok=True)
+        (scratch / name).touch()
+    code, out, err = cluster.context.vmha("acceptance", "--clean-up")
+    left = {str(path.relative_to(scratch)) for path in scratch.rglob("*.*")}
+    assert (code, left, leftovers.read()) == (0, theirs, None)
+    assert f"{scratch} stays" in out + err
+
+
 def test_a_journal_that_names_another_guest_deletes_nothing(cluster):
     leftovers.write(leftovers.Journal("web1"))
     assert cluster.context.vmha("acceptance", "--clean-up")[0] == 2

@@ -73,6 +73,23 @@ def test_a_known_secret_is_masked_however_it_is_escaped(written):
     assert masker.text(f"sent {written}.") == "sent (withheld)."
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "totem {\n    key: PLANTED\n}",  # corosync.conf(5)
+        "//nas/guests /srv cifs username=vmha%PLANTED,rw 0 0",
+        '++ <nvpair id="a" name="trap_options" value="-a SHA -A PLANTED"/>',
+    ],
+)
+def test_a_secret_that_is_not_called_one_is_masked(text):
+    assert "PLANTED" not in Masker().text(text)
+
+
+def test_the_passphrases_of_pacemakers_snmp_alert_are_masked():
+    pair = etree.Element("nvpair", name="trap_options", value="-x AES -X PLANTED")
+    assert "PLANTED" not in Masker().xml(pair)
+
+
 def test_a_cib_without_secrets_stays_as_it_is():
     saved = Path(__file__).parents[2] / "data/forecast/remote-hosts.xml"
     cib = etree.fromstring(saved.read_bytes().replace(b"lab-secret", b"lrm://"))
