@@ -82,7 +82,8 @@ def change(site: Site, machine: Machine) -> trial.Change:
     tool = network.tool(card)
     interfaces.require_fit(network, card, name)
     beside = ""
-    if tool == interfaces.NETWORK_MANAGER:  # its profile has the zone
+    if tool == interfaces.NETWORK_MANAGER:
+        network_manager.require_zone(network, card, machine.firewall)
         path, after, beside = network_manager.bridged(network, card, name)
     else:
         _require_zone(machine, card, name)

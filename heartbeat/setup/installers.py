@@ -47,13 +47,15 @@ export LC_ALL=C.UTF-8
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 chmod 755 "$folder"
-base64 -d >"$folder/archive"
+(umask 077 && base64 -d >"$folder/archive")
 exec </dev/null
 if command -v tar >/dev/null; then tar -xmf "$folder/archive" -C "$folder"
 else python3 -m tarfile -e "$folder/archive" "$folder" 2>/dev/null
 fi
 if [ -e "$folder/{REPOSITORY}" ] && [ ! -s {{repository}} ]; then
-    install -D -m 644 "$folder/{REPOSITORY}" {{repository}}
+    mode=644
+    ! grep -qE '://[^/ ]*@|password *=' "$folder/{REPOSITORY}" || mode=600
+    install -D -m $mode "$folder/{REPOSITORY}" {{repository}}
 fi
 set -- {{packages}}
 for file in "$folder"/{{files}}; do [ ! -e "$file" ] || set -- "$@" "$file"; done
@@ -154,5 +156,7 @@ def archive(files: Mapping[str, bytes]) -> str:
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
             entry.size = len(content)
+            if name == REPOSITORY:  # it may have a login
+                entry.mode = 0o600
             tar.addfile(entry, io.BytesIO(content))
     return base64.b64encode(made.getvalue()).decode()

@@ -15,7 +15,7 @@ from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.clusterfile import editing, reading
 from vmha.heartbeat.forecast.fencing import ways
-from vmha.heartbeat.setup import remote_hosts
+from vmha.heartbeat.setup import ports, remote_hosts
 from vmha.heartbeat.setup.fencing import DIFFERS, Fencing, is_applied, result
 from vmha.heartbeat.setup.plan import WITNESSED, Step, cluster_of, steps_of
 
@@ -168,7 +168,7 @@ class Leaving:
         own = self._nodes.own
         keys = [one.keys.own for one in others if one.name != own]
         self._run(self._name, CLEAN_OWN + DROP_KEYS, keys)
-        self._steps.close_ports(leaver, leaver.firewall.rules)
+        self._steps.close_ports(leaver, ports.opened(leaver))
         for one in others:
             rules = [r for r in one.firewall.rules if r.is_from(leaver.plain_addresses)]
             self._steps.close_ports(one, rules)

@@ -36,7 +36,7 @@ _COPIED = ("mtu", "optional", "ignore-carrier")
 _REFUSED = ("auth", "openvswitch", "activation-mode")
 
 
-class _Dumper(yaml.SafeDumper):
+class _Dumper(yaml.SafeDumper):  # type: ignore[misc]
     """Every value is text, as for netplan: YAML 1.1 reads some MACs as numbers."""
 
     yaml_implicit_resolvers: dict[Any, Any] = {}  # noqa: RUF012 - PyYAML's way

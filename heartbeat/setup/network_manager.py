@@ -12,6 +12,7 @@ import io
 import uuid
 
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.setup.firewalld import Firewall
 from vmha.heartbeat.setup.interfaces import PROFILES, Network
 
 BRIDGE_FILE = f"{PROFILES}/vmha-bridge.nmconnection"
@@ -88,6 +89,17 @@ def bridged(network: Network, card: str, bridge: str) -> tuple[str, str, str]:
         port.remove_section(section)
     own.update({"interface-name": card, "master": ident, "slave-type": "bridge"})
     return path, port.text(), made.text()
+
+
+def require_zone(network: Network, card: str, firewall: Firewall) -> None:
+    """Raise Refused unless the card's zone is in its profile, which the bridge gets."""
+    own = _profile(network, card)["connection"]
+    zone, _ = firewall.zones_of(card)
+    if firewall.running and zone != (own.get("zone") or firewall.default):
+        raise Refused(
+            f'the bridge needs the zone of {card}: run "nmcli connection modify '
+            f'{own["uuid"]} connection.zone {zone}" there'
+        )
 
 
 def _profile(network: Network, card: str) -> _Keyfile:

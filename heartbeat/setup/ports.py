@@ -70,6 +70,12 @@ def closed_on_witness(site: Site, witness: Machine) -> set[Rule]:
     return _lacking(witness, own, OF_WITNESS)
 
 
+def opened(machine: Machine) -> set[Rule]:
+    """Return the rules that it has as a node. It may be another cluster's witness."""
+    rules = machine.firewall.rules
+    return {r for r in rules if not any(port in r.text for port in OF_WITNESS)}
+
+
 def _lacking(
     machine: Machine, addresses: Iterable[str], ports: Collection[str]
 ) -> set[Rule]:

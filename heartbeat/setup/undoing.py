@@ -12,7 +12,7 @@ import shlex
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.forecast.notes import listed
 from vmha.heartbeat.operation.refusal import Refusal
-from vmha.heartbeat.setup import bridge, plan
+from vmha.heartbeat.setup import bridge, plan, ports
 from vmha.heartbeat.setup.controllers import PASSWORD_FILE
 from vmha.heartbeat.setup.leaving import DROP_KEYS
 from vmha.heartbeat.setup.plan import CLUSTER, FENCING, FIREWALL, GUESTS, TRUST, Step
@@ -86,7 +86,7 @@ def missing(site: Site, own: str) -> list[Step]:
         GUESTS: [m.name for m in machines if m.at_boot("libvirt-guests") == "masked"],
         bridge.KIND: [m.name for m in machines if bridge.reversal(site, m)],
         TRUST: [m.name for m in machines if _keys(m, site, own)],
-        FIREWALL: [m.name for m in machines if m.firewall.rules],
+        FIREWALL: [m.name for m in machines if ports.opened(m)],
     }
     return plan.steps_of(left, TEXTS)
 
@@ -107,7 +107,7 @@ def take(step: Step, site: Site, steps: Steps, own: str) -> None:
         steps.run(step.nodes, DESTROY.format(settings=settings), deadline)
     elif step.kind == FIREWALL:
         for machine in site.machines:
-            steps.close_ports(machine, machine.firewall.rules)
+            steps.close_ports(machine, ports.opened(machine))
     elif step.kind == FENCING:
         files = shlex.join(PASSWORD_FILE.format(name) for name in site.names)
         for name in step.nodes:

@@ -6,6 +6,7 @@ import pytest
 import yaml
 from lab.operations.servers import bare, site
 from unit.heartbeat.setup.test_bridge import plain
+from unit.heartbeat.setup.test_ports import guarded
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.setup import bridge
@@ -31,8 +32,8 @@ NETPLAN = {"netplan": {"eno1": "lan"}, "files": {YAML: PLAN}}
 MANAGER = {"profiles": {"eno1": KEYFILE}, "files": {KEYFILE: PROFILE}}
 
 
-def change(facts):
-    node = bare(1, network=plain(1)._replace(managed=frozenset(), **facts))
+def change(facts, **more):
+    node = bare(1, network=plain(1)._replace(managed=frozenset(), **facts), **more)
     return bridge.change(site(node, bare(2, network=plain(2))), node)
 
 
@@ -74,3 +75,14 @@ def test_a_file_that_needs_a_person_is_refused(facts, word):
     with pytest.raises(Refused, match=word) as refusal:
         change(facts)
     assert "secret" not in str(refusal.value)
+
+
+def test_a_zone_that_only_firewalld_knows_is_not_lost_with_the_bridge():
+    firewall = guarded().firewall
+    assert "zone=work" in change(MANAGER, firewall=firewall).beside
+    files = {KEYFILE: PROFILE.replace("zone=work\n", "")}
+    with pytest.raises(Refused, match="zone work"):
+        change(MANAGER | {"files": files}, firewall=firewall)
+    assert change(
+        MANAGER | {"files": files}, firewall=firewall._replace(default="work")
+    )

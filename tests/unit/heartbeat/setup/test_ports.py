@@ -88,6 +88,21 @@ def test_undo_removes_only_the_rules_of_vmha():
     assert "http" not in script
 
 
+def test_a_former_node_stays_the_witness_of_another_cluster():
+    votes = ports.closed_on_witness(site(member(7), member(8)), guarded())
+    rules = closed(guarded()) | votes
+    node = bare(1, firewall=guarded(rules, rules).firewall)
+    both = site(member(2), node)
+    shells = Shells()
+    shells.own = ""
+    Leaving(shells, steps(shells), both).clean(both)
+    undoing.take(undoing.missing(both, "")[-1], both, steps(shells), "")
+    removals = [text for text in shells.given["node1"] if "--remove-rich" in text]
+    assert ["192.0.2.7" in text for text in removals] == [False, False]
+    left = undoing.missing(site(guarded(votes, votes), member(2)), "")
+    assert plan.FIREWALL not in [step.kind for step in left]
+
+
 def test_the_witness_admits_the_nodes_before_it_votes():
     both = site(member(1), member(2))
     host = guarded(number=9)
