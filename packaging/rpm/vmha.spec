@@ -26,7 +26,8 @@ Name:           vmha
 Version:        %{vmha_version}
 Release:        1%{?dist}
 Summary:        Highly available virtual machines on Pacemaker and Corosync
-License:        Apache-2.0
+# The site contains the theme mkdocs-material: see html/assets/copyright.txt.
+License:        Apache-2.0%{?site_folder: AND MIT}
 Source0:        vmha-%{version}.tar.gz
 BuildArch:      noarch
 BuildRequires:  novnc, python3 >= 3.9
@@ -49,6 +50,7 @@ This package has the documentation, and installs all parts on a node.
 
 %package common
 Summary:        Highly available virtual machines - what all agents share
+License:        Apache-2.0
 Requires:       python3 >= 3.9
 
 %description common
@@ -58,6 +60,7 @@ agents that run meanwhile.
 
 %package agents
 Summary:        Highly available virtual machines - resource agents
+License:        Apache-2.0
 Requires:       vmha-common = %{version}-%{release}
 Requires:       python3-libvirt, python3-lxml
 Recommends:     (pacemaker or pacemaker-remote)
@@ -74,6 +77,7 @@ ocf:vmha:VolumeGroup activates their volumes on a shared LUN.
 
 %package lockstep
 Summary:        Highly available virtual machines - lockstep (experimental)
+License:        Apache-2.0
 Requires:       vmha-agents = %{version}-%{release}
 Requires:       qemu-img
 
@@ -85,6 +89,7 @@ The QEMU of the RHEL 9 family is built without COLO.
 
 %package fence
 Summary:        Highly available virtual machines - fence agents
+License:        Apache-2.0
 Requires:       vmha-common = %{version}-%{release}
 Requires:       python3-pyghmi
 Recommends:     openssh-clients, (pacemaker or pacemaker-remote)
@@ -97,6 +102,7 @@ twice in a row. fence_vmha_guest is for clusters inside guests.
 
 %package cluster
 Summary:        Highly available virtual machines - the command vmha
+License:        Apache-2.0
 Requires:       vmha-common = %{version}-%{release}
 Requires:       diffutils, pacemaker-cli, python3-jsonschema, python3-lxml, python3-pyyaml
 Requires:       python3-libnbd >= 1.14

@@ -28,6 +28,7 @@ from cluster.setup.test_setup import (
 from lab import Progress
 from lab.checkout import guide
 from lab.commands import run
+from lab.embedded.cluster import Cluster
 from lab.images import debian, foreign
 from lab.waiting import until
 
@@ -119,6 +120,7 @@ def make_cluster(nodes, desk, publisher):
     assert publisher.url in typed(nodes[1], "apt-cache policy vmha")
     for node in nodes:
         typed(node, "apt-get clean")  # the lab is in memory
+    Cluster(nodes).wait_online()
     # So that one drill hits all of them.
     pattern = f"regexp%^({'|'.join(GUESTS)})$"
     typed(nodes[0], f"pcs constraint location add first '{pattern}' node1 50")
