@@ -102,8 +102,23 @@ def _of_guests(
             advice = "a merge removes no guest: use vmha remove"
         elif keys and keys[0] in OF_COMMANDS:
             advice = f"leave this key out: {OF_COMMANDS[keys[0]]} changes it"
+        elif keys == ["backup"] and (lost := _uninherited(before, name, settings)):
+            advice = (
+                "it replaces the backup of the guest's class as a whole: also give "
+                f"{', '.join(lost)}; null chooses the default"
+            )
         else:
             continue
         path = document.path_text(("guests", name, *keys))
         line = settings.section("guests").lines.get(name, settings.lines["guests"])
         yield Problem(line, path, advice)
+
+
+def _uninherited(before: Mapping[str, Any], name: str, settings: Section) -> list[str]:
+    """Return what a guest's first own backup omits; a lost keep deletes backups."""
+    guest = before["guests"][name]
+    given = settings["guests"][name]["backup"]
+    if not isinstance(given, dict):
+        return []
+    of_class = (before.get("classes") or {}).get(guest.get("class")) or {}
+    return [key for key in of_class.get("backup") or () if key not in given]

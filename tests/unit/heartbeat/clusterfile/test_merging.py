@@ -66,3 +66,13 @@ def test_what_would_drop_or_misdescribe_a_guest_is_refused(part, path):
     with pytest.raises(BadClusterFile) as raised:
         merged(part)
     assert raised.value.problems[0].path == path
+
+
+def test_a_guest_does_not_lose_the_retention_of_its_class_unasked():
+    gold = "classes: {gold: {backup: {folder: /a, keep: {monthly: 12}}}}"
+    text = merged(f"{gold}\nguests: {{db: {{class: gold}}}}")
+    with pytest.raises(BadClusterFile) as raised:
+        merged("guests: {db: {backup: {folder: /a, every_h: 6}}}", text)
+    assert raised.value.problems[0].path == "guests.db.backup"
+    part = "guests: {db: {backup: {folder: /a, every_h: 6, keep: null}}}"
+    assert "every_h: 6" in merged(part, text)
