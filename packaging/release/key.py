@@ -81,4 +81,11 @@ class Key:
                     f"the key {self.fingerprint} is certified with SHA-1, which "
                     "RHEL 9 and Debian 13 refuse: use a newer key"
                 )
-            self.sign(exported, Path(folder, "signature"))
+            try:
+                self.sign(exported, Path(folder, "signature"))
+            except BuildError as error:
+                reason = str(error).splitlines()[-1]
+                raise BuildError(
+                    f"the key {self.fingerprint} cannot sign ({reason}): "
+                    "if it has a passphrase, run this at a terminal"
+                ) from error
