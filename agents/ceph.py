@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Sequence
 
 from vmha.agents.domainxml.rbd import Image, Login
-from vmha.agents.hypervisor import virsh
+from vmha.agents.hypervisor import secret
 from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
@@ -86,6 +86,6 @@ def provide(images: Sequence[Image], uri: str, deadline: Deadline) -> None:
 def _with_key(login: Login, uri: str) -> list[str]:
     lines = [shlex.join(["read_key", f"client.{login.user}", login.conf])]
     if uri:
-        store = virsh.ceph_secret(uri, login.usage)
+        store = secret.storing(uri, login.usage)
         lines.append(f'said=$(exec 2>&1; {store}) || refuse "libvirt: $said"')
     return lines

@@ -15,12 +15,16 @@ from lxml import etree
 from vmha.agents.domainxml.document import Document
 
 _X86 = ("x86_64", "i686")
-_NEWEST_MACHINES = ("", "pc", "q35")
+_NEWEST_MACHINES = ("", "pc", "q35", "ubuntu", "ubuntu-q35")
 _MACHINE = re.compile(r"pc-(?:i440fx|q35)-(rhel)?(\d+)\.(\d+)(?:\.\d+)?")
 # Older machine types do not offer the event for a dump (QEMU, hw_compat_5_1), so
 # Windows reports a plain panic. RHEL 8.4 has QEMU 5.2.
 _DUMPS_SINCE = (5, 2)
 _DUMPS_SINCE_RHEL = (8, 4)
+# Ubuntu names its own types after its releases. 21.04, hirsute, has QEMU 5.2.
+_DUMPS_ON_UBUNTU = re.compile(
+    r"pc-(i440fx|q35)-(hirsute|impish|jammy|kinetic|lunar|mantic|noble)(-.+)?"
+)
 
 
 def has_device(document: Document) -> bool:
@@ -69,6 +73,6 @@ def _child(root: etree._Element, tag: str) -> etree._Element:
 def _lets_dumps_finish(machine: str) -> bool:
     versioned = _MACHINE.fullmatch(machine)
     if versioned is None:
-        return machine in _NEWEST_MACHINES
+        return machine in _NEWEST_MACHINES or bool(_DUMPS_ON_UBUNTU.fullmatch(machine))
     oldest = _DUMPS_SINCE_RHEL if versioned[1] else _DUMPS_SINCE
     return (int(versioned[2]), int(versioned[3])) >= oldest

@@ -7,6 +7,7 @@ decides about a guest.
 - ``errors``        libvirt's error numbers → vmha's exceptions
 - ``uri``           connection URIs, for this node and for a migration's target
 - ``virsh``         command lines and scripts, where the library cannot be used
+- ``secret``        the script that gives libvirt a key of Ceph
 - ``capabilities``  what each of libvirt's drivers supports
 - ``domains``       look up, state, start, shut down, destroy
 - ``half``          the primary or the secondary of a guest in lockstep

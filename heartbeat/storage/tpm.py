@@ -26,6 +26,13 @@ SETUP = (
     *("--create-platform-cert", "--lock-nvram"),
 )
 SETUP_S = 300.0
+# Ubuntu's AppArmor profile lets swtpm write below /tmp, but not /run (usr.bin.swtpm).
+# The keys must not reach the node's disk, so a folder in /run is mounted there.
+ALLOWED = "/tmp"  # noqa: S108
+_MOUNTED = (
+    *("unshare", "--mount", "sh", "-c"),
+    'mount --bind "$0" "$1" && shift && exec "$@"',
+)
 
 
 def fits(form: DiskForm) -> bool:
@@ -38,10 +45,13 @@ def manufactured(name: str, uuid: str) -> bytes:
     if not os.path.isdir(AUTHORITY):
         raise NotInstalled("this node cannot make a TPM: install swtpm-tools")
     user = pwd.getpwuid(os.stat(AUTHORITY).st_uid)
-    with TemporaryDirectory(prefix="vmha-tpm-", dir="/run") as folder:
+    in_memory = TemporaryDirectory(prefix="vmha-tpm-", dir="/run")
+    allowed = TemporaryDirectory(prefix="vmha-tpm-", dir=ALLOWED)
+    with in_memory as folder, allowed as point:
         os.chown(folder, user.pw_uid, user.pw_gid)
-        argv = [*SETUP, "--runas", user.pw_name, "--vmid", f"{name}:{uuid}"]
-        result = process.run([*argv, "--tpm-state", folder], Deadline(SETUP_S))
+        argv = [*_MOUNTED, folder, point, *SETUP, "--tpm-state", point]
+        argv += ["--runas", user.pw_name, "--vmid", f"{name}:{uuid}"]
+        result = process.run(argv, Deadline(SETUP_S))
         if result.exit_code:
             raise Refused(f"swtpm_setup failed: {result.stderr or result.stdout}")
         return Path(folder, swtpm.STATE).read_bytes()

@@ -44,6 +44,8 @@ for file in /usr/share/qemu/firmware/*.json; do
     printf '\0'; [ ! -e "$file" ] || cat "$file"
 done"""
 OWN_DISK = ("", "/", "/var")
+# Source: x86_64-rh-devices.mak of RHEL 9's qemu-kvm. libvirt does not list the models.
+RHEL_MODELS = ("virtio-scsi", "virtio", "e1000", "e1000-82540em", "e1000e", "rtl8139")
 
 
 class Host(NamedTuple):
@@ -142,6 +144,8 @@ def platform(context: Context, hosts: Hosts, machine: Machine) -> Platform:
         )
     kind = "qemu" if emulating else "kvm"
     version = machine_type(hosts, machine.chipset)
+    if "-rhel" in version:
+        _require_rhel_devices(machine)
     offered = (etree.tostring(h.for_guests, encoding="unicode") for h in hosts.values())
     script = virsh.baseline(kind, version)
     nodes = context.nodes
@@ -176,6 +180,23 @@ def machine_type(hosts: Hosts, chipset: str) -> str:
             "install the same QEMU on all"
         )
     return max(common, key=lambda match: [int(n) for n in match[1].split(".")])[0]
+
+
+def _require_rhel_devices(machine: Machine) -> None:
+    """Refuse a foreign guest that could not start, before its disks are copied."""
+    models = {card.model for card in machine.cards}
+    if any(disk.bus == "scsi" for disk in machine.disks):
+        models.add(machine.scsi_model)
+    if lacking := sorted(models.difference(RHEL_MODELS)):
+        raise Refused(
+            f"RHEL's QEMU lacks {listed(lacking)}: first change the guest to VirtIO "
+            "SCSI and virtio cards on its former host"
+        )
+    if machine.firmware != BIOS and machine.chipset != Q35:
+        raise Refused(
+            "RHEL has UEFI only for the machine type q35: first change the guest to "
+            "it on its former host"
+        )
 
 
 def _uefi(hosts: Hosts, machine: Machine, version: str) -> tuple[str, str]:

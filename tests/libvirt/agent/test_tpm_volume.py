@@ -309,3 +309,12 @@ def test_a_backup_has_the_state_of_its_moment(alpha, counter):
     tpm.fill(os.readlink(alpha.path(DEVICE)), counter.guest.uuid, file.read_bytes())
     alpha.run("rm", "-rf", backups.STORE)
     assert before <= counter.started(alpha).found < after
+
+
+def test_a_new_tpm_is_made_where_ubuntu_allows_it_but_kept_in_run(pair, monkeypatch):
+    script = f'stat -c "%n %d" "$1" >"$1/{tpm.swtpm.STATE}"'
+    monkeypatch.setattr(tpm, "SETUP", ("sh", "-c", script))
+    folder, device = tpm.manufactured("counter", "0" * 32).decode().split()
+    assert Path(folder).parent == Path("/tmp")
+    assert int(device) == os.stat("/run").st_dev
+    assert not Path(folder).exists()
