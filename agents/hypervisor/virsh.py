@@ -340,24 +340,3 @@ def volume_path(uri: str, pool: str, volume: str) -> list[str]:
 
 def _reading(uri: str, *words: str) -> list[str]:
     return [PROGRAM, "--quiet", "--readonly", "--connect", uri, *words]
-
-
-def ceph_secret(uri: str, usage: str) -> str:
-    """Return the script that stores $key, in base64, as a secret of the type ceph.
-
-    printf is part of the shell, so the key is on no command line. The UUID is fixed,
-    so several starts may run this at once.
-    """
-    import uuid
-    from html import escape
-
-    own = uuid.uuid5(uuid.NAMESPACE_URL, usage)
-    xml = (
-        f'<secret ephemeral="no" private="yes"><uuid>{own}</uuid>'
-        f'<usage type="ceph"><name>{escape(usage)}</name></usage></secret>'
-    )
-    virsh = f"virsh -q --connect {shlex.quote(uri)}"
-    return (
-        f"printf %s {shlex.quote(xml)} | {virsh} secret-define /dev/stdin && "
-        f'printf %s "$key" | {virsh} secret-set-value {own} --file /dev/stdin'
-    )

@@ -21,7 +21,7 @@ OPERATIONS = (
 # Decision 0061: these repair mirrors, prepare them, or report on them.
 ABOUT_MIRRORS = {
     "mirror": "adoption repair steps verification __init__",
-    "setup": "admission mirror plan proof remote_hosts",
+    "setup": "admission mirror plan ports proof remote_hosts systems",
     "doctor": "assessment catalogue evidence facts overview problems source",
     "doctor/checks": "hosts mirrors placement",
     "doctor/node": "guests mirrors",
