@@ -17,12 +17,11 @@ from vmha.heartbeat.setup.interfaces import BYTES, NETPLAN, Network
 SWITCH = r"""
 hiding=/run/netplan/${path##*/}
 apply() {
-    netplan generate || return
     [ "$1" != "$card" ] || [ ! -e "/sys/class/net/$bridge" ] || ip link delete "$bridge"
     ip address flush dev "$card" scope global
-    timeout -k 5 90 netplan apply
+    timeout -k 5 240 netplan apply
 }
-forward() { install -D -m 600 after "$hiding" && apply "$to"; }
+forward() { install -D -m 600 after "$hiding" && netplan generate && apply "$to"; }
 back() { rm -f "$hiding"; apply "$from"; }
 keep() { rm -f "$hiding"; }
 """

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from vmha.heartbeat.setup.plan import Site
 
 CLOCKS_S = 1.0
+MANAGED_HOSTS = "configured 'manage_etc_hosts' as True"  # in cloud-init's templates
 
 
 def of_systems(machines: Sequence[Machine]) -> Iterator[str]:
@@ -43,6 +44,12 @@ def of_site(site: Site, has_storage: bool = False) -> Iterator[str]:
     if lacks := machines[0].os.lacks:
         each = listed([f"{feature} ({why})" for feature, why in lacks.items()])
         yield f"This system cannot have {each}."
+    if managed := [m.name for m in machines if MANAGED_HOSTS in m.hosts]:
+        yield (
+            f"cloud-init has written /etc/hosts on {listed(managed)}. Unless it is "
+            "disabled, it removes the nodes' names at each boot, also in the proof of "
+            "the fencing: run touch /etc/cloud/cloud-init.disabled there first."
+        )
     if len({one.processor for one in machines}) > 1:
         kinds = "; ".join(f"{one.name}: {one.processor or '?'}" for one in machines)
         yield (

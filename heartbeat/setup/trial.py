@@ -24,7 +24,7 @@ FOLDER = "/run/vmha-bridge"
 SETTLE_S = 30
 CONFIRM_S = 60
 ASKS_S = 20.0
-WHOLE_S = 600.0
+WHOLE_S = 900.0
 READY, DONE, FAILED = "ready", "done", "failed: "
 
 # A tool's SWITCH is between the two parts. It defines forward, which tries the file

@@ -9,7 +9,15 @@ from unit.heartbeat.setup.test_command import said, servers
 from unit.heartbeat.setup.test_joining import codes
 from unit.heartbeat.setup.test_steps import Shells, steps
 
-from vmha.heartbeat.setup import installers, plan, selinux, systems, undoing, watchdog
+from vmha.heartbeat.setup import (
+    installers,
+    notes,
+    plan,
+    selinux,
+    systems,
+    undoing,
+    watchdog,
+)
 from vmha.heartbeat.setup.machine import PACKAGES
 
 __all__ = ["servers"]  # a fixture
@@ -33,6 +41,13 @@ ROCKY["packages"] |= {"chrony"}
 def test_the_nodes_have_one_supported_distribution(first, second, refused):
     both = site(bare(1, system=first), bare(2, system=second))
     assert [refusal.code for refusal in plan.obstacles(both, True)] == refused
+
+
+def test_a_hosts_file_that_cloud_init_writes_at_each_boot_is_noted():
+    hosts = "# Your system has configured 'manage_etc_hosts' as True.\n"
+    usual = set(notes.of_site(site(bare(1), bare(2))))
+    (note,) = set(notes.of_site(site(bare(1), bare(2, hosts=hosts)))) - usual
+    assert "/etc/hosts on node2." in note
 
 
 def test_a_remote_host_has_it_too():
