@@ -42,6 +42,9 @@ OWN_FILES = "/vmha/"
 AXE = """axe.run({preload: false, resultTypes: ["violations"]})
     .then(found => found.violations)"""
 SERIOUS = ("serious", "critical")
+# noVNC logs this if the page asks for the screen of a guest that has just stopped or
+# moved. The page expects it, and tries again.
+NO_SCREEN = "Failed when connecting: Connection closed (code: 1000)"
 
 
 class Tab:
@@ -107,7 +110,7 @@ class Tab:
         self.page.context.close()
 
     def _note_message(self, message: ConsoleMessage) -> None:
-        if message.type == "error":
+        if message.type == "error" and message.text != NO_SCREEN:
             self._note(f"{message.text} {message.location['url']}")
 
     def _note_exception(self, error: Error) -> None:

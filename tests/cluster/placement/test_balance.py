@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import time
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -53,11 +54,9 @@ def seeming(node: Node, available_kib: int) -> dict[str, str]:
     }
 
 
-@pytest.fixture
-def uneven(lab: Lab) -> Iterator[Lab]:
-    """A lab in which the node of GUEST seems to be full."""
-    connect(lab)
-    source = lab.cluster.wait_running(GUEST)
+@contextmanager
+def seeming_full(lab: Lab, source: str) -> Iterator[None]:
+    """Let one node seem to be full, and the others empty."""
     for node in lab.nodes:
         node.run(["sh", "-c", "rm -f /var/log/vmha/events*"])  # earlier moves count
         free_kib = TOTAL_KIB // 8 if node.name == source else TOTAL_KIB - 1024
@@ -66,10 +65,20 @@ def uneven(lab: Lab) -> Iterator[Lab]:
             made.write_text(text)
             made.chmod(0o755)
             node.run(["mount", "--bind", f"/run/seeming-{number}", path])
-    yield lab
-    for node in lab.nodes:
-        for path in ("/proc/meminfo", "/proc/stat", "/usr/bin/getconf"):
-            node.run(["umount", path], check=False)
+    try:
+        yield
+    finally:
+        for node in lab.nodes:
+            for path in ("/proc/meminfo", "/proc/stat", "/usr/bin/getconf"):
+                node.run(["umount", "--lazy", path], check=False)
+
+
+@pytest.fixture
+def uneven(lab: Lab) -> Iterator[Lab]:
+    """A lab in which the node of GUEST seems to be full."""
+    connect(lab)
+    with seeming_full(lab, lab.cluster.wait_running(GUEST)):
+        yield lab
     hang_up(lab)
 
 

@@ -22,6 +22,8 @@ from . import readme
 from .supervisor import BUS_CONF, COCKPIT_CONF
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from .lab import Lab
     from .node import Node
 
@@ -66,6 +68,16 @@ def serve(lab: Lab) -> Site:
     for node in lab.nodes:
         wait_listening(node)
     addresses = {node.name: node.address for node in lab.nodes}
+    return Site(plans.read(lab.name).hub, addresses, password)
+
+
+def serve_with_systemd(lab: Lab, nodes: Sequence[Node]) -> Site:
+    """Add the user on bare machines, where Debian's own units run Cockpit."""
+    password = _password(lab)
+    for node in nodes:
+        node.run(["sh", "-euc", USER_AND_CERTIFICATE], stdin=f"{USER}:{password}\n")
+        wait_listening(node)
+    addresses = {node.name: node.address for node in nodes}
     return Site(plans.read(lab.name).hub, addresses, password)
 
 

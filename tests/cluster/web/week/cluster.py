@@ -2,6 +2,7 @@
 
 import re
 
+from cluster.placement.test_balance import seeming_full
 from lab.waiting import until
 from playwright.sync_api import expect
 
@@ -41,14 +42,20 @@ def check(week):
 
 
 def balance(week):
-    """Only the plan: the lab's nodes share their processors, so no move helps."""
+    """The lab's nodes share one machine, so their load is made up."""
     visit = week.visit
+    (full,) = week.where("web1")
     week.lab.wait_idle()
     visit.at("nodes")
-    visit.plan("Balance the load", {"Measure for": "10"})
-    expect(visit.dialog).to_contain_text("crowded")
-    visit.look("week-balance")
-    visit.tab.page.keyboard.press("Escape")
+    with seeming_full(week.lab, full):
+        visit.plan("Balance the load", {"Goal": "yes", "Measure for": "10"})
+        visit.look("week-balance")
+        visit.consent(shows=full)
+        said = visit.finish()
+    (target,) = week.where("web1")
+    assert target != full
+    assert "web1" in week.lab.node(target).guests()
+    assert re.search(f"web1 .*{target}", said), said
 
 
 def shut_down_and_start_up(week):

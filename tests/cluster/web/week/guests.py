@@ -23,6 +23,7 @@ def see_the_list(week):
 
 def stop_and_start_several(week):
     select(week, *CLONES)
+    expect(week.visit.frame.get_by_text("unplugged")).to_have_count(len(CLONES))
     week.visit.look("week-selection")
     week.visit.do(f"Stop {len(CLONES)} guests")
     assert not any(week.where(name) for name in CLONES)
