@@ -18,6 +18,7 @@ from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.apply import (
     cluster_file,
     guest_nodes,
+    open_restores,
     outside_group,
     succession,
     watchdog,
@@ -184,6 +185,7 @@ class Undo(ConfigurationChange):
         if not context.is_saved and watchdog.is_trusted_more(proposal):
             proposal = watchdog.verified(proposal, context.nodes, deadline)
         proposal = outside_group.verified(context, proposal)
+        proposal = open_restores.verified(context, proposal)
         return planned(guest_nodes.verified(context, proposal))
 
     def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass, replace
 
-from vmha.agents.cib import Configuration
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.files import STDIN, rewrite
@@ -57,10 +56,7 @@ class Apply(ConfigurationChange):
                     f"warning: line {line} seems to hold a secret, which "
                     f"is left out of {NAME}"
                 )
-        restores = open_restores.objections(
-            context, Configuration(proposal.before), Configuration(proposal.after)
-        )
-        plan = planned(proposal._replace(reasons=(*proposal.reasons, *restores)))
+        plan = planned(open_restores.verified(context, proposal))
         is_edit = proposal.file_changes and not self.draft.path
         return replace(plan, is_empty=False) if is_edit else plan
 

@@ -12,12 +12,20 @@ from pathlib import Path
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.files import name_for
+from vmha.heartbeat.apply.proposal import Proposal
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import protection, restores
 from vmha.heartbeat.render import backup
 
 ANSWERS_S = 15.0
+
+
+def verified(context: Context, proposal: Proposal) -> Proposal:
+    """Add the objections to a proposal."""
+    live, then = Configuration(proposal.before), Configuration(proposal.after)
+    reasons = (*proposal.reasons, *objections(context, live, then))
+    return proposal._replace(reasons=reasons)
 
 
 def objections(context: Context, live: Configuration, then: Configuration) -> list[str]:

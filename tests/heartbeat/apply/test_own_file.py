@@ -438,10 +438,11 @@ def test_set_leaves_an_interrupted_restore_its_folder(site):
     assert "needs its folder" in site.vmha("set db backup.folder=/c --yes", code=1)
 
 
-def test_set_leaves_an_unconfirmed_restore_its_folder(site, tmp_path):
+def test_set_and_undo_leave_an_unconfirmed_restore_its_folder(site, tmp_path):
     site.vmha(f"set db backup.folder={tmp_path} --yes")
     (tmp_path / "db").mkdir()
     cluster = site.live.xpath("string(//*[@name='cluster-name']/@value)") or "vmha"
     RestoreRecord(tmp_path / "db", cluster).write(Restore("a", Phase.RESTORED, ()))
     assert "backup confirm db" in site.vmha("set db backup.folder=/c --yes", code=1)
+    assert "backup confirm db" in site.vmha("undo --yes", code=1)
     site.vmha("set db backup.folder=/c --yes --force")
