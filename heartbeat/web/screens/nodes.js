@@ -16,6 +16,15 @@ import { answered, badge, card, gaps, link, message, note, table } from "../widg
 import { guestsOf, nodeActions, nodeScreen, uptimeOf, versionsOf } from "./node.js";
 import { loadOf, memoryMeter, processorMeter } from "./node_load.js";
 
+/** @type {Record<string, string>} */
+const PHASES = {
+  waiting: "waits for its turn",
+  emptying: "its guests move away",
+  empty: "is empty",
+  working: "is being worked on",
+  checking: "is back, and being checked",
+  returning: "its guests come back",
+};
 const MOST_NAMES = 6;
 
 /** @param {Cluster} cluster @param {string} name of the one node to show */
@@ -136,7 +145,7 @@ function maintenanceView(records) {
       records.map(({ node, phase, command }) => [
         node,
         node,
-        phase,
+        PHASES[phase] ?? phase,
         command ? h("code", null, command) : "by hand",
       ]),
       "",

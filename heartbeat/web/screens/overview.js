@@ -7,7 +7,7 @@ import { menu } from "../menu.js";
 import { balance, shutdown, startup, undo } from "../operations/cluster.js";
 import { sparingQuery } from "../sparing.js";
 import { store } from "../store.js";
-import { counted, duration, size } from "../text.js";
+import { counted, duration, moment, size } from "../text.js";
 import {
   ago,
   answered,
@@ -41,14 +41,22 @@ export function overviewScreen(cluster) {
         warnings.map((warning) => problemView(cluster, "warning", warning)),
       ),
     forecastView(cluster),
-    card(
-      "Storage",
-      link("All storage", "storage"),
-      answered(sparingQuery("storage"), storageView),
-    ),
+    storageCard(),
     cluster.replicas && replicasView(cluster.replicas),
     checkView(cluster),
   ];
+}
+
+function storageCard() {
+  const asked = sparingQuery("storage");
+  return card(
+    "Storage",
+    link("All storage", "storage"),
+    answered(asked, (answer) => [
+      storageView(answer),
+      note(`Measured at ${moment(asked.at_s)}`),
+    ]),
+  );
 }
 
 /** In place of the verdict while Pacemaker does not run because of a shutdown. */

@@ -210,8 +210,16 @@ def test_a_site_is_paired_and_its_replicas_are_listed(page, vmha):
         Lag("mail", "south", False, "contested", 4e3, why="both sites own the guest"),
         Lag("shop", "south", True, "current", 240.0, lacks=("br1",)),
     )
+    vmha.change(guests=[])
     visit.sees("contested")
     visit.look("site")
+    for title, guest in {"Resume": "db1", "Give up": "mail", "Forget": "shop"}.items():
+        visit.press(title, f"Actions of {guest}")
+        visit.look(f"site-{title.split()[0].lower()}")
+        visit.press("Cancel")
+    visit.press("Send db1")
+    visit.look("site-send")
+    visit.press("Cancel")
     visit.do("Send db1")
     visit.do("Drill: boot shop")
     visit.do("Give up", {"Type the guest's name": "mail"}, menu="Actions of mail")

@@ -10,9 +10,12 @@ from markdown_it import MarkdownIt
 from playwright.sync_api import expect
 
 from vmha.heartbeat.api.history import History
+from vmha.heartbeat.api.image.listing import ImageList
+from vmha.heartbeat.api.networks import NetworkList
 from vmha.heartbeat.api.nodes import NodeList, NodeVersions
 from vmha.heartbeat.doctor.problems import Problem
 from vmha.heartbeat.history.incident import Incident, Stage
+from vmha.heartbeat.nodes.maintenance.record import WORKING, Record
 from vmha.heartbeat.records.outlook import Space
 from vmha.heartbeat.text.sizes import GIB
 
@@ -69,6 +72,7 @@ def measured(vmha):
 def test_the_forecast_and_a_failover_stay_in_sight_beside_a_problem(page, vmha):
     visit = page()
     visit.sees("400 GiB free")
+    visit.sees("Measured at 20")
     expect(visit.frame.get_by_role("meter", name="Processors in use")).to_have_count(3)
     visit.look("cluster-overview")
     problem = Problem("backup-missing", f"No backup: {MARKUP}", ["db1"])
@@ -161,3 +165,52 @@ def test_the_history_finds_a_guest_that_no_sentence_names(page, vmha):
     visit.frame.get_by_label("Search").fill("Mail")
     expect(entries).to_have_count(1)
     expect(entries).to_contain_text(FAILOVER)
+
+
+@pytest.mark.long
+def test_a_maintenance_that_has_stopped_says_where_and_can_be_resumed(page, vmha):
+    problem = "the command has ended with exit code 100"
+    command = "apt-get -y upgrade && reboot"
+    vmha.change(
+        maintenance=[
+            Record("node2", 0, WORKING, command, problem=problem),
+            Record("node3", 1, command=command),
+        ]
+    )
+    vmha.operation("maintain")
+    visit = page("nodes")
+    visit.sees(f"It has stopped at node2: {problem}")
+    visit.sees("waits for its turn")
+    visit.look("cluster-maintenance")
+    visit.do("Resume the maintenance")
+    assert vmha.started[0][:2] == ["maintain", "--resume"]
+
+
+@pytest.mark.long
+def test_a_guests_history_warns_of_a_stale_ledger(page, vmha):
+    times = {"unplanned_s": 9, "planned_s": 140, "unknown_s": 0, "left_s": 1287}
+    account = {"verdict": "met", "period_s": 30 * 86400, **times}
+    vmha.answer(
+        "sla", {"days": 30, "target": 99.95, "is_stale": True, "guests": [account]}
+    )
+    incident = Incident(time.time() - 900, "failover", "node2", FAILOVER)
+    vmha.answer("history", History([incident], 0, {}, {}))
+    visit = page("guests/mail/history")
+    visit.sees("Recent outages may be missing")
+    visit.sees(FAILOVER)
+    visit.look("guest-history")
+
+
+@pytest.mark.long
+def test_a_new_cluster_says_what_it_lacks(page, vmha):
+    vmha.change(guests=[])
+    gaps = {"unknown": {}, "missing": [], "unmeasured": []}
+    vmha.answer("storage", {"storage": [], "named": [], **gaps})
+    vmha.answer("image list", ImageList([], [], [], []))
+    vmha.answer("networks", NetworkList([], {}, []))
+    visit = page("storage")
+    visit.sees("No storage")
+    visit.look("storage-empty")
+    visit.at("networks")
+    visit.sees("No network for guests")
+    visit.look("networks-empty")
