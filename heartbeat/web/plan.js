@@ -1,9 +1,10 @@
 // Shows a plan: vmha's sentences, what is lost, and Pacemaker's terms behind "Details".
 
 import { h } from "./dom.js";
-import { message, waiting } from "./widgets.js";
+import { message, table, waiting } from "./widgets.js";
 
 const PREFORMATTED = /^( {4}| +-+ {2}-)/; // a part of a file, or the rule of a table
+const RULE = /^( {2}-+){2,}$/;
 
 /** The dry run of an operation. @param {Progress} rehearsal */
 export function planView({ events, working, result }) {
@@ -67,6 +68,7 @@ export function sentences(text = "") {
 /** @param {string[]} lines */
 function blockView(lines) {
   if (!lines[0].startsWith(" ")) return h("p", null, lines[0]);
+  if (lines.length > 2 && RULE.test(lines[1])) return tableView(lines);
   if (lines.some((line) => PREFORMATTED.test(line))) {
     const indent = Math.min(...lines.map((line) => line.search(/[^ ]|$/)));
     return verbatim(lines.map((line) => line.slice(indent)).join("\n"));
@@ -77,6 +79,24 @@ function blockView(lines) {
     isNumbered ? "ol" : "ul",
     null,
     items.map((item) => h("li", null, isNumbered ? item.replace(/^\S+ /, "") : item)),
+  );
+}
+
+/** Each group of dashes in the rule begins a column. @param {string[]} lines */
+function tableView([head, rule, ...rows]) {
+  const starts = [...rule.matchAll(/-+/g)].map(({ index }) => index);
+  /** vmha pads by code points. @param {string} line */
+  const cells = (line) =>
+    starts.map((start, at) =>
+      [...line]
+        .slice(start, starts[at + 1])
+        .join("")
+        .trim(),
+    );
+  return table(
+    cells(head),
+    rows.map((row, at) => [String(at), ...cells(row)]),
+    "",
   );
 }
 

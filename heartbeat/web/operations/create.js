@@ -94,7 +94,7 @@ const sourceField = (value) => ({
       value: "template",
       label: "Template",
       hint: "A stopped guest",
-      why: !stoppedGuests().length && "None is stopped",
+      why: !stoppedGuests().length && "No guest is stopped",
     },
     ["from", "Import", "A foreign guest"],
   ],

@@ -313,6 +313,7 @@ const rename = (guest) => ({
   verb: "Rename",
   title: `Rename ${guest}`,
   fields: [{ ...NEW_NAME, value: guest }],
+  isUnchanged: ({ name }) => name === guest,
   words: ({ name }) => ["rename", guest, name],
   next: ({ name }) => onward(`Open ${name}`, "guests", name),
 });

@@ -445,4 +445,5 @@ def test_a_stopped_template_offers_a_clone_without_pacemakers_terms(page, vmha):
     visit.sees("db1 is not backed up")
     visit.look("guest-no-backups")
     visit.press("Rename", MORE)
+    expect(visit.dialog.get_by_role("button", name="Show the plan")).to_be_disabled()
     visit.look("guest-form-rename")

@@ -69,6 +69,9 @@ def test_a_plan_and_its_result_are_said_once(
     if name == "Create":
         visit.dialog.get_by_text("Details").click()
         visit.sees("utilization hv_memory")
+    if name == "Balance":
+        cells = visit.dialog.get_by_role("cell").all_inner_texts()
+        assert cells[:3] == ["n1", "6", "120 %"]
     visit.look(f"words-plan-{words[0]}")
     visit.consent()
     visit.sees(ended)
