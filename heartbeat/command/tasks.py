@@ -113,6 +113,7 @@ def detach(
         if value == "-" or str(value).startswith(_OF_THIS_PROCESS):
             raise BadUsage(f"a detached operation cannot read {value!r}: name a file")
     program = [os.path.abspath(sys.argv[0]), table.AS_TASK]
+    streams.recording = None  # the task records itself
     task = tasks.detach(terminal.context(arguments, streams), program, words)
     return _confirm(task.id, "has started", arguments, streams)
 

@@ -161,3 +161,11 @@ def test_a_bad_request_starts_nothing(on, line, facts, reason):
     vars(context).update(facts)
     code, _, said = context.vmha(*line.split())
     assert (code, reason in said, tasks.FOLDER.exists()) == (2, True, False)
+
+
+def test_a_detached_backup_is_recorded_only_by_its_task(on, monkeypatch):
+    """A record of its start would say "ok", however the backup ends."""
+    monkeypatch.setattr(tasks, "start", lambda *_: tasks.Task("n1:1f", [], "/", 0.0))
+    context = on("n1")
+    assert context.vmha("backup", "create", "db", "--detach")[0] == 0
+    assert context.operations == []
