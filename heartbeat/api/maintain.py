@@ -174,7 +174,7 @@ class Maintain(Operation[MaintenancePlan, MaintenanceResult]):
         if result.end is not None and result.end.kind == OWN:
             for name, node in context.state(context.deadline(ASKS_S)).members.items():
                 if name != context.nodes.own and node.is_online:
-                    script = job.resumed(self.options.wait_s)
+                    script = job.resumed(self.options.wait_s, context.user)
                     context.nodes.run(name, script, context.deadline(ASKS_S))
                     return result._replace(by=name)
         return result

@@ -13,6 +13,8 @@ import enum
 import shlex
 from typing import NamedTuple
 
+from vmha.heartbeat.cluster import caller
+
 FOLDER = "/var/lib/vmha/maintenance"
 SYSTEMD = "/run/systemd/system"  # sd_booted(3)
 SHOWN_LINES = 5
@@ -110,9 +112,10 @@ def forgotten(ident: str) -> str:
     return ENDED.format(**_words(ident))
 
 
-def resumed(wait_s: float) -> str:
+def resumed(wait_s: float, user: str) -> str:
     """Return the script with which a node continues maintenance in the background."""
-    command = f"vmha maintain --resume --yes --wait {wait_s:.0f}"
+    name = shlex.quote(f"{caller.USER}={user}")
+    command = f"env {name} vmha maintain --resume --yes --wait {wait_s:.0f}"
     return CONTINUE.format(command=command, systemd=SYSTEMD)
 
 

@@ -102,11 +102,12 @@ def test_at_a_problem_it_says_how_to_go_on_and_begins_no_other(town, said):
 
 def test_the_own_node_is_handed_to_another_one_when_the_claim_is_free(town, said):
     scripts = []
+    town.context.environ = {"SUDO_USER": "a b"}
     town.run = lambda *call: scripts.append((*call[:2], town.context.is_claimed))
     code, answer, _ = said("n3", "--yes", "--", "reboot")
     ((node, script, is_claimed),) = scripts
     assert (code, node, is_claimed) == (0, "n1", False)
-    assert "vmha maintain --resume --yes --wait 1800" in script
+    assert "env 'VMHA_USER=a b' vmha maintain --resume --yes --wait 1800" in script
     assert "n1 goes on with it" in answer
 
 
