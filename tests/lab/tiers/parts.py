@@ -79,7 +79,7 @@ MINUTES = {
     "cluster/upgrade/offered": 10,
     "cluster/upgrade/release_upgrade": 40,
     "cluster/upgrade/upgrade": 5,
-    "cluster/web": 30,
+    "cluster/web": 45,
     "packages": 10,
     "machines/agent/stock_host": 40,
     "machines/agent/tpm": 10,

@@ -10,6 +10,7 @@ from cluster.guides.test_first_week import NEW, OLD
 from cluster.guides.test_getting_started import BOOTS_S
 from cluster.web.week.cluster import CLUSTER
 from lab import Progress
+from lab.cockpit import USER
 from lab.images import debian
 from lab.visit import STEP_S
 from lab.waiting import until
@@ -27,6 +28,11 @@ def _inside(week, command, address=NEW):
 def _entries(week):
     """Return the guests of the cluster file, as another node than the page's has it."""
     return yaml.safe_load(week.shell("vmha edit --print", "node3")).get("guests") or {}
+
+
+def _users(week, subcommand):
+    tasks = week.vmha("tasks")["tasks"]
+    return [task["user"] for task in tasks if task["command"][0] == subcommand]
 
 
 def create(week):
@@ -52,7 +58,12 @@ def create(week):
 
 
 def log_in_with_the_key(week):
+    def has_agent():
+        return week.vmha("list")["guests"][0]["address_source"] == "agent"
+
     assert _inside(week, "hostname", OLD) == "db"
+    _inside(week, "systemctl is-active qemu-guest-agent", OLD)
+    until(BOOTS_S, has_agent, "its agent does not answer")
     week.visit.at("guests/db")
     week.visit.sees("Connected to")
     week.visit.look("linux-guest")
@@ -70,12 +81,7 @@ def edit_policy_and_undo(week):
 
 
 def change_address(week):
-    def has_agent():
-        return week.vmha("list")["guests"][0]["address_source"] == "agent"
-
     visit = week.visit
-    _inside(week, "systemctl is-active qemu-guest-agent", OLD)
-    until(BOOTS_S, has_agent, "its agent does not answer")
     visit.at("guests/db/hardware")
     visit.sees(f"Addresses: {OLD}")
     visit.do("Change the address", {"New address": NEW})
@@ -92,6 +98,7 @@ def back_up(week):
     visit.do("Set up backups", {"Folder": "/shared/backups", "At": "02:00"})
     assert _entries(week)["db"]["backup"]["at"] == "02:00"
     visit.do("Back up db")
+    assert _users(week, "backup") == [USER]
 
 
 def download_a_file(week):
@@ -135,6 +142,7 @@ def add_tagged_card(week):
     assert bridge() == "br0.v30"
     row = visit.frame.get_by_role("row").filter(has_text=mac)
     expect(row.get_by_role("cell", name="30", exact=True)).to_be_visible()
+    expect(visit.frame.get_by_role("button", name="Move the disks")).to_be_enabled()
     visit.look("linux-hardware")
     visit.at("networks")
     expect(row.get_by_role("cell", name="30", exact=True)).to_be_visible()
@@ -142,16 +150,20 @@ def add_tagged_card(week):
 
 
 def maintain_its_node(week):
-    """The guest stays on its new node."""
+    """If that node serves the page, another one takes the work over."""
     visit = week.visit
     (home,) = week.where("db")
+    other = "node2" if home == "node3" else "node3"
     boot_id = "cat /proc/sys/kernel/random/boot_id"
     booted = _inside(week, boot_id)
     visit.at("nodes")
     form = {"Command": "touch /run/worked", "Move the guests back afterwards": False}
     visit.do(f"Maintain {home}", form, "move live", "--uncovered")
+    until(STEP_S, lambda: not week.vmha("maintain", other), "it does not end")
     assert week.lab.node(home).path("/run/worked").exists()
+    expect(visit.frame.get_by_role("button", name=f"Maintain {home}")).to_be_enabled()
     assert week.where("db") != [home]
+    assert set(_users(week, "maintain")) == {USER}
     assert _inside(week, boot_id) == booted
 
 
