@@ -81,6 +81,7 @@ MINUTES = {
     "cluster/upgrade/upgrade": 5,
     "cluster/web": 30,
     "packages": 10,
+    "machines/agent/load": 10,
     "machines/agent/stock_host": 40,
     "machines/agent/tpm": 10,
     "machines/agent/xen": 25,
