@@ -50,7 +50,7 @@ def balance(week):
     with seeming_full(week.lab, full):
         visit.plan("Balance the load", {"Goal": "yes", "Measure for": "10"})
         visit.look("week-balance")
-        visit.consent(shows=full)
+        visit.consent(shows=f"from {full} to")
         said = visit.finish()
     (target,) = week.where("web1")
     assert target != full
