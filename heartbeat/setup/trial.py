@@ -29,11 +29,12 @@ READY, DONE, FAILED = "ready", "done", "failed: "
 
 # A tool's SWITCH is between the two parts. It defines forward, which tries the file
 # "after", and back. It may define prepare and keep, which run before and after /etc
-# gets that file.
+# gets that file. Only a new bridge must keep the MAC address: a bond's own can change
+# from boot to boot.
 _FUNCTIONS = r"""
 facts() {
     {
-        echo "the MAC address $(cat "/sys/class/net/$1/address")"
+        [ "$to" = "$card" ] || echo "the MAC address $(cat "/sys/class/net/$1/address")"
         echo "the MTU $(cat "/sys/class/net/$1/mtu")"
         ip -o address show dev "$1" scope global |
             awk '!/temporary|deprecated|tentative/ {print "the address", $4}'

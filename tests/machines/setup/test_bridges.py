@@ -34,6 +34,7 @@ BONDS = {
     "node1": """
         cd /etc/NetworkManager/system-connections
         sed "s/=eth0/=bond0/; s/=ethernet/=bond/" eth0.nmconnection >bond0.nmconnection
+        sed -i '/^mtu=/a cloned-mac-address=52:54:00:bb:00:01' bond0.nmconnection
         printf '[bond]\\nmode=active-backup\\n' >>bond0.nmconnection
         nmcli --offline connection add type ethernet con-name eth0 ifname eth0 \
             connection.master bond0 connection.slave-type bond >eth0.nmconnection""",
