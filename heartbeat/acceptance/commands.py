@@ -55,7 +55,8 @@ class Commands:
                 self.context.progress(f"{words[0]}: {event['text']}")
                 return
             heard.append(event)
-            if event["text"] and event["event"] != events.PLAN:
+            is_repeated = event.get("facts", {}).get("is_result")
+            if event["text"] and event["event"] != events.PLAN and not is_repeated:
                 self.log.append(event["text"].rstrip())
 
         self.spawn(words, hear)

@@ -116,8 +116,8 @@ class Run:
         unknown = result.answer["unknown"]
         unasked = result.answer["unasked"]
         log = self._commands.log
-        log += ["{severity} {check}: {subject}: {text}".format(**f) for f in findings]
-        log += ["unknown {check}: {subject}: {reason}".format(**u) for u in unknown]
+        log += ["{severity} {check}, {subject}: {text}".format(**f) for f in findings]
+        log += ["unknown {check}, {subject}: {reason}".format(**u) for u in unknown]
         log += [f"unknown: node {node}: {why}" for node, why in unasked.items()]
         if errors := {f["check"] for f in findings if f["severity"] == "error"}:
             raise Refused(f"vmha check finds errors: {listed(sorted(errors))}")

@@ -70,7 +70,7 @@ FILES = (
     "/var/log/cluster/corosync.log",
     "/var/log/libvirt/qemu/*.log",
     "/var/log/vmha/events",
-    "/var/log/vmha/alerts",
+    "/var/log/vmha/alerts/*",
 )
 INPUTS = "/var/lib/pacemaker/pengine/pe-*.bz2"
 # What a guest prints on its console is often kept beside libvirt's log.

@@ -57,7 +57,10 @@ def node(site):
 
     def state():
         return (
-            first.run(["find", POINT]).stdout,
+            # .vmha is that of the StorageGuard, which any guest there brings.
+            first.run(
+                ["find", POINT, "-name", ".vmha", "-prune", "-o", "-print"]
+            ).stdout,
             site.vmha("edit", "--print").stdout,
             [node.guests() for node in site.nodes],
             first.path(f"/run/libvirt/qemu/{OWN}.pid").read_text(),
