@@ -105,6 +105,14 @@ def refusal(publisher, tree, *options):
     return result.stderr.splitlines()[-1]
 
 
+def test_apt_and_dnf_accept_a_release(apt, dnf):
+    assert apt.download().checked().stderr == ""
+    assert apt.accepted() == [f"vmha_{FIRST}_all.deb"]
+    dnf.run("install", "vmha").checked()
+    assert dnf.installed() == [f"vmha-{FIRST}-1.noarch"]
+
+
+@pytest.mark.long
 def test_the_next_release_is_an_upgrade_and_the_first_stays(
     publisher, apt, dnf, tmp_path
 ):
@@ -152,6 +160,7 @@ def test_an_altered_package_is_refused(publisher, apt, dnf):
     assert apt.accepted() == dnf.installed() == []
 
 
+@pytest.mark.long
 def test_dnf_refuses_an_unsigned_package_in_a_signed_index(publisher, dnf):
     run(["rpmsign", "--delsign", str(publisher.folder / RPM)], 60)
     run(["createrepo_c", "--no-database", str(publisher.folder / "rpm/el9")], 60)
