@@ -35,12 +35,13 @@ SERVICES = {
     "ocf:vmha:Mirror": "The service for mirrored disks",
     "ocf:pacemaker:remote": "The remote host {}",
 }
+PRIORITY = "meta priority"
 ROUTINE = (
     "operation ",
     "parameter autoset_",
     "parameter leave_score",
     "parameter no_new_guests_score",
-    "meta priority",
+    PRIORITY,
     "meta critical",
     "meta failure-timeout",
     "meta allow-unhealthy-nodes",
@@ -163,6 +164,10 @@ class ChangeWording:
         if tag == "resource":
             if change.kind == ADDED:
                 new = {f: v for f, v in new.items() if not self._is_routine(name, f, v)}
+            priorities = _written_priority(old), _written_priority(new)
+            if name in self._guests and all(priorities):
+                old = {**old, PRIORITY: priorities[0]}
+                new = {**new, PRIORITY: priorities[1]}
             items = [] if change.kind == REMOVED else [*_settings(old, new)]
             return self._heading(name), name, items
         if tag == "option":
@@ -207,6 +212,16 @@ def _verb(kind: str) -> str:
 def _owner(constraint: Facts) -> str:
     """Return the resource that a constraint places or holds back."""
     return constraint.get("rsc") or constraint.get("then", "")
+
+
+def _written_priority(guest: Facts) -> str:
+    """Return the priority on a cluster file's scale, "" if it is not on that."""
+    meta = {fact.removeprefix("meta "): value for fact, value in guest.items()}
+    if meta.get(marks.MARK) != marks.MARKED or scores.is_former_scale([meta]):
+        return ""
+    given = guest.get(PRIORITY, "0")
+    written = scores.written_priority(number(given), is_former=False)
+    return str(written) if str(scores.priority(written)) == given else ""
 
 
 def _settings(old: Facts, new: Facts) -> Iterator[str]:

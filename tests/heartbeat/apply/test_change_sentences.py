@@ -138,3 +138,11 @@ def test_a_plan_says_which_protection_ends(name, value, warning):
     after = with_meta(before, "db1", {f"vmha-{name}": value})
     assert warning in plan(before, after)
     assert warning not in plan(after, before)
+
+
+def test_a_priority_is_shown_as_the_file_has_it():
+    entry = "  shop: {{cpu: 1, memory_mib: 512, priority: {}}}\n"
+    before, after = (cib(PLAIN + entry.format(priority)) for priority in (0, 70))
+    assert "priority: 0 → 70\n" in plan(before, after)
+    before.find(".//*[@id='shop']//*[@name='priority']").set("value", "7005")
+    assert "priority: 7005 → 7004\n" in plan(before, after), "it was set by hand"
