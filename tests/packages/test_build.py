@@ -42,6 +42,7 @@ SHARED = (
     "agents/health/node/published.py",
     "agents/health/node/verdict.py",
     "agents/hypervisor/__init__.py",
+    "agents/hypervisor/secret.py",
     "agents/hypervisor/uri.py",
     "agents/hypervisor/virsh.py",
     "agents/lockstep/__init__.py",
