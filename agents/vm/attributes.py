@@ -1,4 +1,4 @@
-"""Removes what a node has told the cluster about a guest; called by a proven stop."""
+"""Removes what a node has told the cluster about a guest that is proven gone."""
 
 from __future__ import annotations
 

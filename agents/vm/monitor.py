@@ -1,9 +1,10 @@
 """Probe and recurring monitor: they observe the guest and change nothing.
 
 It writes only the identity record of a guest that ran before vmha managed it, the
-history of check level 10, and marks if the guest has failed or is paused. It
-reports a guest that does not execute (``pause``). A recurring monitor of a running
-guest reads the record, makes two libvirt calls and ends.
+history of check level 10, and marks if the guest has failed or is paused. A probe
+removes those of a guest that is gone (``vanished``). It reports a guest that does not
+execute (``pause``). A recurring monitor of a running guest reads the record, makes two
+libvirt calls and ends.
 
 Check levels: 0 is the guest's state, 10 also checks whether it is alive inside
 (``checkup``), 20 also runs the user's scripts. Without a level: state and scripts, as
@@ -92,14 +93,24 @@ def monitor(operation: Operation, observer: Observer, store: RecordStore) -> Out
         from vmha.agents.vm import booting
 
         booting.expire(operation, store)
-    if (
-        operation.values.given("mirror")
-        and is_probed
-        and store.read(operation.instance)
-    ):
+    if is_probed and store.read(operation.instance):
+        return _probed_with_record(operation, store, outcome)
+    return outcome
+
+
+def _probed_with_record(
+    operation: Operation, store: RecordStore, outcome: Outcome
+) -> Outcome:
+    """Deal with a guest that has ended unnoticed."""
+    if operation.values.given("mirror"):
         from vmha.agents.vm import role
 
-        return role.probed(operation, outcome)
+        outcome = role.probed(operation, outcome)
+    # Only the scheduler names the node. A probe by hand is followed by a stop.
+    if outcome.exit_code == exitcodes.NOT_RUNNING and operation.node:
+        from vmha.agents.vm import vanished
+
+        vanished.forget(operation, store)
     return outcome
 
 

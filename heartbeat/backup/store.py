@@ -77,8 +77,6 @@ class Store:
         if may_wait:
             with suppress(AgentError, ImportError):
                 defined = declared_uuid(self._definition())
-                if running and running != defined and _has_ended(self.guest):
-                    running = None
                 return Owner(self.cluster, defined and (running or defined))
         return Owner(self.cluster, running)
 
@@ -216,26 +214,6 @@ def _recorded(guest: str) -> str | None:
         return None
     record = RecordStore().read(guest)
     return record.uuid if record and record.uuid else None
-
-
-def _has_ended(guest: str) -> bool:
-    """Return whether the process table proves that the recorded guest is gone.
-
-    Only a stop removes a record, and Pacemaker orders none if a probe is the first to
-    miss the guest. So a record can outlast its guest until the node reboots.
-    """
-    from vmha.agents.vm.presence.emulator import ProcessTable
-    from vmha.agents.vm.presence.record import RecordStore
-
-    record = RecordStore().read(guest)
-    if record is None:
-        return True
-    if record.pending or record.driver not in ("qemu", "lxc"):
-        return False
-    emulators = ProcessTable().emulators()
-    if emulators is None:
-        return False
-    return all(emulator.uuid not in ("", record.uuid) for emulator in emulators)
 
 
 def in_folders(

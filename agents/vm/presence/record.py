@@ -2,8 +2,8 @@
 
 One small file per resource instance on a tmpfs, readable by root only: a reboot ends
 every guest and removes the records too. With it, stop finds the guest even if the
-definition file or libvirt is gone. Written atomically; removed only after a proven
-stop.
+definition file or libvirt is gone. Written atomically; removed only when a stop or a
+probe has proven the guest gone.
 
 Every version keeps the fields of ``Record`` with their meaning. So they are read from a
 newer record too: a stop that refused it would have the node fenced.

@@ -119,7 +119,8 @@ class Cluster:
         until(60, lambda: GUEST not in node.guests(), "it does not die")
         self.lab.cluster.run(["crm_resource", "--refresh", "--resource", GUEST])
         self.lab.wait_idle()
-        self._home()
+        record = ["test", "-e", f"/run/vmha/guests/{GUEST}.guest"]
+        assert node.run(record, check=False).ok == (node.name == self._home().name)
 
     def fill(self, left_bytes):
         for storage in self.storages:

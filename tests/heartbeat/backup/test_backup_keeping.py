@@ -10,7 +10,6 @@ from lab.clusters.copied import DAY_S, OTHER, UUID, Site
 
 from vmha.agents.cib import Configuration
 from vmha.agents.protocol.errors import Refused
-from vmha.agents.vm.presence.emulator import Emulator, ProcessTable
 from vmha.agents.vm.presence.record import Record, RecordStore
 from vmha.heartbeat.backup import hold, store
 from vmha.heartbeat.backup.create.node import completed
@@ -90,20 +89,6 @@ def test_without_its_definition_a_guest_is_known_only_where_it_runs(
     site.config.write_text("<domain><name>db1</name></domain>")
     records.note_definition("db1", f"<domain><uuid>{UUID}</uuid></domain>")
     assert db1(site).owner == Owner("demo", ""), "libvirt has invented that UUID"
-
-
-@pytest.mark.parametrize(
-    ("emulators", "uuid"),
-    [([], UUID), ([Emulator(9, "qemu", "db1", OTHER, True)], OTHER), (None, OTHER)],
-)
-def test_the_record_of_a_dead_guest_does_not_outweigh_the_definition(
-    site, tmp_path, monkeypatch, emulators, uuid
-):
-    records = RecordStore(str(tmp_path / "run"))
-    monkeypatch.setattr(f"{RecordStore.__module__}.RecordStore", lambda: records)
-    monkeypatch.setattr(ProcessTable, "emulators", lambda _: emulators)
-    records.write("db1", Record("db1", OTHER, "qemu", "qemu:///system", ""))
-    assert db1(site).owner.uuid == uuid
 
 
 def test_a_time_chooses_by_the_moment_taken_and_a_name_exactly(site):

@@ -209,12 +209,16 @@ class Cluster:
             raise TimedOut(f"{error}\n{shown.stdout}") from error
 
     def wait_running(self, resource: str, timeout_s: float = 60.0) -> str:
-        """Wait until Pacemaker believes the resource to run on one node; that node."""
+        """Wait until Pacemaker believes the resource to run on one node; that node.
+
+        crm_mon names the node as soon as the start has begun.
+        """
         nodes: list[str] = []
 
         def done() -> bool:
-            nodes[:] = self.where(resource)
-            return len(nodes) == 1
+            status, path = self.status(), f".//resource[@id='{resource}']"
+            nodes[:] = [one.get("name", "") for one in status.iterfind(f"{path}/node")]
+            return len(nodes) == 1 and status.find(f"{path}[@role='Starting']") is None
 
         _wait(done, timeout_s, f"{resource} to run on one node")
         return nodes[0]

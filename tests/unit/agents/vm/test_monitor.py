@@ -86,6 +86,7 @@ class Node:
             f"<domain type='kvm'><name>vm1</name><uuid>{UUID}</uuid></domain>"
         )
         self.store = RecordStore(str(folder / "records"))
+        self.name = ""  # as Pacemaker's scheduler gives it
 
     def record(self, name: str = "vm1", uuid: str = UUID, uri: str = URI) -> None:
         record = Record(name, uuid, QEMU, uri, str(self.config))
@@ -94,6 +95,7 @@ class Node:
     def do(self, action: str, interval_s: int = 0, **given: str) -> Outcome:
         wanted = {"config": str(self.config), **given}
         call = world.operation(action, wanted, 20, self.clock, interval_s)
+        call.node = self.name
         eyes: Any = self.eyes
         handler = {"monitor": monitor, "migrate_from": migrate_from}
         try:
