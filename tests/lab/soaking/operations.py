@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from .node import MOUNT
+
 # {host} is the step's host. {place} are the shape's options for a new guest.
 # {folder} is a new one on the guests' storage.
 COMMANDS = {
@@ -26,6 +28,7 @@ COMMANDS = {
     "live-restore": "vmha backup restore {guest} --live --yes",
     "set": "vmha set {guest} tags={host} --yes",
     "image": "vmha image add /var/tmp/soak.iso",
+    "acceptance": f"vmha acceptance --storage {MOUNT} --json --yes",
 }
 # The judge holds these to the same rules.
 JUDGED_AS = {"live-restore": "restore"}
@@ -44,6 +47,7 @@ PREPARATIONS = {
 }
 # After the verdict, so that no unfinished work makes the next round's commands refuse.
 END_MAINTENANCE = "vmha maintain --undo --yes"
+END_ACCEPTANCE = "vmha acceptance --clean-up"
 TIDYING = {
     "resize": "vmha resize {guest} --undo --yes",
     "restore": "vmha backup confirm {guest} --yes",
@@ -62,6 +66,16 @@ DECISIONS = {
     "site-failover": r"vmha site failover {guest}\b",
     "keep": r"vmha mirror keep {guest} \w+",
 }
+
+
+def is_accepted(answer):
+    """Return whether acceptance has passed each step with its guest.
+
+    Its exit code is always 1 here, because the lab's nodes have no audit log.
+    """
+    steps = (answer or {}).get("steps", [])
+    passed = {step["name"] for step in steps if step["result"] == "passed"}
+    return {"create", "migrate", "backup", "restore", "move-disk", "clean-up"} <= passed
 
 
 def decision(guest, answer):

@@ -43,6 +43,7 @@ class Soak:
         self._problems = {}
         self._troubled_s = 0.0  # when a guest was last silent, or the faults ended
         self._defects = []
+        self._accepting = set()  # the hosts where an acceptance may have left something
 
     @contextmanager
     def observed(self):
@@ -213,6 +214,10 @@ class Soak:
         limited = f"timeout --foreground -s KILL {killed_s or COMMAND_S} {line}"
         done = host.shell(limited, 2 * COMMAND_S)
         outcome = _outcome(done, self._timeline.now_s() - event.began_s)
+        if kind == "acceptance":
+            self._accepting.add(host.name)
+            if outcome == "failed" and operations.is_accepted(_json(done)):
+                outcome = "done"
         if kind == "restore" and outcome not in ("done", "refused"):
             self._awaited(lambda: self._restoring(guest), COMMAND_S)
         event.ended_s = self._timeline.now_s()
@@ -353,6 +358,7 @@ class Soak:
                 yield Violation(DOWN, f"the maintenance of {node['name']} lasts")
         if any("vmha rename" in problem["text"] for problem in answer["problems"]):
             yield from self._failure(member, operations.COMMANDS["rename"])
+        yield from self._left_by_acceptance(answer)
         for row in answer["guests"]:
             if row["state"] not in ("running", "stopped"):
                 yield Violation(DOWN, "{name} is {state}: {why}".format(**row))
@@ -361,6 +367,17 @@ class Soak:
                 yield Violation(DOWN, f"a mirror stays {mirror['state']}")
         if self._cluster.is_mirrored and not answer["mirrors"]:
             yield Violation(UNTRUE, "status shows no mirror")
+
+    def _left_by_acceptance(self, answer):
+        """Its clean-up succeeds once the cluster is whole, and leaves no guest."""
+        for name in sorted(self._accepting):
+            failures = list(self._failure(self._hosts[name], operations.END_ACCEPTANCE))
+            if not failures:
+                self._accepting.remove(name)
+            yield from failures
+        for row in answer["guests"]:
+            if row["name"].startswith("acceptance-"):
+                yield Violation(BROKEN, f"{row['name']} stays after its clean-up")
 
     def _unsafe(self):
         violations = []

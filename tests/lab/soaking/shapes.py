@@ -32,7 +32,7 @@ def _but(kinds, *left_out):
 
 _FAULTS = _but(FAULTS, "line", "absent-disk")
 _COMMANDS = _but(COMMANDS, "site-move")
-_WITH_BACKUPS = ("backup", "restore", "live-restore", "snapshot", "clone")
+_WITH_BACKUPS = ("backup", "restore", "live-restore", "snapshot", "clone", "acceptance")
 _THREE = ("node1", "node2", "node3")
 SHAPES = {
     "three": Shape(partial(embedded.one_site, 3, 0), _THREE, _FAULTS, _COMMANDS),
@@ -50,7 +50,8 @@ SHAPES = {
         embedded.sites,
         ("north1", "north2", "south1"),
         (*_FAULTS, "line"),
-        (*_but(COMMANDS, "rename"), "site-move"),
+        # Acceptance cannot migrate its guest at a site with one node.
+        (*_but(COMMANDS, "rename", "acceptance"), "site-move"),
         GUESTS[:2],
     ),
     # Its volumes are not thin, and it has no third machine for backups.
