@@ -110,7 +110,7 @@ def _probed_with_record(
     if outcome.exit_code == exitcodes.NOT_RUNNING and operation.node:
         from vmha.agents.vm import vanished
 
-        vanished.forget(operation, store)
+        return vanished.probed(operation, store, outcome)
     return outcome
 
 

@@ -6,7 +6,10 @@ import pytest
 from unit.agents.vm.test_monitor import GONE, RUNS, Node
 
 from vmha.agents.hypervisor.state import State
+from vmha.agents.tpm import record as tpms
+from vmha.agents.vm.migration import announcement
 from vmha.agents.vm.presence.record import (
+    LEFT,
     MOVES,
     PAUSED,
     STARTS,
@@ -64,14 +67,29 @@ def test_it_stays_while_libvirt_may_still_start_the_guest(node):
     record = node.store.read("vm1")
     record.pending = True
     node.store.write("vm1", record)
-    node.do("monitor")
+    assert node.do("monitor").exit_code == 1
     assert node.store.read("vm1") == record
 
 
 def test_an_unknown_arrival_is_not_forgotten(node):
     node.store.mark("vm1", UNNAMED)
-    node.do("monitor")
+    assert node.do("monitor").exit_code == 1
     assert node.store.is_marked("vm1", UNNAMED)
+
+
+def test_the_working_copy_of_a_tpm_gets_a_stop(node, monkeypatch):
+    """Its saver could overwrite the state that the guest has on the next node."""
+    monkeypatch.setattr(tpms, "of_resource", lambda name: [tpms.Tpm("", "", name)])
+    assert node.do("monitor").exit_code == 1
+    assert node.store.read("vm1")
+
+
+def test_the_target_of_a_migration_keeps_its_announcement(node, monkeypatch):
+    withdrawn = []
+    monkeypatch.setattr(announcement, "withdraw", withdrawn.append)
+    node.store.mark("vm1", LEFT)
+    assert node.do("monitor").exit_code == 7
+    assert (withdrawn, node.store.read("vm1")) == ([], None)
 
 
 def test_a_record_that_cannot_be_removed_fails_no_probe(node, monkeypatch):
