@@ -38,7 +38,7 @@ def replacing(folder: Path) -> Iterator[Path]:
             new = work / "release"
             new.mkdir()
             yield new
-            run("chmod", "-R", "a+rX", new)
+            run("chmod", "-R", "a+rX,go-w", new)
             run("sync", new, *new.rglob("*"))
             _exchange(new, folder)
             run("sync", folder.parent)

@@ -4,6 +4,7 @@ Its builders are replaced by ones that make an empty package, to save minutes.
 test_release has the real ones.
 """
 
+import os
 import shutil
 
 import pytest
@@ -167,6 +168,30 @@ def test_dnf_refuses_an_unsigned_package_in_a_signed_index(publisher, dnf):
     sign_index(publisher, ADDRESS)
     assert "GPG check FAILED" in dnf.run("install", "vmha").stderr
     assert dnf.installed() == []
+
+
+@pytest.mark.long
+def test_only_the_publisher_can_change_a_release_whatever_the_umask(
+    publisher, tmp_path
+):
+    tree = tree_of(FIRST, tmp_path)
+    before = os.umask(0)
+    try:
+        publisher.build("--sign-again", tree=tree).checked()
+    finally:
+        os.umask(before)
+    paths = [publisher.folder, *publisher.folder.rglob("*")]
+    assert [path for path in paths if path.stat().st_mode & 0o022] == []
+
+
+@pytest.mark.long
+def test_a_file_that_arrives_during_the_signing_is_not_deleted(publisher, tmp_path):
+    late = publisher.folder / "notes.txt"
+    with (tree_of(FIRST, tmp_path) / "packaging/release/page.py").open("a") as module:
+        module.write(f"def write(*_): open({str(late)!r}, 'w').close()\n")
+    result = publisher.build("--sign-again", tree=tmp_path)
+    assert "notes.txt is no part of a release" in result.stderr
+    assert late.exists()
 
 
 def test_a_failed_or_killed_build_changes_nothing(publisher, tmp_path):
