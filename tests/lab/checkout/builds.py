@@ -10,7 +10,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from lab.images.cache import hold
+from lab.images.cache import hold, outside_the_tests_limit
 from vmha.agents.protocol.version import VERSION
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -44,6 +44,7 @@ def built(tree: Path, folder: Path) -> dict[str, Path]:
     return {path.name.partition("_")[0]: path for path in paths}
 
 
+@outside_the_tests_limit()
 def built_once(own: Path) -> dict[str, Path]:
     """Return this tree's packages; all workers of a pytest run share one build.
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import fcntl
 import os
 import shutil
+import signal
 import tempfile
 import time
 from contextlib import contextmanager
@@ -40,6 +41,20 @@ def scratch(cache: Path) -> Iterator[Path]:
         yield work
     finally:
         remove_tree(work)
+
+
+@contextmanager
+def outside_the_tests_limit() -> Iterator[None]:
+    """Stop pytest-timeout's alarm during a build, which has limits of its own.
+
+    Else the test that first needs an image has minutes less than on any later run.
+    """
+    left_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
+    try:
+        yield
+    finally:
+        if left_s:
+            signal.setitimer(signal.ITIMER_REAL, left_s)
 
 
 def mounts(directory: Path) -> list[str]:

@@ -21,7 +21,7 @@ from lab.commands import run, watched
 from lab.errors import LabError
 
 from . import sources
-from .cache import CACHE, RUN, hold, remove_tree, scratch
+from .cache import CACHE, RUN, hold, outside_the_tests_limit, remove_tree, scratch
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -124,6 +124,7 @@ def packages(suite: str) -> list[str]:
     return [name for name in (instead.get(one, one) for one in PACKAGES) if name]
 
 
+@outside_the_tests_limit()
 def base(
     suite: str,
     progress: Progress,
@@ -139,7 +140,9 @@ def base(
     with hold(cache / f".{place.name}.lock", 2 * BUILD_TIMEOUT_S, progress.life):
         if not place.exists():
             with scratch(cache) as work:
-                _build(suite, names, work / "root", progress)
+                minimal = _minimal(suite, progress, cache)
+                run(["cp", "-a", str(minimal), str(work / "root")], BUILD_TIMEOUT_S)
+                _install(suite, names, work / "root", progress)
                 (work / "root").rename(place)
     return place
 
@@ -154,6 +157,7 @@ def remote_layer(root: Path, progress: Progress, cache: Path = CACHE) -> Path:
     return extra_layer("pacemaker-remote", ["pacemaker-remote"], root, progress, cache)
 
 
+@outside_the_tests_limit()
 def extra_layer(
     what: str, names: list[str], root: Path, progress: Progress, cache: Path = CACHE
 ) -> Path:
@@ -174,6 +178,7 @@ def extra_layer(
     return place
 
 
+@outside_the_tests_limit()
 def layer(
     lower: Sequence[Path], debs: Sequence[Path], progress: Progress, cache: Path = CACHE
 ) -> Path:
@@ -196,13 +201,27 @@ def layer(
     return place
 
 
-def _build(suite: str, names: Sequence[str], root: Path, progress: Progress) -> None:
+def _minimal(suite: str, progress: Progress, cache: Path) -> Path:
+    """What debootstrap makes of a suite; each of its base roots begins as a copy."""
+    place = cache / f"minimal-{suite}-{RECIPE}"
+    with hold(cache / f".{place.name}.lock", BUILD_TIMEOUT_S, progress.life):
+        if not place.exists():
+            with scratch(cache) as work:
+                _bootstrap(suite, work / "root", progress)
+                (work / "root").rename(place)
+    return place
+
+
+def _bootstrap(suite: str, root: Path, progress: Progress) -> None:
     mirror = sources.machine(suite)
     with progress.step(f"making a {suite} root with debootstrap"):
         archive = [mirror.archive] if mirror.archive else []
         strap = ["debootstrap", "--variant=minbase", suite, str(root), *archive]
         watched([*ALONE, "--mount-proc", *strap], BUILD_TIMEOUT_S, progress.life)
-    _prepare(root, mirror.sources_list(suite))
+
+
+def _install(suite: str, names: Sequence[str], root: Path, progress: Progress) -> None:
+    _prepare(root, sources.machine(suite).sources_list(suite))
     with progress.step(f"installing {len(names)} packages in it ({suite})"):
         apt = ["apt-get", "-q", "-o", "APT::Sandbox::User=root"]
         _inside(root, [*apt, "update"], progress)

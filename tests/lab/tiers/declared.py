@@ -7,7 +7,7 @@ from typing import NamedTuple
 # A busy machine takes several times as long as a quiet one and has found nothing wrong.
 # What hangs is known by its silence: each test has a limit of its own, after which the
 # next one is shown.
-ONE_TEST_S = 600  # the first of the cluster tier builds the nodes as well
+ONE_TEST_S = 600
 SILENT_S = 2 * ONE_TEST_S
 
 # The libraries vmha itself uses, and what the tools' environment is made with.
