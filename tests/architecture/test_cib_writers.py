@@ -5,7 +5,7 @@ import re
 
 import pytest
 from architecture.test_virsh import strings
-from lab.checkout.source import production
+from lab.checkout.source import production, walk
 
 from vmha.heartbeat.cluster.transition import WRITES
 
@@ -49,7 +49,7 @@ REMEDIES = ("heartbeat/doctor/", "heartbeat/command/")
 
 def command_lines(tree):
     """Yield each list of words as one line, and the commands in all other strings."""
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, (ast.List, ast.Tuple)):
             words = [one for one in node.elts if isinstance(one, ast.Constant)]
             yield " ".join(str(one.value) for one in words).removeprefix("/usr/sbin/")
@@ -60,7 +60,7 @@ def command_lines(tree):
 
 
 def called(tree):
-    calls = [node.func for node in ast.walk(tree) if isinstance(node, ast.Call)]
+    calls = [node.func for node in walk(tree) if isinstance(node, ast.Call)]
     return {getattr(one, "attr", None) or getattr(one, "id", "") for one in calls}
 
 

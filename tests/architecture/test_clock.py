@@ -90,6 +90,8 @@ def asserted_times(source: str, is_unit: bool = False) -> list[int]:
                 is_order = isinstance(node, ast.Compare) and isinstance(
                     node.ops[0], ORDERS
                 )
+                if not is_order and not isinstance(node, ast.Call):
+                    continue
                 attributes = {getattr(one, "attr", "") for one in ast.walk(node)}
                 if called(node).endswith("in_time") or (
                     is_order

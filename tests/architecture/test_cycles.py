@@ -3,7 +3,7 @@
 import ast
 from graphlib import CycleError, TopologicalSorter
 
-from lab.checkout.source import Module, production
+from lab.checkout.source import Module, production, walk
 
 
 def cycle(modules: list[Module]) -> list[str]:
@@ -11,7 +11,7 @@ def cycle(modules: list[Module]) -> list[str]:
     names = {module.name for module in modules}
     graph = TopologicalSorter()
     for module in modules:
-        for node in ast.walk(module.tree):
+        for node in walk(module.tree):
             if isinstance(node, ast.Import):
                 graph.add(module.name, *(alias.name for alias in node.names))
             elif isinstance(node, ast.ImportFrom):

@@ -4,7 +4,7 @@ import ast
 import re
 
 import pytest
-from lab.checkout.source import production
+from lab.checkout.source import production, walk
 
 DEVICE = re.compile(r"(?:^|[/:|\[ ])(?:disk|interface|filesystem)(?:$|[/\[@ ])")
 IN_DOMAIN = re.compile(r"devices/+(?:disk|interface|filesystem)\b")
@@ -17,14 +17,14 @@ ALLOW_LIST = {"heartbeat/site/vocabulary.py", "heartbeat/site/host_ends.py"}
 
 
 def texts(tree):
-    constants = [node for node in ast.walk(tree) if isinstance(node, ast.Constant)]
+    constants = [node for node in walk(tree) if isinstance(node, ast.Constant)]
     return [node.value for node in constants if isinstance(node.value, str)]
 
 
 def searches(tree):
     if any(map(IN_DOMAIN.search, texts(tree))):
         return True
-    for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
+    for call in (node for node in walk(tree) if isinstance(node, ast.Call)):
         name = getattr(call.func, "attr", None) or getattr(call.func, "id", "")
         if name in SEARCHES and any(map(DEVICE.search, texts(call))):
             return True

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator
 
 import pytest
-from lab.checkout.source import production
+from lab.checkout.source import production, walk
 
 Check = Callable[[ast.AST], Iterator[int]]
 
@@ -24,11 +24,11 @@ WRAPPERS = {"enumerate", "list", "reversed", "sorted", "tuple"}
 
 def multiplications_by_a_boolean(tree: ast.AST) -> Iterator[int]:
     """Yield the lines with ``"s" * is_plural``."""
-    for scope in ast.walk(tree):
+    for scope in walk(tree):
         if not isinstance(scope, (ast.Module, ast.FunctionDef)):
             continue
         flags = set(_flags(scope)) if isinstance(scope, ast.FunctionDef) else set()
-        for node in ast.walk(scope):
+        for node in walk(scope):
             factors = _factors(node)
             has_flag = any(_is_boolean(f) or _name(f) in flags for f in factors)
             has_name = any(map(_name, factors))
@@ -47,7 +47,7 @@ def loops_over_items_or_nothing(tree: ast.AST) -> Iterator[int]:
 
 def loops_of_one_pass(tree: ast.AST) -> Iterator[int]:
     """Yield the lines of loops that cannot reach a second element."""
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.For) and _always_leaves(node.body):
             yield node.lineno
     for items in _iterated(tree):
@@ -132,7 +132,7 @@ def _factors(node: ast.AST) -> tuple[ast.expr, ...]:
 
 def _flags(function: ast.FunctionDef) -> Iterator[str]:
     """Yield the names of a function's boolean parameters and variables."""
-    for node in ast.walk(function):
+    for node in walk(function):
         if isinstance(node, ast.arg) and _name(node.annotation) == "bool":
             yield node.arg
         elif isinstance(node, ast.Assign) and _is_boolean(node.value):
@@ -166,7 +166,7 @@ def _is_words(node: ast.expr) -> bool:
 
 def _iterated(tree: ast.AST) -> Iterator[ast.expr]:
     """Yield what each loop and comprehension iterates over."""
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, (ast.For, ast.comprehension)):
             items = node.iter
             while isinstance(items, ast.Call) and _is_wrapper(items):
@@ -181,7 +181,7 @@ def _is_wrapper(call: ast.Call) -> bool:
 def _always_leaves(body: list[ast.stmt]) -> bool:
     """Tell whether each path through these statements ends their loop."""
     for statement in body:
-        if any(isinstance(node, ast.Continue) for node in ast.walk(statement)):
+        if any(isinstance(node, ast.Continue) for node in walk(statement)):
             return False
         if isinstance(statement, (ast.Raise, ast.Return, ast.Break)):
             return True

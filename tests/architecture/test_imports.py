@@ -5,7 +5,7 @@ import re
 import sys
 from symtable import symtable
 
-from lab.checkout.source import Module, everything, production
+from lab.checkout.source import Module, everything, production, walk
 from lab.tiers.declared import TIERS as DECLARED
 
 # What a floor must not know of: only heartbeat sees the other two.
@@ -206,7 +206,7 @@ def test_scripts_in_strings_import_only_what_exists() -> None:
         (module.path, origin, name)
         for module in everything()
         if module.path != "tests/lab/releases/stored_recorder.py"  # for older releases
-        for node in ast.walk(module.tree)
+        for node in walk(module.tree)
         if isinstance(node, ast.Constant) and isinstance(node.value, str)
         for origin, names in EMBEDDED_IMPORT.findall(node.value)
         for name in names.split(", ")

@@ -10,7 +10,7 @@ import ast
 import re
 from collections.abc import Iterator
 
-from lab.checkout.source import production
+from lab.checkout.source import production, walk
 
 PROGRAMS = "virsh|chmod|chown|chgrp|cat|cp|mv|ln|rm|mkdir|touch|u?mount|qemu-img|; \\."
 # The text before a value: a program, at most one word, and options or other values.
@@ -19,10 +19,10 @@ SAFE = re.compile(r"(shlex\.\w+|virsh_domain)\(.*|(.*\.)?([A-Z_]+|uuid)")
 
 
 def unquoted(tree: ast.AST) -> Iterator[str]:
-    for function in ast.walk(tree):
+    for function in walk(tree):
         if not isinstance(function, ast.FunctionDef):
             continue
-        nodes = list(ast.walk(function))
+        nodes = list(walk(function))
         for string in (node for node in nodes if isinstance(node, ast.JoinedStr)):
             text = ""
             for part in string.values:

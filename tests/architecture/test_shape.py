@@ -6,7 +6,7 @@ import ast
 from collections.abc import Iterator
 from pathlib import PurePath
 
-from lab.checkout.source import everything, production
+from lab.checkout.source import everything, production, walk
 
 NO_NAMES = {"utils", "util", "common", "helpers", "helper", "misc", "base", "manager"}
 
@@ -116,7 +116,7 @@ def _work(body: list[ast.stmt]) -> Iterator[ast.stmt]:
             if ast.unparse(node.test) != "TYPE_CHECKING":
                 yield node
         elif isinstance(node, (ast.Assign, ast.AnnAssign)):
-            if node.value and any(_effect(n) for n in ast.walk(node.value)):
+            if node.value and any(_effect(n) for n in walk(node.value)):
                 yield node
         elif isinstance(node, ast.Expr):
             if not isinstance(node.value, ast.Constant):
@@ -139,7 +139,7 @@ def _effect(node: ast.AST) -> bool:
 
 
 def _broad_catches(tree: ast.AST) -> Iterator[ast.ExceptHandler]:
-    for node in ast.walk(tree):
+    for node in walk(tree):
         if isinstance(node, ast.ExceptHandler):
             caught = ast.unparse(node.type) if node.type else "Exception"
             last = node.body[-1]
@@ -154,7 +154,7 @@ def test_times_for_people_are_printed_and_read_in_one_place() -> None:
         module.path
         for module in production()
         if not module.path.startswith(tuple(OWN_TIME_FORMAT))
-        for node in ast.walk(module.tree)
+        for node in walk(module.tree)
         if getattr(node, "attr", getattr(node, "id", "")) in TIME_FORMATS
     }
     assert offenders == set()

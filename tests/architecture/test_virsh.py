@@ -7,7 +7,7 @@ import ast
 import re
 
 import pytest
-from lab.checkout.source import production
+from lab.checkout.source import production, walk
 
 from vmha.agents.hypervisor.uri import SYSTEM
 
@@ -27,7 +27,7 @@ MODULES = production()
 
 
 def strings(tree):
-    nodes = list(ast.walk(tree))
+    nodes = list(walk(tree))
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
     constants = {node for node in nodes if isinstance(node, ast.Constant)} - docstrings
     return [node.value for node in constants if isinstance(node.value, str)]

@@ -26,7 +26,7 @@ class Module(NamedTuple):
         return tuple(self._imports())
 
     def _imports(self) -> Iterator[str]:
-        for node in ast.walk(self.tree):
+        for node in walk(self.tree):
             if isinstance(node, ast.Import):
                 yield from (alias.name for alias in node.names)
             elif isinstance(node, ast.ImportFrom):
@@ -45,6 +45,12 @@ class Module(NamedTuple):
         """Tell whether one of these packages, or a part of one, is imported."""
         wanted = tuple(f"{package}." for package in packages)
         return any(f"{name}.".startswith(wanted) for name in self.imports())
+
+
+@cache
+def walk(tree: ast.AST) -> tuple[ast.AST, ...]:
+    """Return all nodes of a tree; walking it takes longer than most checks do."""
+    return tuple(ast.walk(tree))
 
 
 def production() -> list[Module]:
