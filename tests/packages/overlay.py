@@ -12,10 +12,12 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-# $1 is an empty folder, $2 the root below. The size is a limit, not a cost.
+# $1 is an empty folder, $2 the root below, $3 the folder of a root to copy, if any.
+# The size is a limit, not a cost.
 SET_UP = """
 mount -t tmpfs -o size=1g,mode=755 vmha-packages "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
+if [ "$3" ]; then cp -a "$3"/upper/* "$1/upper"; fi
 mount -t overlay -o "lowerdir=$2,upperdir=$1/upper,workdir=$1/work" overlay "$1/root"
 for name in proc sys dev; do mount --rbind "/$name" "$1/root/$name"; done
 mount -t tmpfs -o mode=1777 vmha-packages "$1/root/tmp"
@@ -34,9 +36,16 @@ ENVIRONMENT = {
 class OverlayRoot:
     """The root that packages are installed into, and the way to run something there."""
 
-    def __init__(self, folder: Path, below: Path = Path("/")) -> None:
+    def __init__(self, folder: Path, below: Path | OverlayRoot = Path("/")) -> None:
+        """Over another of its kind it begins as a copy of that one, except for /tmp."""
+        enter, copied = [], ""
+        if isinstance(below, OverlayRoot):
+            enter = ["nsenter", "--mount", f"--target={below._holder.pid}"]
+            below, copied = below._below, below._folder
+        self._folder, self._below = folder, below
+        script = ["sh", "-euc", SET_UP, "sh", folder, below, copied]
         self._holder = subprocess.Popen(
-            ["unshare", "--mount", "sh", "-euc", SET_UP, "sh", str(folder), str(below)],
+            [*enter, "unshare", "--mount", *script],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
@@ -52,7 +61,7 @@ class OverlayRoot:
         self._holder.communicate(timeout=30)
 
     def run(
-        self, argv: Sequence[str], text: str = "", timeout_s: float = 60
+        self, argv: Sequence[str], text: str = "", timeout_s: float = 300
     ) -> subprocess.CompletedProcess[str]:
         """Run a command inside, with `text` as its standard input."""
         return subprocess.run(

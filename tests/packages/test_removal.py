@@ -32,10 +32,10 @@ GUEST = "exec -a guest=web sleep 600"
 
 
 @pytest.fixture
-def root(installed: OverlayRoot, debs: dict[str, Path]) -> Iterator[OverlayRoot]:
-    yield installed
-    installed.output(["rm", "-f", STORED, ASKED])
-    install(installed, list(debs.values()))
+def root(installed: OverlayRoot, tmp_path: Path) -> Iterator[OverlayRoot]:
+    copy = OverlayRoot(tmp_path, installed)
+    yield copy
+    copy.close()
 
 
 def _configure(root: OverlayRoot, kind: str, place: str) -> None:

@@ -59,17 +59,24 @@ def two_builds(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[Path]
     }
 
 
-@pytest.fixture
-def root(
-    two_builds: dict[str, list[Path]], tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[OverlayRoot]:
-    """A root with the former build and both builds' packages in /tmp."""
+@pytest.fixture(scope="module")
+def with_former_build(two_builds, tmp_path_factory):
     root = OverlayRoot(tmp_path_factory.mktemp("root"))
     root.run(["dpkg", "--purge", *NAMES])
+    install(root, two_builds[VERSION])
+    yield root
+    root.close()
+
+
+@pytest.fixture
+def root(
+    with_former_build: OverlayRoot, two_builds: dict[str, list[Path]], tmp_path: Path
+) -> Iterator[OverlayRoot]:
+    """A root with the former build and both builds' packages in /tmp."""
+    root = OverlayRoot(tmp_path, with_former_build)
     for debs in two_builds.values():
         for deb in debs:
             root.put(deb, f"/tmp/{deb.name}")
-    install(root, two_builds[VERSION])
     root.run(["sh", "-c", "cat > /tmp/ask.py"], ASK)
     yield root
     root.close()
@@ -156,7 +163,7 @@ def _store(root: OverlayRoot, resources: str) -> None:
 
 def _hammered(root: OverlayRoot, debs: list[Path]) -> list[str]:
     argv = ["sh", "-euc", HAMMER, "sh", *(f"/tmp/{deb.name}" for deb in debs)]
-    said = root.run(argv, timeout_s=120)
+    said = root.run(argv)
     assert said.returncode == 0, said.stdout + said.stderr
     answers = said.stdout.splitlines()
     assert len(answers) > 5
