@@ -252,6 +252,7 @@ def test_the_libraries_come_from_the_distribution(debs: dict[str, Path]) -> None
     assert [d for d in depends if "(" in d and not d.startswith("vmha")] == []
 
 
+@pytest.mark.long
 def test_the_same_tree_gives_the_same_bytes(
     debs: dict[str, Path], tmp_path: Path
 ) -> None:

@@ -18,6 +18,7 @@ PAGES = (
 TEXT = "".join((ROOT / page).read_text(encoding="utf-8") for page in PAGES)
 CIB = "/tmp/fencing-cib.xml"
 START = "Create the devices"
+QUICK = "Two power supplies"  # the recipe that also runs without --long
 NODES = ("node1", "node2")
 FENCES = {"node1": "fence-node1", "node2": "fence-node2"}
 WEB = (
@@ -68,7 +69,13 @@ def starts(installed: OverlayRoot) -> dict[str, str]:
     return made
 
 
-@pytest.fixture(scope="module", params=RECIPES)
+@pytest.fixture(
+    scope="module",
+    params=[
+        pytest.param(name, marks=() if name == QUICK else pytest.mark.long)
+        for name in RECIPES
+    ],
+)
 def both(
     installed: OverlayRoot, starts: dict[str, str], request: pytest.FixtureRequest
 ) -> tuple[ET.Element, ET.Element]:
@@ -149,6 +156,7 @@ def test_the_last_level_of_a_recipe_cuts_the_power(
 def test_the_shell_commands_of_the_page_are_all_run() -> None:
     blocks = re.findall(r"^```sh ?(\w*)$", TEXT, re.MULTILINE)
     assert len(blocks) == 2 * (len(RECIPES) + 1)
+    assert QUICK in RECIPES
     assert set(blocks) == {"pcs", "crm"}
 
 

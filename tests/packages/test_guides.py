@@ -96,7 +96,13 @@ def test_a_page_that_names_its_own_test_is_read_by_it() -> None:
             assert page in (ROOT / test).read_text("utf-8"), f"{test} knows no {page}"
 
 
-@pytest.mark.parametrize(("page", "title"), RUN)
+@pytest.mark.parametrize(
+    ("page", "title"),
+    [
+        pytest.param(page, title, marks=() if page == BY_HAND else pytest.mark.long)
+        for page, title in RUN
+    ],
+)
 def test_the_shells_accept_it_and_configure_the_same(
     installed: OverlayRoot, page: str, title: str
 ) -> None:

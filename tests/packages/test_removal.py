@@ -53,8 +53,15 @@ OTHERS = ("vmha", "vmha-cluster", "vmha-cockpit", "vmha-lockstep")
 KINDS = ("vmha-agents", "vmha-fence")
 
 
-@pytest.mark.parametrize("place", [STORED, ASKED], ids=["stopped", "running"])
-@pytest.mark.parametrize("kind", ["agents", "fence"])
+@pytest.mark.parametrize(
+    ("kind", "place"),
+    [
+        pytest.param("agents", STORED, id="agents-stopped"),
+        pytest.param("fence", ASKED, id="fence-running"),
+        pytest.param("agents", ASKED, id="agents-running", marks=pytest.mark.long),
+        pytest.param("fence", STORED, id="fence-stopped", marks=pytest.mark.long),
+    ],
+)
 def test_removal_is_refused_in_one_sentence_while_the_cluster_uses_it(
     root: OverlayRoot, kind: str, place: str
 ) -> None:

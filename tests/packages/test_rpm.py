@@ -108,6 +108,7 @@ def test_the_page_names_its_novnc_and_installs_no_cockpit(
         assert "cockpit" not in _query(rpm, "--requires") + _query(rpm, "--recommends")
 
 
+@pytest.mark.long
 def test_the_same_tree_gives_the_same_bytes(
     rpms: dict[str, Path], tmp_path: Path
 ) -> None:

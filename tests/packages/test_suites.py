@@ -43,6 +43,7 @@ def bare_system(
     root.close()
 
 
+@pytest.mark.long
 def test_it_installs_and_answers_on_a_bare_system(
     bare_system: OverlayRoot, debs: dict[str, Path]
 ) -> None:

@@ -288,6 +288,7 @@ def wait_for(lab: Lab, lost: str, wanted: dict[str, str]) -> None:
     raise AssertionError(f"without {lost}: {seen}, and {wanted} was planned")
 
 
+@pytest.mark.long
 def test_a_cluster_made_by_hand_is_imported_and_adopted(empty: Lab) -> None:
     pcs = empty.cluster.pcs
     for node in empty.nodes:

@@ -66,6 +66,7 @@ def test_running_resources_go_to_the_predecessors_and_come_back(
     assert f"name={GUEST}" in node.run(["cat", record], 20).stdout
 
 
+@pytest.mark.long
 def test_a_guest_that_pacemaker_moves_after_the_switch_is_switched_well(
     lab: Lab, watch: Watch
 ) -> None:

@@ -151,6 +151,7 @@ def test_a_healthy_cluster_has_no_fault_and_all_nodes_tell(
         assert secret not in node.run(["vmha", "node-facts", "--json"]).stdout
 
 
+@pytest.mark.long
 def test_a_fence_device_that_was_removed_is_missed(healthy: Lab, lab: Lab) -> None:
     node = lab.nodes[1]
     healthy.cluster.pcs("stonith", "delete", f"fence-{node.name}")
@@ -175,6 +176,7 @@ def test_a_placement_strategy_that_was_reset_is_found(healthy: Lab, lab: Lab) ->
     wait_healthy(healthy)
 
 
+@pytest.mark.long
 def test_a_definition_that_was_changed_on_one_node_is_found(
     healthy: Lab, lab: Lab
 ) -> None:
@@ -210,6 +212,7 @@ def test_a_libvirt_that_does_not_run_is_unknown_and_not_fine(
     wait_healthy(healthy)
 
 
+@pytest.mark.long
 def test_an_account_that_the_bmc_does_not_know_is_found(healthy: Lab, lab: Lab) -> None:
     node, pcs = lab.nodes[1], lab.cluster.pcs
     device = f"fence-{node.name}"

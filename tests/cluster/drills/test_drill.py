@@ -280,6 +280,7 @@ def begun(lab: Lab, node: Node, *words: str) -> Process:
     return spawn(node.command(typed(words)), lab.directory / "drill.log")
 
 
+@pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_a_killed_drill_leaves_nothing_behind(
     drilled: Lab, watch: Watch, is_long: bool, figures: list[str], is_bench: bool

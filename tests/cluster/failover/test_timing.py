@@ -49,6 +49,7 @@ def memberships(lab: Lab) -> int:
     return sum(log.count("A new membership") for log in logs)
 
 
+@pytest.mark.long
 def test_a_measurement_under_load_costs_no_node_and_ends_completely(
     connected: Lab, watch: Watch
 ) -> None:

@@ -59,6 +59,7 @@ def refusing(lab: Lab) -> Iterator[Node]:
     lab.cluster.pcs("resource", "cleanup")
 
 
+@pytest.mark.long
 def test_a_node_that_cannot_be_fenced_is_explained_and_can_be_confirmed(
     lab: Lab, watch: Watch, refusing: Node
 ) -> None:

@@ -214,6 +214,7 @@ def test_a_new_size_card_and_address_are_kept_in_a_failover(
     assert everywhere(addressed) == {(2, SMALL)}
 
 
+@pytest.mark.long
 def test_a_killed_command_is_undone_on_every_node(roomy: Lab, watch: Watch) -> None:
     own = settled(roomy)
     command = own.command([*RESIZE, "--memory", str(LARGE)])

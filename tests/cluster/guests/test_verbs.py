@@ -160,6 +160,7 @@ def await_stopping(lab):
     until(WAITS_S, is_stopping, "no stop begins")
 
 
+@pytest.mark.long
 def test_a_power_off_lets_a_restart_go_on_and_else_keeps_the_guest_off(lab, deaf):
     with begun(away(lab, DEAF), "restart", DEAF, "--yes") as (restart, _):
         await_stopping(lab)

@@ -133,6 +133,7 @@ def test_guests_leave_a_sick_node_alive(
     assert len(health.cluster.where(HEALTH)) == len(health.nodes)
 
 
+@pytest.mark.long
 def test_a_standby_removes_the_health_only_after_the_guests_have_left(health, watch):
     """An earlier change would abort the transition, which can restart a guest."""
     source = health.cluster.wait_running(GUESTS[0])
@@ -195,6 +196,7 @@ def test_if_all_nodes_are_sick_nothing_moves(health: Lab, watch: Watch) -> None:
         assert watch.breaks(guest) == [], f"{guest} was restarted"
 
 
+@pytest.mark.long
 def test_all_guests_run_on_the_sick_node_if_the_healthy_one_dies(
     health: Lab, watch: Watch
 ) -> None:

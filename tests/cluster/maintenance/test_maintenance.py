@@ -163,6 +163,7 @@ def test_a_failed_command_leaves_the_others_alone(kept: Lab, watch: Watch) -> No
     check_untouched(watch)
 
 
+@pytest.mark.long
 def test_a_guest_restarts_in_place(kept: Lab, watch: Watch) -> None:
     source = kept.cluster.wait_running(GUEST)
     own = other(kept, source)

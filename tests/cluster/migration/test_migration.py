@@ -100,9 +100,8 @@ def test_a_target_whose_libvirt_is_away_ends_with_one_copy(
     ends_with_one_copy(lab, watch, source)
 
 
-@pytest.mark.parametrize(
-    "fault", [Node.cut, pytest.param(Node.power_off, marks=pytest.mark.long)]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("fault", [Node.cut, Node.power_off])
 def test_a_migration_whose_target_is_lost_ends_soon_and_its_guest_counts_on(
     lab: Lab,
     watch: Watch,

@@ -110,6 +110,7 @@ def test_a_guest_without_room_is_not_started_and_with_room_it_is(
         assert watch.breaks(guest) == []
 
 
+@pytest.mark.long
 def test_a_guest_moves_only_to_where_it_can_be_and_is_left_where_it_runs(
     capacity: Lab, lab: Lab, watch: Watch
 ) -> None:

@@ -40,6 +40,7 @@ def tied(lab: Lab) -> Iterator[Lab]:
     lab.wait_idle()
 
 
+@pytest.mark.long
 def test_each_node_that_is_killed_ends_as_it_was_forecast(
     tied: Lab, is_long: bool
 ) -> None:

@@ -82,7 +82,9 @@ def test_a_migration_and_a_stop_are_no_deaths(watched: Lab, watch: Watch) -> Non
     assert watched.cluster.status().find("failures/failure") is None
 
 
-@pytest.mark.parametrize("signal_name", ["KILL", "STOP"])
+@pytest.mark.parametrize(
+    "signal_name", [pytest.param("KILL", marks=pytest.mark.long), "STOP"]
+)
 def test_a_dead_or_frozen_listener_is_replaced(
     watched: Lab, figures: list[str], signal_name: str
 ) -> None:

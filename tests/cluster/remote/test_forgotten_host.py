@@ -74,6 +74,7 @@ def by_timer(member, guests):
     until(STEP_S, has_guests, "the starts are not repeated")
 
 
+@pytest.mark.long
 def test_status_names_the_host_and_unblock_starts_the_guests(lab):
     member, host = lab.nodes
     said = member.run(["vmha", "status", "--json"], STEP_S, check=False).stdout

@@ -301,6 +301,7 @@ def test_a_drill_cuts_a_remote_host_off(lab: Lab, watch: Watch) -> None:
     assert watch.breaks(OTHER) == []
 
 
+@pytest.mark.long
 def test_a_remote_host_sleeps_and_wakes(lab: Lab, watch: Watch) -> None:
     script = "cat >/usr/sbin/systemctl <<'END'\n{}END\nchmod +x /usr/sbin/systemctl"
     lab.node(HOST).run(["sh", "-c", script.format(SYSTEMCTL)])

@@ -80,6 +80,7 @@ def test_a_failover_is_in_the_ledger_of_every_node(
     assert returned["guests"][0]["down_s"]["host"] > 0, json.dumps([found, returned])
 
 
+@pytest.mark.long
 def test_the_metrics_say_that_pacemaker_is_down(kept: Lab) -> None:
     node = kept.nodes[0]
     assert 'vmha_pacemaker{state="running"} 1' in shown(node)

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from lab.embedded.node import Node
     from lab.embedded.watch import Watch
 
+pytestmark = pytest.mark.long
 GUESTS = ("web1", "web2")
 GUEST = GUESTS[0]
 STRAY = "stray"

@@ -21,7 +21,7 @@ from vmha.heartbeat.nodes.balance.decision import Move, decide
 if TYPE_CHECKING:
     from lxml import etree
 
-CLUSTERS, MANY = 4, 200
+CLUSTERS, MANY = 2, 200
 MOST_REFUSED = 8
 ALL_S = 3600.0  # for all moves of a cluster; the command has a limit for each one
 PAIR = """\

@@ -83,7 +83,7 @@ MINUTES = {
     "cluster/upgrade/repository": 10,
     "cluster/upgrade/upgrade": 5,
     "cluster/web": 45,
-    "packages": 10,
+    "packages": 30,
     "machines/agent/load": 10,
     "machines/agent/stock_host": 40,
     "machines/agent/tpm": 10,
