@@ -12,15 +12,17 @@ from pathlib import Path
 from xdist.scheduler import LoadScopeScheduling
 
 # Files that bring their own labs come first: the shared one need not run beside them.
+# A lab takes processor time even while it waits. With a third one on two slow
+# processors, commands miss their real timeouts.
 ROWS = (
-    "apply two_nodes lab demo mixed_versions forgotten_host "
-    "migration timing claims controllers faults maintenance resize history clone",
-    "site_moves recovery remote_hosts "
+    "apply two_nodes lab demo mixed_versions forgotten_host recovery "
+    "drill failover bad_input switch capacity health backup balance containers "
+    "remedies busy strain reported container_life "
+    "migration timing claims controllers faults maintenance resize history clone "
+    "web web_work",
+    "first_day soak site_moves remote_hosts "
     "doctor watch upgrade disasters hands storage_guard copied forgotten topology "
     "forecast ledger stock no_systemd restore verbs turns create templates alerts",
-    "first_day soak "
-    "drill failover bad_input switch capacity health backup balance containers "
-    "remedies busy strain reported container_life web web_work",
 )
 
 

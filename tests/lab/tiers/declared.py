@@ -225,7 +225,7 @@ TIERS = (
             "libc6-dev",
         ),
         verbose=True,
-        workers=3,  # one for each row of tests/cluster/order.py
+        workers=2,  # one for each row of tests/cluster/order.py
         by_file=True,
         long_packages=RELEASE,
     ),
@@ -277,5 +277,6 @@ GIVES_WAY = ("nice", "-n", "5")
 # that the labs leave. So these begin when the labs are gone, and
 # give way to nobody.
 TIMED = ("libvirt", "bmc")
-# One busy process for many minutes, whose clock ignores the load: it begins at once.
+# One busy process for many minutes, whose clock ignores the load. Beside the labs it
+# would slow them down, so it follows the last of the timed tiers, the shorter one.
 EMULATED = "machines"

@@ -238,7 +238,8 @@ def _predecessors(tiers: Sequence[Tier]) -> dict[Tier, Tier | None]:
     apart: dict[Tier, Tier | None] = {}
     if labs:
         apart = {labs: None, **{tier: labs for tier in tiers if tier.name in TIMED}}
-    apart.update({tier: None for tier in tiers if tier.name == EMULATED})
+    last = next(reversed(apart), None)
+    apart.update({tier: last for tier in tiers if tier.name == EMULATED})
     queue = [tier for tier in tiers if tier not in apart]
     return {**apart, **dict(zip(queue, [None, *queue]))}
 

@@ -63,7 +63,8 @@ def test_the_two_tiers_with_many_guests_never_run_together() -> None:
     before = _predecessors(TIERS)
     assert before[named("libvirt")] == named("cluster")
     first = [tier.name for tier in TIERS if not before[tier]]
-    assert first == ["static", "cluster", "machines"]
+    assert first == ["static", "cluster"]
+    assert before[named("machines")] == named("bmc")
 
 
 def test_without_the_cluster_one_tier_follows_the_other() -> None:
