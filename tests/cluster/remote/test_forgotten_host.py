@@ -101,4 +101,7 @@ def test_a_host_that_returns_keeps_its_guest(lab):
     host.heal()
     lab.cluster.wait_where(FAR, [host.name], STEP_S)
     by_timer(member, [NEAR])
+    # NEAR may have started on the host. While it migrates, both nodes have a QEMU.
+    lab.cluster.wait_where(NEAR, [member.name], STEP_S)
+    lab.wait_idle()
     assert host.guests() == [FAR]
