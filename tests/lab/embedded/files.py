@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 GUESTS = "/etc/vmha-lab/guests"
 SERIALS = "/var/log/vmha-lab"
+TRACES = "/var/log/vmha-lab-traces"
 REMOTE_KEY = "/etc/pacemaker/authkey"
 PROGRAMS = "/usr/local/bin"
 # After each message the token goes round 30 times before it rests. Without a cable to
@@ -156,9 +157,10 @@ def install(plan: Plan, name: str) -> None:
         haclient = next(int(group[2]) for group in groups if group[0] == "haclient")
         os.chown(disk / REMOTE_KEY[1:], 0, haclient)
         (disk / REMOTE_KEY[1:]).chmod(0o640)
-    for place in (GUESTS, SERIALS, PROGRAMS):
+    for place in (GUESTS, SERIALS, TRACES, PROGRAMS):
         _directory(plan, disk, Path(place))
-    emulator.install(disk / PROGRAMS[1:])
+    (disk / TRACES[1:]).chmod(0o777)  # QEMU is not root
+    emulator.install(disk / PROGRAMS[1:], TRACES)
 
 
 def _packaged(plan: Plan, path: str) -> str:

@@ -1,10 +1,10 @@
 """The witness for "never two copies": what really executes, where, and when.
 
 Two independent signs are sampled over all nodes, many times a second, with the
-monotonic clock. The first is the processor time of each QEMU's virtual CPU: it grows
-only while the guest executes; a process that waits for a migration, or is paused, has
-none. The second is the guest's own counter on each node's console file. Two copies of a
-guest have executed together when one of them executes after the other began and before
+monotonic clock. The first is the processor time of each QEMU's virtual CPU, except
+while QEMU has stopped that CPU, as in a process that waits for a migration or is
+paused. The second is the guest's own counter on each node's console file. Two copies of
+a guest have executed together if one of them executes after the other began and before
 it ended; a live migration, which hands over, never shows that.
 """
 
@@ -21,6 +21,7 @@ from lab.images.guest import guest_name, ticks
 from lab.processes import identity
 
 from .files import SERIALS, consoles
+from .run_state import RunState
 from .sightings import Sighting, breaks, by_counter, together
 
 if TYPE_CHECKING:
@@ -36,9 +37,8 @@ HELD_UP_S = 5.0
 # A process that will be an emulator begins as a copy of libvirt's own, and is no longer
 # looked at when it has been something else for so long.
 STRANGE_S = 20.0
-# A fresh thread uses 0.6 ms before the guest's first instruction, on a busy machine
-# more than 1 ms, also while it waits for a migration; a guest that does nothing but
-# tick uses 2 ms for each tick. All in nanoseconds.
+# For a QEMU without a trace: a fresh thread uses 1 to 3 ms before the guest's first
+# instruction. A guest that does nothing but tick uses 2 ms for each tick.
 BIRTH_NS = 4_000_000
 GROWN_NS = 200_000
 # A thread that is killed may be the one that gives the memory back: two milliseconds
@@ -299,7 +299,7 @@ class Watch:
         if not guest:
             return
         with self._lock:
-            self._copies[key] = _Seen(Copy(guest, node, pid))
+            self._copies[key] = _Seen(Copy(guest, node, pid), words)
 
     def _sample(self) -> None:
         for (pid, started), seen in self._copies.items():
@@ -347,8 +347,11 @@ class Watch:
 class _Seen:
     """A copy with what the sampling needs to know about it."""
 
-    def __init__(self, copy: Copy) -> None:
+    def __init__(self, copy: Copy, words: Sequence[str] = ()) -> None:
         self.copy = copy
+        self._state = RunState(copy.pid, words)
+        self._total_ns = 0
+        self._stopped_ns = 0
         self.last_ns = 0
         self.looked_s = 0.0
         self._looked_ns = 0
@@ -361,7 +364,8 @@ class _Seen:
         thread uses up to 0.2 ms when its QEMU ends, which can complete such a sum.
         """
         in_this_look_ns, self._looked_ns = spent_ns - self._looked_ns, spent_ns
-        if spent_ns < BIRTH_NS or spent_ns - self.last_ns < GROWN_NS:
+        is_fresh = spent_ns + self._stopped_ns < BIRTH_NS
+        if is_fresh or spent_ns - self.last_ns < GROWN_NS:
             return
         if self.copy.worked_s and in_this_look_ns < GROWN_NS:
             before_s = self.copy.last_s
@@ -370,7 +374,7 @@ class _Seen:
         self.copy.proven_s = max(before_s, self.copy.began_s)
 
     def spent_ns(self) -> int | None:
-        """The processor time of the virtual CPUs.
+        """The processor time of the virtual CPUs, less what they used while stopped.
 
         None when it cannot be read, or is not the guest's any more: what was read
         before the threads were seen to live was used by living ones.
@@ -381,6 +385,10 @@ class _Seen:
             total = 0
             for thread in self._threads:
                 total += int(_content(f"{thread}/schedstat").split()[0])
+            if self._threads and self._state.stood_still():
+                self._stopped_ns += total - self._total_ns
+            self._total_ns = total
+            total -= self._stopped_ns
             has_grown = total - self.last_ns >= GROWN_NS
             if has_grown and any(is_exiting(thread) for thread in self._threads):
                 return None

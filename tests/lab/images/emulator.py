@@ -29,10 +29,20 @@ for i in "${!words[@]}"; do
 done
 exec /usr/bin/qemu-system-x86_64 "${words[@]}"
 """
+# Only for a guest: libvirt also starts QEMU to ask for its capabilities.
+TRACING = """
+[[ $* == *'-name guest='* ]] && words+=(-trace vm_state_notify -D "{traces}/$$")
+exec """
 
 
-def install(folder: Path) -> None:
-    """Put the script into a folder that comes first in libvirtd's PATH."""
+def install(folder: Path, traces: str = "") -> None:
+    """Put the script into a folder that comes first in libvirtd's PATH.
+
+    In the folder ``traces``, each QEMU notes when its guest runs and stops.
+    """
+    text = SCRIPT
+    if traces:
+        text = text.replace("\nexec ", TRACING.format(traces=traces))
     script = folder / "qemu-system-x86_64"
-    script.write_text(SCRIPT)
+    script.write_text(text)
     script.chmod(0o755)
