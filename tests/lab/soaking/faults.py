@@ -5,11 +5,28 @@ One that can miss yields whether it has hit.
 
 from __future__ import annotations
 
+import shlex
+import time
 from contextlib import ExitStack, contextmanager
 from functools import partial
 
+from lab.waiting import until
+
 JUMP_S = 3600
-OF_WHOLE_SITE = ("blackout", "full-storage")
+LOST_PATCHES = ("lost-patch", "lost-second-patch", "lost-third-patch")
+OF_WHOLE_SITE = ("blackout", "full-storage", *LOST_PATCHES)
+CIBADMIN, GATE = "/usr/sbin/cibadmin", "/run/gate"
+GATED = f"""#!/bin/sh
+if [ "$1" = --patch ] && [ -d {GATE} ]; then
+    echo >>{GATE}/patches
+    [ $(wc -l <{GATE}/patches) = %d ] && touch {GATE}/reached
+    while [ -e {GATE}/reached ]; do sleep 0.02; done
+fi
+exec {CIBADMIN}.real "$@"
+"""
+HAS_DC = "crmadmin --quiet --dc_lookup --timeout=3s | grep ."
+PATCHES_S = 90
+ALONE_S = 15  # Corosync's token expires, and the command goes on
 
 
 @contextmanager
@@ -35,6 +52,34 @@ def blackout(cluster, host, _guest):
 
 def cable(_cluster, host, _guest):
     return host.cut()
+
+
+@contextmanager
+def lost_patch(number, cluster, host, guest):
+    """The host is cut off just as it sends that patch, so only its own CIB gets it.
+
+    Its command goes on until a blackout. Then the other members change their CIB, which
+    thereby wins. Chance hits this instant too rarely.
+    """
+    host.shell(
+        f"mkdir {GATE} && ln {CIBADMIN} {CIBADMIN}.real && "
+        f"echo {shlex.quote(GATED % number)} | install /dev/stdin {CIBADMIN}.new && "
+        f"mv {CIBADMIN}.new {CIBADMIN}"
+    ).checked()
+    other = next(h for h in cluster.hosts if h.is_member and h is not host)
+    with ExitStack() as cut:
+        with host.dead_controller():
+            reached = f"until [ -e {GATE}/reached ]; do sleep 0.02; done"
+            host.shell(reached, PATCHES_S).checked()
+            cut.enter_context(host.cut())
+            host.shell(f"rm -r {GATE}").checked()
+            time.sleep(ALONE_S)
+            host.shell(f"mv {CIBADMIN}.real {CIBADMIN}").checked()
+            with blackout(cluster, host, guest):
+                pass
+        until(PATCHES_S, lambda: other.shell(HAS_DC).ok, "the others elect no DC")
+        other.shell("for _ in $(seq 9); do cibadmin --bump; done").checked()
+        yield
 
 
 @contextmanager
@@ -119,6 +164,7 @@ FAULTS = {
     "clock-back": partial(clock, -JUMP_S),
     "line": line,
     "absent-disk": absent_disk,
+    **{kind: partial(lost_patch, n) for n, kind in enumerate(LOST_PATCHES, start=1)},
 }
 
 

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Callable, NamedTuple
 
 from . import embedded, mirrored
-from .faults import FAULTS
+from .faults import FAULTS, LOST_PATCHES
 from .operations import COMMANDS
 from .schedule import GUESTS
 
@@ -30,7 +30,7 @@ def _but(kinds, *left_out):
     return tuple(kind for kind in kinds if kind not in left_out)
 
 
-_FAULTS = _but(FAULTS, "line", "absent-disk")
+_FAULTS = _but(FAULTS, "line", "absent-disk", *LOST_PATCHES)
 _COMMANDS = _but(COMMANDS, "site-move")
 _WITH_BACKUPS = ("backup", "restore", "live-restore", "snapshot", "clone", "acceptance")
 _THREE = ("node1", "node2", "node3")
