@@ -15,7 +15,7 @@ from lab.images import root
 from lab.progress import Progress
 
 from .disk import KERNEL_SUITE
-from .usermode import TOGETHER
+from .usermode import TOGETHER, build_preloaded
 
 LIMIT_S = 1200
 BOOT = r"""
@@ -26,13 +26,15 @@ mkdir work/upper work/scratch work/root
 mount -t overlay overlay \
     -o "lowerdir=$2,upperdir=work/upper,workdir=work/scratch" work/root
 cp init script work/root
+cp registers.so work
 mkdir -p "work/root$4" work/root/lib/modules
 mount --bind -o ro "$4" "work/root$4"
 mount --bind -o ro "$3/usr/lib/uml/modules" work/root/lib/modules
 mount --rbind /dev "$3/dev"
 mount -t proc proc "$3/proc"
 mount --rbind work "$3/mnt"
-TMPDIR=/mnt chroot "$3" linux.uml mem=1500M noreboot uml_dir=/mnt quiet lsm=yama \
+TMPDIR=/mnt chroot "$3" env LD_PRELOAD=/mnt/registers.so \
+    linux.uml mem=1500M noreboot uml_dir=/mnt quiet lsm=yama \
     rootfstype=hostfs hostfs=/mnt/root rw init=/init con=null con0=null,fd:1 2>&1 |
     tee console
 """
@@ -61,6 +63,7 @@ def passes(
     (folder / "script").write_text(script)
     (folder / "init").write_text(INIT)
     (folder / "init").chmod(0o755)
+    build_preloaded(folder)
     places = map(str, (folder, ":".join(map(str, layers)), kernel, ROOT))
     done = run([*TOGETHER, "--net", "sh", "-euc", BOOT, "sh", *places], LIMIT_S)
     console = done.stdout.partition("Kernel panic")[0]  # its first process has ended

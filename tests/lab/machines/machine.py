@@ -32,6 +32,7 @@ LINUX = (
 )
 SERVER = ("apparmor=0", "systemd.mask=libvirtd.service")  # it runs no guest
 XEN = "dom0_mem=1536M,max:1536M console=com1 com1=115200 spec-ctrl=no xpti=no"
+HAS_BOOTED = "systemctl is-system-running --wait | grep -x 'running\\|degraded'"
 SPARE = "/dev/vdb"  # an empty disk of each machine
 
 
@@ -121,7 +122,10 @@ class Machine:
 
     def wait_booted(self) -> None:
         """Wait until systemd has started everything."""
-        self.until("systemctl is-system-running --wait | grep -x 'running\\|degraded'")
+        try:
+            self.until(HAS_BOOTED)
+        except TimedOut as error:
+            raise TimedOut(f"{error}\n{self.console()[-3000:]}") from error
 
     def call(self, script: str) -> Result:
         """Run a script as root, to its first command that fails."""

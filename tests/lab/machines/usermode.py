@@ -11,13 +11,12 @@ from __future__ import annotations
 
 import os
 import shlex
-from typing import TYPE_CHECKING
+from pathlib import Path
+
+from lab.commands import run
 
 from . import disk
 from .machine import Machine
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 KERNEL = "user-mode"  # in the disk's folder: the root with the kernel and its libraries
 OUTSIDE = "/mnt"  # what is written there is in ``outside`` at once
@@ -45,6 +44,13 @@ UNUSED = (
 )
 
 
+def build_preloaded(folder: Path) -> None:
+    """Make ``registers.so`` in a folder; see its source."""
+    source = str(Path(__file__).with_name("registers.c"))
+    options = ["-shared", "-fPIC", "-O2", "-D_GNU_SOURCE", "-Wl,-z,now"]
+    run(["gcc", *options, f"-o{folder}/registers.so", source], 120)
+
+
 class UserModeMachine(Machine):
     """A machine in a room whose disk has the user-mode kernel."""
 
@@ -58,6 +64,7 @@ class UserModeMachine(Machine):
     def assemble(self, spare: str, is_xen: bool) -> None:
         assert not is_xen, "Xen needs an emulated machine"
         self.outside.mkdir(parents=True)
+        build_preloaded(self.folder)
         self._room.shell(f"""
             cd {self.folder}
             mkdir memory
@@ -76,6 +83,7 @@ class UserModeMachine(Machine):
 
     def _kernel(self) -> list[str]:
         hardware = f"""
+            env LD_PRELOAD=/mnt/registers.so
             linux.uml mem=2G noreboot uml_dir=/mnt/memory hostfs=/mnt/outside
             ubdat=/mnt/memory/system.cow,/srv/system.raw ubdb=/mnt/memory/spare.raw
             eth0=tuntap,{self.name},{disk.mac(self.name)} con=null con0=null,fd:1
