@@ -19,4 +19,4 @@ def test_the_judge_catches(name, debs, suite):
 def test_the_same_rounds_pass_without_the_defects(shape, debs, suite):
     rounds = [one.steps for one in DEFECTS.values() if one.shape == shape]
     report = soak(Plan(shape, suite, 0, rounds=rounds), debs)
-    assert not report.violations, report.text
+    assert not report.violations, report.complaint

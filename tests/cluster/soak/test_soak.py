@@ -17,5 +17,5 @@ def test_three_nodes_survive_mixed_faults(debs, suite, figures):
     shape = SHAPES["three"]._replace(commands=SHAPES["three"].commands[:COMMANDS])
     rounds = list(islice(schedule.rounds(SEED, shape), ROUNDS))
     report = soak(Plan("three", suite, SEED, rounds=rounds), debs)
-    assert not report.violations, report.text
+    assert not report.violations, report.complaint
     figures.append(report.text)

@@ -13,7 +13,7 @@ from functools import partial
 from lab.waiting import until
 
 JUMP_S = 3600
-LOST_PATCHES = ("lost-patch", "lost-second-patch", "lost-third-patch")
+LOST_PATCHES = ("lost-patch", "lost-second-patch")
 OF_WHOLE_SITE = ("blackout", "full-storage", *LOST_PATCHES)
 CIBADMIN, GATE = "/usr/sbin/cibadmin", "/run/gate"
 GATED = f"""#!/bin/sh

@@ -54,6 +54,11 @@ class Report(NamedTuple):
     violations: list
     text: str
 
+    @property
+    def complaint(self):
+        """The violations come first: a summary shows only a failure's first lines."""
+        return "\n".join([*(found.text for found in self.violations), self.text])
+
 
 def soak(plan, debs, show=print):
     """Play rounds until the time is up, or until one has a violation."""
