@@ -5,8 +5,9 @@
     3. One patch renames the resource, and switches the cluster's file.
     4. The old definition is deleted, and a last patch removes journal and mark.
 
-So there is always exactly one resource, and its definition exists. Each step can be
-repeated: after a kill the same command finishes the work, on any node.
+Steps 2 and 4 wait until the members have stored the patch before them. So there is
+always exactly one resource, and its definition exists. Each step can be repeated: after
+a kill the same command finishes the work, on any node.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from vmha.heartbeat.guests.rename.plan import (
     own_definitions,
     planned,
 )
-from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation import runner, stored_cib
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
@@ -47,6 +48,7 @@ from vmha.heartbeat.storage import guest_files
 
 LONGEST_S = 1800.0
 CHANGES_S = 180.0
+SUBJECT = "the rename"
 
 
 class RenamePlan(NamedTuple):
@@ -114,8 +116,10 @@ class Rename(Operation[RenamePlan, None]):
             _hold(context, renaming)
         try:
             if not is_switched:
+                stored_cib.await_attribute(context, "value", renaming.command, SUBJECT)
                 _rename_files(context, cib, renaming)
                 _switch(context, renaming)
+                stored_cib.await_attribute(context, "id", self.new, SUBJECT)
             files.delete_old_definition(context, renaming, connections.online(cib))
             if renaming.definition.old != renaming.definition.new:
                 guest_files.forget(context, renaming.definition.old)

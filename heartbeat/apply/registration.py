@@ -2,7 +2,8 @@
 
 The resource comes last, because Pacemaker starts the guest at once. If a step fails,
 all steps before it are undone. They stay if the cluster may have the guest already:
-then its disks are in use.
+then its disks are in use. Until the members have stored the resource, its files count
+as unfinished, so that the command can be repeated if the cluster loses it.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from vmha.heartbeat.cluster.definitions import File, Persistent
 from vmha.heartbeat.cluster.interruption import uninterrupted
 from vmha.heartbeat.cluster.live import Migrating, Moved
 from vmha.heartbeat.cluster.transition import WAITS_S
-from vmha.heartbeat.operation import runner
+from vmha.heartbeat.operation import runner, stored_cib
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.refusal import Refusal
 from vmha.heartbeat.operation.runner import Consent
@@ -54,6 +55,7 @@ class Registration:
         self._hosts: Sequence[str] = ()
         self._definition = ""
         self._is_offered = False
+        self._is_added = False
 
     @contextmanager
     def attempt(self, paths: Sequence[str]) -> Iterator[None]:
@@ -118,6 +120,9 @@ class Registration:
                 guest._is_offered = True
             with suppress(Moved, Migrating, cluster_file.Overtaken):
                 current.execute(context, plan)
+                for guest in (self, *further):
+                    guest._is_added = True
+                self._await_stored()
                 return
         raise Refused("the cluster changes all the time: try again later")
 
@@ -140,6 +145,18 @@ class Registration:
             text = f"{self._name}: waiting while {unrest}, at most {at_most(left_s)}"
             context.progress(text, limit_s=left_s)
             patience.sleep(POLL_S)
+
+    def _await_stored(self) -> None:
+        """Raise AgentError if a CIB without the guest may still replace this one."""
+        context = self._context
+        name = self._name
+        try:
+            stored_cib.await_attribute(context, "id", name, f"the addition of {name}")
+        except AgentError as error:
+            has_quorum = context.state(context.deadline(ANSWERS_S)).has_quorum
+            if not (has_quorum and name in self._cib().primitives):
+                raise
+            context.notice(f"warning: {error}")
 
     def _unrest(self) -> str:
         """Return what keeps a change of the CIB waiting, "" for nothing."""
@@ -176,8 +193,12 @@ class Registration:
         """Take all back, unless the cluster has the guest or cannot be asked."""
         name = self._name
         notice = self._context.notice
+        if self._is_added:
+            self._tell_what_stays("it is unknown whether the cluster keeps it")
+            return
         try:
             if self._is_offered and name in self._cib().primitives:
+                self._await_stored()
                 self._allocation.close()
                 notice(f"{name} is complete and in the cluster all the same")
                 return
@@ -191,13 +212,18 @@ class Registration:
                 )
             self._allocation.take_back()
         except (AgentError, OSError) as error:
-            if self._allocation.has_kept_volumes:
-                notice(
-                    f"the disks of {name} stay ({error}): unless vmha list shows it, "
-                    f"delete them with vmha remove {name} --delete-disks"
-                )
-            else:
-                notice(f"the files of {name} stay until you try again: {error}")
+            self._tell_what_stays(str(error))
+
+    def _tell_what_stays(self, why: str) -> None:
+        name = self._name
+        notice = self._context.notice
+        if self._allocation.has_kept_volumes:
+            notice(
+                f"the disks of {name} stay ({why}): unless vmha list shows it, "
+                f"delete them with vmha remove {name} --delete-disks"
+            )
+        else:
+            notice(f"the files of {name} stay until you try again: {why}")
 
     def _undefine(self, definition: str) -> None:
         """Take the definition of a killed command away; every host must answer."""

@@ -9,26 +9,21 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from functools import partial
 
 from lxml import etree
 
-from vmha.agents.cib import Configuration, stored
+from vmha.agents.cib import Configuration
 from vmha.agents.cib.storage_moves import STORAGE_MOVE, is_unsettled, why_held
-from vmha.agents.protocol.deadline import Deadline
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import BadRecord
-from vmha.heartbeat.cluster import shutdown, transition
-from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.cluster import transition
 from vmha.heartbeat.domain.meta import with_meta
+from vmha.heartbeat.operation import stored_cib
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import storage_moves
 from vmha.heartbeat.records.storage_moves import JOURNAL, Phase, StorageMove
 
 CHANGES_S = 60.0
-STORES_S = 90.0  # a member that is lost meanwhile must be fenced
-ANSWERS_S = 15.0
-AGAIN_S = 0.5
 
 Edit = Callable[[etree._Element], etree._Element]
 
@@ -135,41 +130,8 @@ def end(context: Context, move: StorageMove, edit: Edit | None = None) -> None:
 
 
 def await_stored(context: Context, move: StorageMove) -> set[str]:
-    """Wait until each member that is not proven off has this journal on its disk.
-
-    Returns them. They have quorum, so no nodes get quorum without one of them.
-    """
-    deadline = context.deadline(STORES_S)
-    members: set[str] = set()
-    while problem := _why_unstored(context, move, members, deadline):
-        if deadline.remaining_s() < ANSWERS_S:
-            raise Refused(f"the move would not survive a power cut: {problem}")
-        context.show_wait("each member has stored the configuration", deadline)
-        deadline.sleep(AGAIN_S)
-    return members
-
-
-def _why_unstored(
-    context: Context, move: StorageMove, members: set[str], deadline: Deadline
-) -> str:
-    limit = deadline.part(ANSWERS_S)
-    state = context.state(limit)
-    if not state.has_quorum:
-        return "the cluster has no quorum"
-    script = stored.awaiting_text(shutdown.STORED_CIB, move.stamp)
-    questions = {
-        name: partial(context.nodes.run, name, script, limit)
-        for name, node in state.nodes.items()
-        if (node.is_online or node.is_unclean) and not node.is_remote
-        if name not in members
-    }
-    problem = ""
-    for name, answer in together(questions, limit).items():
-        if isinstance(answer, AgentError):
-            problem = f"{name}: {answer}"
-        else:
-            members.add(name)
-    return problem
+    """Wait until the members have this journal on their disks, and return them."""
+    return stored_cib.await_text(context, move.stamp, "the move")
 
 
 def _replace(

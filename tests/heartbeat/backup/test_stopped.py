@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from functools import partial
 
 import pytest
 from lab.backups.site import BLOCK, blocks, run
@@ -102,6 +103,14 @@ def test_nothing_is_copied_or_written_without_proof(context, reason):
         assert (code, reason in err) == (2, True), err
     assert (context.effects, context.made(), context.has_snapshot()) == ([], [], False)
     assert context.vmha("snapshot", "delete", "db1", "update")[0] == 2
+
+
+def test_no_image_is_put_aside_under_a_mark_that_may_be_lost(context, monkeypatch):
+    renamed = []
+    after(monkeypatch, barrier, "_rename", lambda: renamed.append(True))
+    cut_off = partial(setattr, context, "is_silent", True)
+    after(monkeypatch, barrier.Downtime, "forbid_start", cut_off)
+    assert (context.vmha(*SNAPSHOT)[0], renamed, context.is_free()) == (2, [], True)
 
 
 STARTS = {

@@ -261,6 +261,28 @@ def test_a_migration_that_begins_at_the_last_moment_is_waited_for(site, monkeypa
     assert (site.files(), site.guests()) == (MADE, ["db"])
 
 
+def test_it_can_be_repeated_if_only_a_node_that_was_cut_off_got_the_guest(site):
+    with site.cut_off_at(1):
+        code, _, err = site.context.vmha(*site.words(), "--no-start")
+    assert code == 2
+    assert "no quorum" in err
+    assert {*MADE} < {*site.files()}  # its CIB might have won
+    answer(site, *site.words())
+    assert (site.files(), site.guests()) == (MADE, ["db"])
+
+
+def test_a_silent_member_is_a_warning_while_the_cluster_has_quorum(site, monkeypatch):
+    def run(node, script, deadline, stdin=""):
+        if node == "n2" and site.guests():
+            raise Unreachable("no answer")
+        return Site.run(site, node, script, deadline, stdin)
+
+    monkeypatch.setattr(site, "run", run)
+    code, _, err = site.context.vmha(*site.words(), "--no-start")
+    assert (code, site.files()) == (0, MADE)
+    assert "survive a power cut: n2: no answer" in " ".join(err.split())
+
+
 def test_the_files_stay_if_only_pacemakers_answer_is_lost(site, monkeypatch):
     def change(before, after, deadline):
         site.cib = after

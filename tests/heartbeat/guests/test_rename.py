@@ -72,6 +72,16 @@ def constrain(site, xml):
     site.cib.find("configuration/constraints").append(etree.fromstring(xml))
 
 
+@pytest.mark.parametrize("patch", [1, 2])
+def test_it_can_be_repeated_after_the_cluster_has_lost_a_patch(site, patch):
+    with site.cut_off_at(patch):
+        code, _, err = site.context.vmha(*WORDS)
+    done(site, *WORDS)
+    assert site.is_renamed()
+    assert code != 0
+    assert "no quorum" in err
+
+
 def test_a_new_guest_takes_the_old_name_and_nothing_else(site):
     constrain(site, "<rsc_location id='app-at' rsc='app' node='n1' score='5'/>")
     foreign = "2026-12-01T000000Z"

@@ -21,6 +21,7 @@ from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.forecast.state import in_sync
 from vmha.heartbeat.guests.moving import journal, resource
 from vmha.heartbeat.nodes.unblock import Absent, Blocked
+from vmha.heartbeat.operation import stored_cib
 from vmha.heartbeat.records.revisions import Revisions, named
 from vmha.heartbeat.records.storage_moves import Side, StorageMove
 from vmha.heartbeat.storage import images, kinds, local_mirror, staging
@@ -301,7 +302,7 @@ def test_it_gives_way_and_leaves_nothing(site, monkeypatch, change):
 
 @pytest.mark.long
 def test_the_old_definition_stays_until_each_member_has_the_switch(site, monkeypatch):
-    monkeypatch.setattr(journal, "STORES_S", journal.ANSWERS_S - 1)
+    monkeypatch.setattr(stored_cib, "STORES_S", stored_cib.ANSWERS_S - 1)
     real = journal.announce
 
     def announce(*arguments):
@@ -333,7 +334,7 @@ def test_another_node_abandons_it_so_that_the_lost_one_cannot_win(site):
 @pytest.mark.long
 def test_the_new_copy_stays_until_each_member_has_the_abort(site, monkeypatch):
     site.kill_before_switch()
-    monkeypatch.setattr(journal, "STORES_S", journal.ANSWERS_S - 1)
+    monkeypatch.setattr(stored_cib, "STORES_S", stored_cib.ANSWERS_S - 1)
     site.unwritten.add("n2")
     assert "power cut" in site.context.vmha(*ABORT, "--force")[2]
     assert (site.phase, len(site.new_files())) == ("abandoned", 2)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import os
 import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 
 from lxml import etree
@@ -14,6 +15,7 @@ from lab.operations import Case
 from lab.operations.configuration import BESIDE
 from lab.operations.guests import RESOURCE
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.corosync.quorum import Quorum
 from vmha.heartbeat.guests import deletion_journal
@@ -65,10 +67,12 @@ RENAME, UNLINK = Path.rename, Path.unlink
 class Site:
     """A cluster without a cluster file; its guests run on n2.
 
-    ``seen_as`` has, by node, the paths that are others there.
+    ``seen_as`` has, by node, the paths that are others there. Members in ``unwritten``
+    do not store the CIB.
     """
 
     own = "n1"
+    has_quorum = True
 
     def __init__(self, folder, monkeypatch):
         self.folder, self.storage = folder, folder / "storage"
@@ -76,6 +80,7 @@ class Site:
         self.image = folder / "image.raw"
         self.image.write_bytes(DISK)
         self.cib, self.down = etree.fromstring(CIB), set()
+        self.unwritten = set()
         own = ("/sys/class/net", "/usr/share/qemu/firmware", str(folder / "locks"))
         self.seen_as = {node: {path: Path(path).name for path in own} for node in NODES}
         journals = str(folder / "n1/deletions")
@@ -91,6 +96,7 @@ class Site:
         self.context = FakeContext(self, self)
         self.context.state, self.context.quorum = self.state, Quorum(two_node=True)
         monkeypatch.chdir(folder)
+        monkeypatch.setattr(shutdown, "STORED_CIB", "stored.xml")
         monkeypatch.setattr("vmha.agents.network.request.PROGRAM", ("vlans",))
         monkeypatch.setattr(staging, "LOCKS", own[-1])
         monkeypatch.setattr("vmha.heartbeat.apply.change.FOLDER", str(folder / "undo"))
@@ -117,6 +123,20 @@ class Site:
         except Killed:
             self.context.dies_after = None
 
+    @contextmanager
+    def cut_off_at(self, number):
+        """That patch reaches only this node, and the other's CIB wins afterwards."""
+        change, cibs = self.change, []
+
+        def cut_off(before, after, deadline):
+            cibs.append(self.read(deadline))
+            self.has_quorum = len(cibs) < number
+            change(before, after, deadline)
+
+        self.change = cut_off
+        yield
+        self.change, self.has_quorum, self.cib = change, True, cibs[number - 1]
+
     def guests(self):
         return self.cib.xpath("//primitive[@type='VirtualMachine']/@id")
 
@@ -126,7 +146,7 @@ class Site:
     def state(self, deadline):
         nodes = {name: NodeState(name, name not in self.down) for name in NODES}
         guests = {g: ResourceState(g, "Started", ("n2",)) for g in self.guests()}
-        return Observed("n1", "", True, nodes, guests, (), ())
+        return Observed("n1", "", self.has_quorum, nodes, guests, (), ())
 
     def read(self, deadline):
         return copy.deepcopy(self.cib)
@@ -154,6 +174,9 @@ class Site:
     def run(self, node, script, deadline, stdin=""):
         if node in self.down:
             raise Refused("ssh cannot reach it")
+        if "stored.xml" in script and node not in self.unwritten:
+            (self.folder / node / "stored.xml").write_bytes(etree.tostring(self.cib))
+            (self.folder / node / "stored.xml.sig").touch()
         if "do rm " in stdin:
             self.context.effect(("rm", node))
         if "then rm " in stdin and deletion_journal.FOLDER in stdin:

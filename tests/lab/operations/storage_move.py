@@ -13,7 +13,7 @@ from lxml import etree
 from lab.clusters.context import Killed
 from lab.operations import Case, create, rename
 from vmha.agents.cib import Configuration
-from vmha.heartbeat.cluster import arming, shutdown
+from vmha.heartbeat.cluster import arming
 from vmha.heartbeat.cluster.observed import ResourceState
 from vmha.heartbeat.guests.moving import steps
 
@@ -45,18 +45,16 @@ def started(cib, guest, node):
 
 
 class Site(rename.Site):
-    """app is to move to ``target``. Members in ``unwritten`` do not store the CIB."""
+    """app is to move to ``target``."""
 
     def __init__(self, folder, monkeypatch):
         super().__init__(folder, monkeypatch)
         self.define("</disk>", "<target dev='vda'/></disk>")
         self.target = folder / "target"
         self.target.mkdir()
-        self.unwritten = set()
         self.move = ("move", "app", "--storage", str(self.target), "--yes")
         for node in create.NODES:
             (folder / node / "vmha").write_text("#!/bin/sh\necho --storage")
-        monkeypatch.setattr(shutdown, "STORED_CIB", "stored.xml")
         monkeypatch.setattr(steps, "LOCKS", str(folder / "locks"))
 
     def state(self, deadline):
@@ -66,9 +64,6 @@ class Site(rename.Site):
     def run(self, node, script, deadline, stdin=""):
         if arming.FOLDER in script:  # a guard would outlive the test
             return ""
-        if "stored.xml" in script and node not in self.unwritten:
-            (self.folder / node / "stored.xml").write_bytes(etree.tostring(self.cib))
-            (self.folder / node / "stored.xml.sig").touch()
         with suppress(Killed):  # in a thread; the next effect ends the command
             return super().run(node, script, deadline, stdin)
         return ""
