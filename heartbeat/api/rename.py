@@ -119,7 +119,7 @@ class Rename(Operation[RenamePlan, None]):
                 stored_cib.await_attribute(context, "value", renaming.command, SUBJECT)
                 _rename_files(context, cib, renaming)
                 _switch(context, renaming)
-                stored_cib.await_attribute(context, "id", self.new, SUBJECT)
+            stored_cib.await_attribute(context, "id", self.new, SUBJECT)
             files.delete_old_definition(context, renaming, connections.online(cib))
             if renaming.definition.old != renaming.definition.new:
                 guest_files.forget(context, renaming.definition.old)

@@ -55,7 +55,7 @@ class Registration:
         self._hosts: Sequence[str] = ()
         self._definition = ""
         self._is_offered = False
-        self._is_added = False
+        self._may_be_lost = False
 
     @contextmanager
     def attempt(self, paths: Sequence[str]) -> Iterator[None]:
@@ -120,9 +120,7 @@ class Registration:
                 guest._is_offered = True
             with suppress(Moved, Migrating, cluster_file.Overtaken):
                 current.execute(context, plan)
-                for guest in (self, *further):
-                    guest._is_added = True
-                self._await_stored()
+                self._await_stored(further)
                 return
         raise Refused("the cluster changes all the time: try again later")
 
@@ -146,17 +144,14 @@ class Registration:
             context.progress(text, limit_s=left_s)
             patience.sleep(POLL_S)
 
-    def _await_stored(self) -> None:
-        """Raise AgentError if a CIB without the guest may still replace this one."""
-        context = self._context
-        name = self._name
+    def _await_stored(self, further: Sequence[Registration]) -> None:
+        subject = f"the addition of {self._name}"
         try:
-            stored_cib.await_attribute(context, "id", name, f"the addition of {name}")
-        except AgentError as error:
-            has_quorum = context.state(context.deadline(ANSWERS_S)).has_quorum
-            if not (has_quorum and name in self._cib().primitives):
-                raise
-            context.notice(f"warning: {error}")
+            stored_cib.await_attribute(self._context, "id", self._name, subject)
+        except AgentError:
+            for guest in (self, *further):
+                guest._may_be_lost = True
+            raise
 
     def _unrest(self) -> str:
         """Return what keeps a change of the CIB waiting, "" for nothing."""
@@ -193,12 +188,13 @@ class Registration:
         """Take all back, unless the cluster has the guest or cannot be asked."""
         name = self._name
         notice = self._context.notice
-        if self._is_added:
-            self._tell_what_stays("it is unknown whether the cluster keeps it")
+        if self._may_be_lost:
+            self._tell_what_stays(
+                "only the whole cluster knows whether it has that guest"
+            )
             return
         try:
             if self._is_offered and name in self._cib().primitives:
-                self._await_stored()
                 self._allocation.close()
                 notice(f"{name} is complete and in the cluster all the same")
                 return

@@ -25,6 +25,7 @@ from vmha.heartbeat.cluster.live import ENVIRONMENT
 from vmha.heartbeat.domain.meta import ruled_sets, with_meta
 from vmha.heartbeat.domain.stopped import require_at_rest
 from vmha.heartbeat.domain.waiting import WaitProgress
+from vmha.heartbeat.operation import stored_cib
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
@@ -165,6 +166,12 @@ class Downtime:
             return with_meta(live, self._guest, {EXCHANGE: command})
 
         self._context.cluster.amend(marked, self._context.deadline(CHANGES_S))
+        self._await_stored(command)
+
+    def _await_stored(self, command: str) -> None:
+        """Without the mark, the other members would start it on half-written disks."""
+        subject = f"the hold of {self._guest}"
+        stored_cib.await_attribute(self._context, "value", command, subject)
 
     def allow_start(self) -> None:
         """Remove that mark; Pacemaker repeats a start that the agent has refused."""
@@ -192,6 +199,7 @@ class Downtime:
 
     def _stop(self, before: str, command: str) -> None:
         self._set({BEFORE: before or NONE, TARGET_ROLE: STOPPED, EXCHANGE: command})
+        self._await_stored(command)
         self._await_stop()
 
     def release(self) -> None:

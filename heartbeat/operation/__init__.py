@@ -8,7 +8,7 @@
 - ``runner``    ``Operation``, and the one way in which it is carried out
 - ``claim``     one operation at a time in the whole cluster
 - ``node_call`` work on one node, with a request and a reply
-- ``stored_cib`` the wait until a change can no longer be lost
+- ``stored_cib`` the wait until the members have stored a change
 - ``tasks``     operations that run without a terminal
 
 Nothing here prints, or knows a capability.

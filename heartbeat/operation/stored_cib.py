@@ -1,4 +1,4 @@
-"""Waits until a change of the CIB can no longer be lost.
+"""Waits until the members have a change of the CIB on their disks.
 
 Pacemaker confirms a patch before it writes it, and also on a node that has just been
 cut off. The other nodes' CIB may replace that one later. So a command waits here before
@@ -7,6 +7,7 @@ it does to files what only the changed CIB explains.
 
 from __future__ import annotations
 
+import html
 from functools import partial
 
 from vmha.agents.cib import stored
@@ -18,7 +19,9 @@ from vmha.heartbeat.operation.context import Context
 
 STORES_S = 90.0  # a member that is lost meanwhile must be fenced
 ANSWERS_S = 15.0
+NOTICES_S = 20.0  # until Pacemaker shows a lost member
 AGAIN_S = 0.5
+STORED = "each member has stored the configuration"
 
 
 def await_text(context: Context, text: str, subject: str) -> set[str]:
@@ -32,22 +35,55 @@ def await_text(context: Context, text: str, subject: str) -> set[str]:
     while problem := _why_unstored(context, text, members, deadline):
         if deadline.remaining_s() < ANSWERS_S:
             raise Refused(f"{subject} would not survive a power cut: {problem}")
-        context.show_wait("each member has stored the configuration", deadline)
+        context.show_wait(STORED, deadline)
         deadline.sleep(AGAIN_S)
     return members
 
 
+def await_spread(context: Context, name: str, value: str, subject: str) -> None:
+    """Wait for an XML attribute; raises AgentError if this node may be cut off.
+
+    A cluster that has stayed whole has the change in each member's memory. Then it is
+    only a warning that a member has no SSH or does not write its CIB: that must not
+    prevent a restore.
+    """
+    if context.is_saved:  # the tools write a saved CIB themselves
+        return
+    escaped = html.escape(value, quote=False).replace('"', "&quot;")
+    deadline = context.deadline(STORES_S)
+    members: set[str] = set()
+    while problem := _why_unstored(context, f' {name}="{escaped}"', members, deadline):
+        if deadline.elapsed_s() > NOTICES_S and _is_whole(context):
+            context.notice(f"warning: {subject} may not survive a power cut: {problem}")
+            return
+        if deadline.remaining_s() < ANSWERS_S:
+            raise Refused(f"{subject} may not have reached all members: {problem}")
+        context.show_wait(STORED, deadline)
+        deadline.sleep(AGAIN_S)
+
+
 def await_attribute(context: Context, name: str, value: str, subject: str) -> None:
-    """Do the same for an XML attribute whose value needs no escaping."""
-    if not context.is_saved:  # the tools write a saved CIB themselves
-        await_text(context, f' {name}="{value}"', subject)
+    """Do the same, and refuse if another CIB has replaced this one meanwhile."""
+    await_spread(context, name, value, subject)
+    live = context.cluster.read(context.deadline())
+    if all(one.get(name) != value for one in live.iterfind("configuration//*")):
+        raise Refused(f"the cluster has lost {subject}")
+
+
+def _is_whole(context: Context) -> bool:
+    state = context.state(context.deadline(ANSWERS_S))
+    members = (node for node in state.nodes.values() if not node.is_remote)
+    return state.has_quorum and not any(member.is_unclean for member in members)
 
 
 def _why_unstored(
     context: Context, text: str, members: set[str], deadline: Deadline
 ) -> str:
     limit = deadline.part(ANSWERS_S)
-    state = context.state(limit)
+    try:
+        state = context.state(limit)
+    except AgentError as error:  # such as while Pacemaker restarts a daemon
+        return str(error)
     if not state.has_quorum:
         return "the cluster has no quorum"
     script = stored.awaiting_text(shutdown.STORED_CIB, text)

@@ -26,6 +26,7 @@ from vmha.heartbeat.cluster import answers, locks, ownership, transition
 from vmha.heartbeat.cluster.observed import Observed
 from vmha.heartbeat.cluster.ownership import Holding, Ownership, PeerStatus
 from vmha.heartbeat.domain.lookup import definition_of
+from vmha.heartbeat.operation import stored_cib
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.records import replicas
 from vmha.heartbeat.records.replicas import Pairing
@@ -200,6 +201,10 @@ class Owners:
     def give_up(self, guest: str, has_unsent: bool = False) -> None:
         """Leave a guest to the peer, or end a claim. Pacemaker stops it if it runs."""
         self.amend([guest], lambda record: agreement.given_up(record, has_unsent))
+        if not self._paired.is_single:  # the peer must not hear it from a lone member
+            record = self.cib().options.get(tickets.PROPERTY + guest, "")
+            subject = f"the new owner of {guest}"
+            stored_cib.await_spread(self._context, "value", record, subject)
 
     def kept(self, guest: str) -> None:
         """Note that the images here may be overwritten."""

@@ -29,7 +29,6 @@ from vmha.heartbeat.domain.downtime import LONGEST_S, RELEASE, Downtime
 from vmha.heartbeat.domain.lookup import definition_of
 from vmha.heartbeat.domain.snapshot import QCOW2
 from vmha.heartbeat.domain.stopped import StopProof
-from vmha.heartbeat.operation import stored_cib
 from vmha.heartbeat.operation.claim import Terms
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.runner import claimed
@@ -75,7 +74,6 @@ def raised(
             _require_free(path, path + ASIDE)
         try:
             downtime.forbid_start(mark)
-            stored_cib.await_attribute(context, "value", mark, f"the hold of {guest}")
             with uninterrupted(with_children=True):
                 for path in paths:
                     _rename(path, path + ASIDE)

@@ -3,7 +3,6 @@
 import json
 import os
 import subprocess
-from functools import partial
 
 import pytest
 from lab.backups.site import BLOCK, blocks, run
@@ -105,11 +104,35 @@ def test_nothing_is_copied_or_written_without_proof(context, reason):
     assert context.vmha("snapshot", "delete", "db1", "update")[0] == 2
 
 
+def cut_off_at_patch(context, monkeypatch):
+    """Pacemaker shows the loss of quorum only five seconds later."""
+    state, shown_s = context.state, []
+
+    def cut_off():
+        context.is_silent = True
+        shown_s.append(context.now_s() + 5)
+
+    def late_state(deadline):
+        has_quorum = all(context.now_s() < at_s for at_s in shown_s)
+        return state(deadline)._replace(has_quorum=has_quorum)
+
+    monkeypatch.setattr(context, "state", late_state)
+    after(monkeypatch, context.cluster, "amend", cut_off)
+
+
+@pytest.mark.parametrize("line", ["backup restore db1", "snapshot revert db1 update"])
+def test_no_disk_is_exchanged_under_a_mark_that_may_be_lost(context, monkeypatch, line):
+    context.meta["vmha-backup-folder"] = str(context.folder)
+    cut_off_at_patch(context, monkeypatch)
+    code, _, err = context.vmha(*line.split(), "--yes")
+    assert (code, blocks(context.image, "qcow2")) == (2, (NOW,))
+    assert "may not have reached all members" in " ".join(err.split())
+
+
 def test_no_image_is_put_aside_under_a_mark_that_may_be_lost(context, monkeypatch):
     renamed = []
     after(monkeypatch, barrier, "_rename", lambda: renamed.append(True))
-    cut_off = partial(setattr, context, "is_silent", True)
-    after(monkeypatch, barrier.Downtime, "forbid_start", cut_off)
+    cut_off_at_patch(context, monkeypatch)
     assert (context.vmha(*SNAPSHOT)[0], renamed, context.is_free()) == (2, [], True)
 
 
