@@ -1,9 +1,11 @@
 """What a guest's ticket does to other commands, with Pacemaker's own tools."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 from lab.clusters.commanded import Vmha
+from lab.clusters.context import FakeContext
 from lab.clusters.examples import deadline
 from lab.commands import run
 from lxml import etree
@@ -85,6 +87,20 @@ def test_turning_replication_on_and_off_leaves_a_running_guest_alone(vmha):
     vmha.owners.release("db1")
     assert planned(vmha) == (False, "n1")
     assert "site-by-vmha" not in vmha.cib.read_text()
+
+
+def test_a_member_that_is_cut_off_hands_no_guest_over(vmha, tmp_path):
+    """With two nodes, it would keep its quorum."""
+
+    def cut_off(*_):
+        lost = whole.nodes["n2"]._replace(is_online=False, is_unclean=True)
+        context.observed = whole._replace(nodes={**whole.nodes, "n2": lost})
+        raise Unreachable("no route to host")
+
+    whole = vmha.context.state(deadline())._replace(dc="n1", has_quorum=True)
+    context = FakeContext(vmha.context.cluster, SimpleNamespace(run=cut_off), whole)
+    with pytest.raises(Refused, match="may not have reached all members"):
+        Owners(context, Pairing("south", "north", str(tmp_path))).give_up("db1")
 
 
 def test_no_apply_and_no_undo_frees_a_guest_of_the_other_site(vmha):

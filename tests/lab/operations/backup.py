@@ -10,17 +10,15 @@ import subprocess
 from contextlib import nullcontext
 from types import SimpleNamespace
 
-from lxml import etree
-
 from lab.backups.site import BLOCK, RESOURCE, blocks, run
 from lab.backups.standins import guest_meta
 from lab.clusters.context import FakeContext
 from lab.clusters.examples import live, probed
+from lab.clusters.stored import on_disk
 from lab.operations import Case
 from vmha.agents.protocol.process import Result
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup.clone import sysprep
-from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.records.copies import RECORD, CopiedDisk, Copy
@@ -102,11 +100,7 @@ class Protected(FakeContext):
 
     def _run(self, node, script, _deadline, stdin=""):
         """All nodes see the same files."""
-        if shutdown.STORED_CIB in script:
-            own = self.folder / "bin" / f"{node}.cib"
-            own.write_bytes(etree.tostring(self._read(None)))
-            own.with_suffix(".cib.sig").touch()
-            script = script.replace(shutdown.STORED_CIB, str(own))
+        script = on_disk(script, self._read, self.folder / "bin" / f"{node}.cib")
         words = ["sh", "-c", script]
         path = f"{self.folder}/bin:{os.environ['PATH']}"
         environ = {**os.environ, "PATH": path, "DOMAINS": str(self.folder / node)}

@@ -9,6 +9,7 @@ from lxml import etree
 
 from lab.clusters.context import FakeContext
 from lab.operations import Case
+from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.cluster.observed import NodeState, Observed, ResourceState
 
 NODES = ("n1", "n2", "n3")
@@ -64,6 +65,8 @@ class Cluster:
     def run(self, node, script, deadline):
         if "definition=" in script:
             return self.description
+        if shutdown.STORED_CIB in script:
+            return ""
         return self.carry_out(node, script)
 
     def carry_out(self, node, script):

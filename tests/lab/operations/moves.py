@@ -11,11 +11,13 @@ import json
 import shutil
 import subprocess
 import uuid
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
 from lxml import etree
 
+from lab.clusters.stored import on_disk
 from lab.operations import Case, guests, ownership
 from lab.operations.ownership import set_meta
 from vmha.agents.cib import Configuration, tickets
@@ -71,11 +73,12 @@ def _state(site):
     return site.context.observed._replace(resources=resources)
 
 
-def _script(_node, script, _deadline, stdin=""):
+def _script(site, folder, node, script, _deadline, stdin=""):
     if script == admission.FACTS:
         return json.dumps({"missing": {}, "unanswered": []})
     if "virsh" in script:
         return ""
+    script = on_disk(script, lambda _: site.cib, folder / f"{node}.cib")
     return subprocess.check_output(["sh", "-c", script], input=stdin, text=True)
 
 
@@ -92,7 +95,8 @@ class Sites:
             paired = site.paired._replace(hosts=(site.paired.site,))
             site.enter()
             replicas.PAIRING.save(paired.keys / replicas.SITE, paired)
-            site.run, site.context.state = _script, lambda _, site=site: _state(site)
+            site.run = partial(_script, site, folder)
+            site.context.state = lambda _, site=site: _state(site)
         self._patch(monkeypatch)
         self.north.cib.find("configuration/resources").clear()
         self.add("db1")
