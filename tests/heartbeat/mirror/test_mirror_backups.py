@@ -99,9 +99,12 @@ def clone_without_pacemaker(site):
     clone.guest_entry.copy = lambda *_: None
     sysprep.SYSPREP = "/bin/true"
     newcomer.started = lambda _, names: dict.fromkeys(names, "n2")
-    live.Cluster.change = lambda _, __, after, ___: site.change(
-        added=[mirror.configured(after), site.state()["kept"]]
-    )
+
+    def change(_, _before, after, _deadline):
+        site.change(added=[mirror.configured(after), site.state()["kept"]])
+        live.Cluster.read = lambda *_: after
+
+    live.Cluster.change = change
 
 
 @pytest.mark.long
