@@ -115,6 +115,12 @@ class Context:
             return qdevice.of_member(online, self.nodes.run, deadline)
         return qdevice.own_quorum(deadline, {*cib.members} if self.is_saved else None)
 
+    def corosync_settings(self, deadline: Deadline) -> Mapping[str, str]:
+        """Return the keys in force in this node's Corosync; a remote host has none."""
+        from vmha.heartbeat.corosync import running
+
+        return running.settings(deadline)
+
     def is_on_remote_host(self, cib: Configuration) -> bool:
         """Return whether this command runs on a host without Corosync."""
         remote = [] if self.is_saved else cib.remote_hosts

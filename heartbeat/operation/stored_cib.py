@@ -10,16 +10,21 @@ from __future__ import annotations
 import html
 from functools import partial
 
+from lxml import etree
+
 from vmha.agents.cib import stored
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.cluster.parallel import together
+from vmha.heartbeat.corosync import running
 from vmha.heartbeat.operation.context import Context
+from vmha.heartbeat.render.watchdog import SYNC_S
 
 STORES_S = 90.0  # a member that is lost meanwhile must be fenced
 ANSWERS_S = 15.0
-NOTICES_S = 20.0  # until Pacemaker shows a lost member
+SHOWS_S = 20.0  # from Corosync's detection of a lost member until Pacemaker shows it
+UNKNOWN_DETECTION_S = 60.0
 AGAIN_S = 0.5
 STORED = "each member has stored the configuration"
 
@@ -50,10 +55,11 @@ def await_spread(context: Context, name: str, value: str, subject: str) -> None:
     if context.is_saved:  # the tools write a saved CIB themselves
         return
     escaped = html.escape(value, quote=False).replace('"', "&quot;")
-    deadline = context.deadline(STORES_S)
+    detection_s = _detection_s(context)
+    deadline = context.deadline(detection_s + STORES_S)
     members: set[str] = set()
     while problem := _why_unstored(context, f' {name}="{escaped}"', members, deadline):
-        if deadline.elapsed_s() > NOTICES_S and _is_whole(context):
+        if deadline.elapsed_s() > detection_s + SHOWS_S and _is_whole(context):
             context.notice(f"warning: {subject} may not survive a power cut: {problem}")
             return
         if deadline.remaining_s() < ANSWERS_S:
@@ -65,13 +71,44 @@ def await_spread(context: Context, name: str, value: str, subject: str) -> None:
 def await_attribute(context: Context, name: str, value: str, subject: str) -> None:
     """Do the same, and refuse if another CIB has replaced this one meanwhile."""
     await_spread(context, name, value, subject)
-    live = context.cluster.read(context.deadline())
+    live = _live_cib(context)
     if all(one.get(name) != value for one in live.iterfind("configuration//*")):
         raise Refused(f"the cluster has lost {subject}")
 
 
+def _live_cib(context: Context) -> etree._Element:
+    """Ask until Pacemaker answers: the change may keep it busy."""
+    deadline = context.deadline(STORES_S)
+    while True:
+        try:
+            return context.cluster.read(context.deadline())
+        except AgentError:
+            if deadline.expired():
+                raise
+        deadline.sleep(AGAIN_S)
+
+
+def _detection_s(context: Context) -> float:
+    """Return how long a node that was cut off may still see a whole cluster.
+
+    With a witness, Corosync waits for its vote before it reports the new membership.
+    """
+    try:
+        settings = context.corosync_settings(context.deadline())
+        detection_s = running.timers(settings).detection_ms / 1000
+    except AgentError:  # such as on a remote host
+        return UNKNOWN_DETECTION_S
+    if not settings.get("quorum.device.model"):
+        return detection_s
+    sync_ms = settings.get("quorum.device.sync_timeout", "")
+    return detection_s + (int(sync_ms) / 1000 if sync_ms.isdecimal() else SYNC_S)
+
+
 def _is_whole(context: Context) -> bool:
-    state = context.state(context.deadline(ANSWERS_S))
+    try:
+        state = context.state(context.deadline(ANSWERS_S))
+    except AgentError:  # no proof; the caller asks again
+        return False
     members = (node for node in state.nodes.values() if not node.is_remote)
     return state.has_quorum and not any(member.is_unclean for member in members)
 

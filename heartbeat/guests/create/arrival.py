@@ -27,8 +27,14 @@ def started(context: Context, name: str) -> Arrival:
     """Wait until the guest runs, or Pacemaker has nothing left to try."""
     deadline = context.begin_wait(f"{name} has started", STARTS_S)
     while True:
-        is_over = context.cluster.settle(deadline.part(10.0)) or deadline.expired()
-        state = context.state(context.deadline())
+        try:
+            is_over = context.cluster.settle(deadline.part(10.0)) or deadline.expired()
+            state = context.state(context.deadline())
+        except AgentError as error:  # the start may keep this node busy
+            if deadline.expired():
+                return Arrival(problem=f"its state is unknown: {error}")
+            deadline.sleep(POLL_S)
+            continue
         own = state.resources.get(name)
         if own and own.role == "Started" and own.nodes and not own.is_failed:
             return Arrival(own.nodes[0])

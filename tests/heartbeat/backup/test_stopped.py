@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from lab.backups.site import BLOCK, blocks, run
-from lab.clusters.context import Killed
+from lab.clusters.context import Killed, corosync_keys
 from lab.operations.backup import NOW, UUID, Protected
 from lab.storage import loop
 from lxml import etree
@@ -104,13 +104,13 @@ def test_nothing_is_copied_or_written_without_proof(context, reason):
     assert context.vmha("snapshot", "delete", "db1", "update")[0] == 2
 
 
-def cut_off_at_patch(context, monkeypatch):
-    """Pacemaker shows the loss of quorum only five seconds later."""
+def cut_off_at_patch(context, monkeypatch, late_s=5):
+    """Pacemaker shows the loss of quorum only later."""
     state, shown_s = context.state, []
 
     def cut_off():
         context.is_silent = True
-        shown_s.append(context.now_s() + 5)
+        shown_s.append(context.now_s() + late_s)
 
     def late_state(deadline):
         has_quorum = all(context.now_s() < at_s for at_s in shown_s)
@@ -127,6 +127,24 @@ def test_no_disk_is_exchanged_under_a_mark_that_may_be_lost(context, monkeypatch
     code, _, err = context.vmha(*line.split(), "--yes")
     assert (code, blocks(context.image, "qcow2")) == (2, (NOW,))
     assert "may not have reached all members" in " ".join(err.split())
+
+
+LATE = {
+    "token": (corosync_keys(20_000), 46),
+    "longer token": (corosync_keys(60_000), 134),
+    "witness": (corosync_keys(3000, model="net"), 38),
+    "slow witness": (corosync_keys(3000, model="net", sync_timeout="90000"), 98),
+    "unknown": ({}, 46),
+}
+
+
+@pytest.mark.parametrize("cause", LATE)
+def test_a_slow_detection_does_not_hide_the_cut(context, monkeypatch, cause):
+    context.corosync, late_s = LATE[cause]
+    cut_off_at_patch(context, monkeypatch, late_s)
+    code, _, err = context.vmha("snapshot", "revert", "db1", "update", "--yes")
+    assert (code, blocks(context.image, "qcow2")) == (2, (NOW,))
+    assert "no quorum" in " ".join(err.split())
 
 
 def test_no_image_is_put_aside_under_a_mark_that_may_be_lost(context, monkeypatch):

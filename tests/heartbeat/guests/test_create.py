@@ -5,12 +5,13 @@ import shutil
 import subprocess
 
 import pytest
+from lab.clusters.context import corosync_keys
 from lab.commands import run
 from lab.operations.configuration import FILE
 from lab.operations.create import DISK, Site, domain, drive
 from lxml import etree
 
-from vmha.agents.protocol.errors import Unreachable
+from vmha.agents.protocol.errors import DeadlinePassed, Unreachable
 from vmha.heartbeat.cluster.live import Migrating
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.cluster.transition import Migration
@@ -271,7 +272,48 @@ def test_it_can_be_repeated_if_only_a_node_that_was_cut_off_got_the_guest(site):
     assert (site.files(), site.guests()) == (MADE, ["db"])
 
 
-def test_a_silent_member_is_a_warning_while_the_cluster_has_quorum(site, monkeypatch):
+@pytest.mark.parametrize("question", ["state", "read"])
+def test_a_pacemaker_that_is_busy_with_the_new_guest_is_asked_again(
+    site, monkeypatch, question
+):
+    owner = site.context if question == "state" else site
+    ask, unanswered = getattr(owner, question), []
+
+    def busy(deadline):
+        if site.guests() and len(unanswered) < 3:
+            unanswered.append(question)
+            site.context.sleep(15)
+            raise DeadlinePassed("cibadmin did not end within 15.0 s and was killed")
+        return ask(deadline)
+
+    monkeypatch.setattr(owner, question, busy)
+    answer(site, *site.words())
+    assert (site.files(), site.guests(), len(unanswered)) == (MADE, ["db"], 3)
+
+
+@pytest.mark.parametrize(("silent_s", "code"), [(100, 0), (1000, 1)])
+def test_the_wait_for_the_start_outlasts_a_silent_pacemaker(
+    site, monkeypatch, silent_s, code
+):
+    until_s = site.context.now_s() + silent_s
+
+    def state(deadline):
+        is_complete = site.guests() and site.files() == MADE
+        if is_complete and site.context.now_s() < until_s:
+            raise Unreachable("crm_mon does not answer")
+        return site.state(deadline)
+
+    monkeypatch.setattr(site.context, "state", state)
+    made = answer(site, *site.words(), code=code)
+    assert ("crm_mon does not answer" in made["sentence"]) == bool(code)
+
+
+@pytest.mark.parametrize("keys", [corosync_keys(3000), corosync_keys(60_000), {}])
+def test_a_silent_member_is_a_warning_while_the_cluster_has_quorum(
+    site, monkeypatch, keys
+):
+    site.context.corosync = keys
+
     def run(node, script, deadline, stdin=""):
         if node == "n2" and site.guests():
             raise Unreachable("no answer")

@@ -17,6 +17,15 @@ class Killed(BaseException):
     """The process has died: no later effect happens, not even one of a cleanup."""
 
 
+def corosync_keys(token_ms, **device):
+    """Return keys as corosync-cmapctl prints them; ``device`` is about a witness."""
+    return {
+        "runtime.config.totem.token": str(token_ms),
+        "runtime.config.totem.consensus": str(token_ms * 6 // 5),
+        **{f"quorum.device.{name}": value for name, value in device.items()},
+    }
+
+
 class FakeContext(Context):
     """``cluster``, ``nodes`` and ``tools`` are the test's fakes; ``state`` is Observed.
 
@@ -28,6 +37,7 @@ class FakeContext(Context):
         super().__init__({}, self.events.append)
         self.cluster, self.nodes, self.tools = cluster, nodes, tools
         self.observed, self.quorum = state, Quorum()
+        self.corosync = corosync_keys(3000)
         self.is_root, self.is_claimed, self.rival = True, False, ""
         self.revisions, self.operations = None, []
         self.time_s = 1_800_000_000.0
@@ -54,6 +64,9 @@ class FakeContext(Context):
 
     def votes(self, cib, deadline):
         return self.quorum
+
+    def corosync_settings(self, deadline):
+        return self.corosync
 
     def record(self, kind, subject, **facts):
         kept = self.operations if kind == "operation" else self.records
