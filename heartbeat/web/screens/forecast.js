@@ -16,12 +16,12 @@ import {
 import { usageView } from "./node_load.js";
 
 const MOST_CHIPS = 24;
-/** The node under the pointer or focus, and the one that was clicked. */
-const chosen = { pointed: "", pinned: "" };
+/** The node under the pointer, the one with the focus, and the one that was clicked. */
+const chosen = { pointed: "", focused: "", pinned: "" };
 
 /** @param {Cluster} cluster */
 export function forecastView(cluster) {
-  const name = chosen.pointed || chosen.pinned;
+  const name = chosen.pointed || chosen.focused || chosen.pinned;
   const loss = cluster.losses?.[name];
   return card(
     "What happens if a node dies now?",
@@ -63,20 +63,16 @@ function choose(change) {
  * @param {boolean} isChosen */
 function nodeView(cluster, node, loss, isChosen) {
   const { name } = node;
-  const [point, leave] = [
-    () => choose({ pointed: name }),
-    () => choose({ pointed: "" }),
-  ];
   const isPinned = chosen.pinned === name;
   const select = button(
     name,
-    () => choose({ pinned: isPinned ? "" : name, pointed: "" }),
+    () => choose({ pinned: isPinned ? "" : name, pointed: "", focused: "" }),
     {
       class: "quiet",
       "aria-pressed": String(isPinned),
       "aria-label": `If ${name} dies`,
-      onfocus: point,
-      onblur: leave,
+      onfocus: () => choose({ focused: name, pointed: "" }),
+      onblur: () => choose({ focused: "" }),
     },
   );
   const arriving = cluster.guests.filter(
@@ -87,9 +83,9 @@ function nodeView(cluster, node, loss, isChosen) {
   const props = {
     key: name,
     class: isChosen && loss && "chosen",
-    onmousemove: isChosen ? null : point,
-    onmouseleave: leave,
-    mount: () => leave,
+    onmousemove: isChosen ? null : () => choose({ pointed: name }),
+    onmouseleave: () => choose({ pointed: "" }),
+    mount: () => () => choose({ pointed: "", focused: "" }),
   };
   return h(
     "div.node",

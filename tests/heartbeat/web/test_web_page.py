@@ -90,6 +90,18 @@ def test_the_page_follows_the_cluster_and_says_when_it_cannot(tab, cib):
     expect(frame.get_by_role("button", name="Actions of db2")).to_be_enabled()
 
 
+def test_the_focused_node_stays_chosen_when_a_card_leaves_the_pointer(tab, cib):
+    frame = tab.frame
+    frame.get_by_role("button", name="If node1 dies").hover()
+    expect(frame.locator(".node.chosen h3")).to_have_text("node1")
+    frame.get_by_role("button", name="If node2 dies").focus()
+    expect(frame.locator(".node.chosen h3")).to_have_text("node2")
+    frame.get_by_role("heading", name="Cluster", exact=True).hover()
+    office.save(cib, office.cluster_file(28), epoch=2)
+    expect(frame.locator(".forecast .bad")).to_contain_text("down")
+    expect(frame.locator(".node.chosen h3")).to_have_text("node2")
+
+
 def test_only_a_current_plan_with_accepted_risks_is_carried_out(tab, cib, tmp_path):
     frame, started = tab.frame, tmp_path / "vmha.started"
     work = """echo "it's $(date)" --yes"""
