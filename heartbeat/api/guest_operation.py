@@ -183,7 +183,7 @@ def result_of(
     """Look at all that a finished change concerns."""
     if not problem and (plan.others or plan.action == RESTART):
         context.settle(plan.limit_s)
-    after = context.state(context.deadline())
+    after = context.insist(context.state)
     names = [effect.resource for effect in plan.effects]
     for failure in after.failures:
         if failure.resource in names and failure not in plan.view.state.failures:

@@ -101,7 +101,7 @@ class PowerOffGuest(StopGuest):
             progress.show(observed, powered_off=guest)
             switch.request(observed.resources[guest].nodes)
             deadline.sleep(lifecycle.POLL_S)
-            observed = context.state(context.deadline())
+            observed = context.insist(context.state)
         has_failed = any(
             (failure.resource, failure.operation) == (guest, STOP)
             for failure in observed.failures

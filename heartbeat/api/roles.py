@@ -201,7 +201,7 @@ def _power_off(context: Context, guests: Sequence[str]) -> None:
     switches = {guest: PowerOff(context, guest) for guest in guests}
     deadline = context.deadline(POWER_OFF_S)
     while switches and not deadline.expired():
-        observed = context.state(context.deadline())
+        observed = context.insist(context.state)
         switches = {name: switches[name] for name in switches if observed.where(name)}
         for guest, switch in switches.items():
             switch.request(observed.resources[guest].nodes)

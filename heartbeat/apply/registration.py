@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from vmha.agents.cib import Configuration
 from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_uuid
-from vmha.agents.protocol.errors import AgentError, Refused
+from vmha.agents.protocol.errors import AgentError, DeadlinePassed, Refused
 from vmha.heartbeat.apply import cluster_file
 from vmha.heartbeat.apply.change import ConfigurationChange
 from vmha.heartbeat.apply.proposal import Proposal
@@ -101,6 +101,7 @@ class Registration:
         context = self._context
         for _ in range(TRIES):
             self.await_calm()
+            problem = "the cluster changes all the time"
             try:
                 cib = self._cib()
                 for guest in (self, *further):
@@ -108,8 +109,9 @@ class Registration:
                     guest._allocation.keep()  # it takes time, in which a plan ages
                 current = change()
                 plan = current.plan(context)
-            except AgentError:
-                if self._is_silent():
+            except AgentError as error:
+                if isinstance(error, DeadlinePassed) or self._is_silent():
+                    problem = str(error)
                     continue
                 raise
             self.stop_for(plan.refusals)
@@ -122,7 +124,7 @@ class Registration:
                 current.execute(context, plan)
                 self._await_stored(further)
                 return
-        raise Refused("the cluster changes all the time: try again later")
+        raise Refused(f"{problem}: try again later")
 
     def stop_for(self, refusals: Iterable[Refusal]) -> None:
         """Raise Refused for the first one that the caller has not overridden."""

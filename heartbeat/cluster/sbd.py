@@ -63,7 +63,6 @@ def parse(text: str) -> Sbd:
         return int(digits) if digits.isdecimal() else 0
 
     follows = facts.get("follows", "").lower() in ("yes", "y", "true", "on", "1")
-    sync_s = -(-number("quorum.device.sync_timeout") // 1000) or watchdog.SYNC_S
     return Sbd(
         facts.get("driver", ""),
         bool(facts.get("installed")),
@@ -73,7 +72,7 @@ def parse(text: str) -> Sbd:
         number("timeout"),
         bool(number("quorum.two_node")),
         number("runtime.config.totem.token") + number("runtime.config.totem.consensus"),
-        sync_s if facts.get("quorum.device.model") else 0,
+        watchdog.witness_s(facts),
     )
 
 

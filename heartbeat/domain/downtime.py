@@ -227,7 +227,8 @@ class Downtime:
 
     def _return_to(self, role: str) -> None:
         """Let the guest start; failed starts with its previous disks do not count."""
-        if not _is_stopped(self._meta().get(TARGET_ROLE, "")):
+        meta = self._context.insist(lambda _: self._meta())
+        if not _is_stopped(meta.get(TARGET_ROLE, "")):
             self._set({EXCHANGE: ""})  # the start after the refresh would fail again
         self._forget_failures()
         self._set({BEFORE: "", TARGET_ROLE: role, EXCHANGE: ""})
@@ -281,7 +282,8 @@ class Downtime:
         deadline = self._context.deadline(STARTS_S)
         progress = WaitProgress(self._context, f"{self._guest} has started", deadline)
         idle = 0
-        is_to_run = not _is_stopped(self._state().target_role)
+        seen = self._context.insist(self._context.state)
+        is_to_run = not _is_stopped(self._state_in(seen).target_role)
         while is_to_run and not self._is(STARTED, progress):
             is_idle = self._context.cluster.is_idle(self._context.deadline())
             idle = idle + 1 if is_idle else 0
@@ -296,11 +298,11 @@ class Downtime:
         """A lock on a shared block device does not show a guest on another host."""
         if not self._is(STOPPED, progress):
             return False
-        cib = Configuration(self._context.cluster.read(self._context.deadline()))
+        cib = Configuration(self._context.insist(self._context.cluster.read))
         return not unproven_hosts(cib, self._guest)
 
     def _is(self, role: str, progress: WaitProgress) -> bool:
-        seen = self._look()
+        seen = self._context.insist(self._context.state)
         progress.show(seen)
         state = self._state_in(seen)
         is_placed = bool(state.nodes) == (role == STARTED)

@@ -206,7 +206,7 @@ def restart(
 
 def has_role(context: Context, guest: str, role: str) -> bool:
     """Return whether Pacemaker has seen a guest start, or stop, with nothing since."""
-    return _has_role(context.state(context.deadline()), guest, role)
+    return _has_role(context.insist(context.state), guest, role)
 
 
 def _has_role(observed: Observed, guest: str, role: str) -> bool:
@@ -227,7 +227,7 @@ def wait(
     power_off = PowerOff(context, guest)
     idle = 0
     while True:
-        observed = context.state(context.deadline())
+        observed = context.insist(context.state)
         progress.show(observed, powered_off=guest if powers_off else "")
         if _has_role(observed, guest, role):
             return True

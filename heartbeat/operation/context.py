@@ -24,7 +24,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from contextlib import AbstractContextManager
-    from typing import Any, NamedTuple
+    from typing import Any, NamedTuple, TypeVar
 
     from vmha.heartbeat.cluster.mirrors import GuestMirror
     from vmha.heartbeat.cluster.observed import Observed
@@ -34,7 +34,11 @@ if TYPE_CHECKING:
     from vmha.heartbeat.operation.view import ClusterView
     from vmha.heartbeat.records.revisions import Revisions
 
+    Answer = TypeVar("Answer")
+
 ANSWERS_S = 30.0
+SILENT_S = 90.0
+AGAIN_S = 0.5
 IDLE = "Pacemaker is idle"
 PER_LOSS_HOST_AND_RESOURCE_S = 0.0003  # ten times a forecast on one processor
 
@@ -104,6 +108,21 @@ class Context:
         from vmha.heartbeat.cluster import observed
 
         return observed.look(deadline, self.environ)
+
+    def insist(self, ask: Callable[[Deadline], Answer]) -> Answer:
+        """Repeat a question to Pacemaker until it answers; raises after ``SILENT_S``.
+
+        For a caller whose change is made: the guests that it starts or stops may keep
+        this node busy, and giving up would leave its work half done.
+        """
+        patience = self.deadline(SILENT_S)
+        while True:
+            try:
+                return ask(self.deadline())
+            except AgentError:
+                if patience.expired():
+                    raise
+            patience.sleep(AGAIN_S)
 
     def votes(self, cib: Configuration, deadline: Deadline) -> Quorum:
         """Return Corosync's votes for this cluster."""

@@ -10,8 +10,6 @@ from __future__ import annotations
 import html
 from functools import partial
 
-from lxml import etree
-
 from vmha.agents.cib import stored
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -19,7 +17,7 @@ from vmha.heartbeat.cluster import shutdown
 from vmha.heartbeat.cluster.parallel import together
 from vmha.heartbeat.corosync import running
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.render.watchdog import SYNC_S
+from vmha.heartbeat.render import watchdog
 
 STORES_S = 90.0  # a member that is lost meanwhile must be fenced
 ANSWERS_S = 15.0
@@ -71,21 +69,9 @@ def await_spread(context: Context, name: str, value: str, subject: str) -> None:
 def await_attribute(context: Context, name: str, value: str, subject: str) -> None:
     """Do the same, and refuse if another CIB has replaced this one meanwhile."""
     await_spread(context, name, value, subject)
-    live = _live_cib(context)
+    live = context.insist(context.cluster.read)
     if all(one.get(name) != value for one in live.iterfind("configuration//*")):
         raise Refused(f"the cluster has lost {subject}")
-
-
-def _live_cib(context: Context) -> etree._Element:
-    """Ask until Pacemaker answers: the change may keep it busy."""
-    deadline = context.deadline(STORES_S)
-    while True:
-        try:
-            return context.cluster.read(context.deadline())
-        except AgentError:
-            if deadline.expired():
-                raise
-        deadline.sleep(AGAIN_S)
 
 
 def _detection_s(context: Context) -> float:
@@ -98,10 +84,7 @@ def _detection_s(context: Context) -> float:
         detection_s = running.timers(settings).detection_ms / 1000
     except AgentError:  # such as on a remote host
         return UNKNOWN_DETECTION_S
-    if not settings.get("quorum.device.model"):
-        return detection_s
-    sync_ms = settings.get("quorum.device.sync_timeout", "")
-    return detection_s + (int(sync_ms) / 1000 if sync_ms.isdecimal() else SYNC_S)
+    return detection_s + watchdog.witness_s(settings)
 
 
 def _is_whole(context: Context) -> bool:

@@ -7,6 +7,8 @@ the others by a whole timeout. Sources: sbd 1.5.2, pacemaker-fenced 2.1.5 and 3.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 DEVICE = "watchdog"
 """The fencer has this device by itself, and a level may name it."""
 MOST_LEVELS = 9
@@ -23,6 +25,15 @@ NEEDS_VOTES = (
     "a watchdog needs three nodes or a witness: if two nodes lose each other, neither "
     "can know which of them must reset itself"
 )
+
+
+def witness_s(keys: Mapping[str, str]) -> int:
+    """Return how long a Corosync with these keys waits for a witness, 0 without one."""
+    if not keys.get("quorum.device.model"):
+        return 0
+    digits = keys.get("quorum.device.sync_timeout", "")
+    sync_ms = int(digits) if digits.isdecimal() else 0
+    return -(-sync_ms // 1000) or SYNC_S
 
 
 def least_s(detection_ms: int, sync_s: int) -> int:

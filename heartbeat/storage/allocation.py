@@ -25,6 +25,7 @@ class Allocation:
     def __init__(self, storage: Storage, prefix: str) -> None:
         self.storage = storage
         self.has_kept_volumes = False
+        self._are_finished = False
         self._prefix = prefix
         self._stagings: dict[Path, Staging] = {}
 
@@ -88,9 +89,10 @@ class Allocation:
     def keep(self) -> None:
         """Finish the volumes; a file shows by itself whether a guest has run on it."""
         volumes = self.storage.volumes
-        if volumes and not self.has_kept_volumes:
+        if volumes and not self._are_finished:
             self.has_kept_volumes = True  # one host may finish them, and another fail
             volumes.keep()
+            self._are_finished = True
 
     def take_back(self) -> None:
         """Delete all that this attempt has made."""

@@ -325,11 +325,11 @@ def _prepare(context: Context, paired: Pairing, incoming: Incoming) -> None:
 def _await_start(context: Context, incoming: Incoming) -> None:
     guest = incoming.guest
     incoming.node = None
-    cib = Configuration(context.cluster.read(context.deadline()))
+    cib = Configuration(context.insist(context.cluster.read))
     if why := ownership.why_held(cib, guest) or lifecycle.why_held(cib, guest):
         raise Refused(why)
     if not lifecycle.is_disabled(cib, guest):
         limit_s = lifecycle.longest_s(cib, [guest]) + incoming.delay_s
         if not lifecycle.wait(context, guest, lifecycle.STARTED, limit_s):
             raise Refused(f"it belongs here now, but is down: see vmha explain {guest}")
-        incoming.node = context.state(context.deadline()).where(guest)
+        incoming.node = context.insist(context.state).where(guest)

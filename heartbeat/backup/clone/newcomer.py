@@ -265,7 +265,7 @@ def started(context: Context, names: Sequence[str]) -> dict[str, str]:
     nodes: dict[str, str] = {}
 
     def are_up() -> bool:
-        resources = context.state(context.deadline(ANSWERS_S)).resources
+        resources = context.insist(context.state).resources
         for name in awaited:
             state = resources.get(name)
             if state and state.role == STARTED and state.nodes and not state.is_failed:

@@ -43,7 +43,7 @@ class Following:
 
     def renew(self, paths: Iterable[str]) -> None:
         """Set or remove the mark after these images were exchanged on this node."""
-        before = self.marked()
+        before = self._context.insist(lambda _: self.marked())
         needs = {}
         for path in sorted({*paths, *(before.images if before else ())}):
             with suppress(OSError):  # a revert may have brought a damaged one back
