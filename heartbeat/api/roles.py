@@ -197,11 +197,14 @@ def _stop_each(context: Context, guests: Collection[str]) -> dict[str, str]:
 
 
 def _power_off(context: Context, guests: Sequence[str]) -> None:
-    """Cut the stops of these guests short; other guests wait, so not for long."""
+    """Cut the stops of these guests short; other guests wait, so not for long.
+
+    It does not insist on an answer: the marks of their shutdowns would expire.
+    """
     switches = {guest: PowerOff(context, guest) for guest in guests}
     deadline = context.deadline(POWER_OFF_S)
     while switches and not deadline.expired():
-        observed = context.insist(context.state)
+        observed = context.state(context.deadline())
         switches = {name: switches[name] for name in switches if observed.where(name)}
         for guest, switch in switches.items():
             switch.request(observed.resources[guest].nodes)

@@ -263,7 +263,7 @@ class Mover:
         self._cluster.amend(checked, self._context.deadline(ASKS_S))
         if not self._context.settle(SETTLES_S, goal):
             raise Halted(f"Pacemaker has not finished within {duration(SETTLES_S)}")
-        after = self._context.insist(self._context.state)
+        after = self._context.insist(self._context.state, ASKS_S)
         problems = failed(moves, before, after, self._may_restart)
         if problems:
             raise Halted("; ".join(problems))

@@ -68,6 +68,7 @@ class Context:
         self.names: Sequence[str] = ()
         self.begin: Callable[[], None] = lambda: None
         self.end_claim: Callable[[], None] = lambda: None
+        self._patience: Deadline | None = None
 
     @property
     def user(self) -> str:
@@ -109,20 +110,26 @@ class Context:
 
         return observed.look(deadline, self.environ)
 
-    def insist(self, ask: Callable[[Deadline], Answer]) -> Answer:
-        """Repeat a question to Pacemaker until it answers; raises after ``SILENT_S``.
+    def insist(
+        self, ask: Callable[[Deadline], Answer], limit_s: float = ANSWERS_S
+    ) -> Answer:
+        """Repeat a question to Pacemaker until it answers; the limit is for each try.
 
         For a caller whose change is made: the guests that it starts or stops may keep
-        this node busy, and giving up would leave its work half done.
+        this node busy, and giving up would leave its work half done. Raises once no
+        call has had an answer for ``SILENT_S``, so many guests share one wait.
         """
-        patience = self.deadline(SILENT_S)
+        patience = self._patience = self._patience or self.deadline(SILENT_S)
         while True:
             try:
-                return ask(self.deadline())
+                answer = ask(self.deadline(limit_s))
             except AgentError:
                 if patience.expired():
                     raise
-            patience.sleep(AGAIN_S)
+                patience.sleep(AGAIN_S)
+            else:
+                self._patience = None
+                return answer
 
     def votes(self, cib: Configuration, deadline: Deadline) -> Quorum:
         """Return Corosync's votes for this cluster."""

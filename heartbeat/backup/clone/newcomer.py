@@ -260,12 +260,12 @@ def _renew(is_clone: bool, say: Say, guest: NewGuest) -> str:
 
 def started(context: Context, names: Sequence[str]) -> dict[str, str]:
     """Wait until Pacemaker has started the guests; return where they run."""
-    cib = Configuration(context.cluster.read(context.deadline(ANSWERS_S)))
+    cib = Configuration(context.insist(context.cluster.read, ANSWERS_S))
     awaited = [name for name in names if cib.meta(name).get("target-role") != "Stopped"]
     nodes: dict[str, str] = {}
 
     def are_up() -> bool:
-        resources = context.insist(context.state).resources
+        resources = context.insist(context.state, ANSWERS_S).resources
         for name in awaited:
             state = resources.get(name)
             if state and state.role == STARTED and state.nodes and not state.is_failed:

@@ -88,7 +88,7 @@ def carry_out(
                 release(context, [*wanted])
     if not context.settle(SETTLES_S):
         return "Pacemaker has not finished afterwards"
-    place = context.insist(context.state).where(move.guest)
+    place = context.insist(context.state, ANSWERS_S).where(move.guest)
     return "" if place == move.target else f"it went on to {place or 'no node'}"
 
 

@@ -5,6 +5,7 @@ import itertools
 from unittest.mock import Mock
 
 import pytest
+from lab.clusters.context import FakeContext
 
 from vmha.agents.protocol.errors import DeadlinePassed
 from vmha.heartbeat.render.marks import EXCHANGE
@@ -85,6 +86,18 @@ def test_no_unanswered_read_of_the_cib_leaves_a_guest_stopped(fresh):
         if not silent:
             break
     assert number > 0
+
+
+def test_questions_share_one_wait_until_one_is_answered():
+    context, silent = FakeContext(), Mock(side_effect=DeadlinePassed(SILENCE))
+    began_s = context.now_s()
+    for _ in range(30):
+        with pytest.raises(DeadlinePassed):
+            context.insist(silent)
+    assert context.now_s() - began_s == 90
+
+    assert context.insist(lambda deadline: deadline.timeout_s, 60) == 60
+    assert context.insist(Mock(side_effect=[DeadlinePassed(SILENCE), "up"])) == "up"
 
 
 def test_volumes_that_could_not_be_finished_are_finished_by_the_next_try():
