@@ -123,7 +123,8 @@ class Tier(NamedTuple):
 TIERS = (
     Tier("static", 1, ("nodejs",)),
     # One process: handing a test to a worker takes longer than most of these do.
-    Tier("unit", 3),
+    # The manual's lines with "vmha plan" need crm_simulate.
+    Tier("unit", 3, ("pacemaker-cli-utils",)),
     Tier(
         "contract",
         1,
