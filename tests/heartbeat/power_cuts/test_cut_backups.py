@@ -77,7 +77,7 @@ def test_a_removed_fsync_is_caught(site, unflushed, surviving):
 
 
 def test_a_cut_backup_leaves_a_good_copy_and_the_next_one_clears_up(
-    site, seed, is_long
+    site, seed, is_long, figures
 ):
     """Each full backup displaces a chain of two copies."""
     site.back_up()
@@ -97,6 +97,9 @@ def test_a_cut_backup_leaves_a_good_copy_and_the_next_one_clears_up(
             break
         done(site, *CREATE, "--full")
         assert (copies(site), len([*site.folder.glob("*Z*")])) == ([now], 1)
+    assert point > 3
+    if is_long:
+        figures.append(f"backup create: power cuts at {point - 1} points")
 
 
 def test_a_half_written_copy_is_still_its_owners_to_remove(site):
@@ -119,7 +122,7 @@ def test_a_restore_that_has_stopped_the_guest_still_has_its_new_disks(site):
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("words", [RESTORE, REVERT], ids=["restore", "revert"])
 def test_a_cut_exchange_is_finished_or_undone_on_another_node(
-    site, device, words, seed
+    site, device, words, seed, figures
 ):
     site.use_device(device)
     then, now = then_and_now(site)
@@ -138,3 +141,5 @@ def test_a_cut_exchange_is_finished_or_undone_on_another_node(
         if answer.code != KILLED:
             break
     assert (answer.code, copies(site)) == (0, [then])
+    assert point > 3
+    figures.append(f"{' '.join(words[:2])}: power cuts at {point - 1} points")

@@ -30,7 +30,7 @@ def test_a_guest_that_runs_from_its_backup_does_so_again(site):
 
 
 @pytest.mark.timeout(3000)
-def test_a_cut_live_restore_is_finished_or_undone_on_another_node(site, seed):
+def test_a_cut_live_restore_is_finished_or_undone_on_another_node(site, seed, figures):
     then, now = then_and_now(site)
     for point, surviving in cuts(seed, 1):
         answer = site.vmha(*LIVE, kill_at=point, prepare=count_flushes)
@@ -46,3 +46,5 @@ def test_a_cut_live_restore_is_finished_or_undone_on_another_node(site, seed):
         if answer.code != KILLED:
             break
     assert answer.code == 0
+    assert point > 3
+    figures.append(f"live restore: power cuts at {point - 1} points")

@@ -30,7 +30,9 @@ def storage(south, tmp_path):
 
 
 @pytest.mark.timeout(1800)
-def test_a_cut_at_any_point_leaves_one_whole_moment(south, storage, seed, is_long):
+def test_a_cut_at_any_point_leaves_one_whole_moment(
+    south, storage, seed, is_long, figures
+):
     south.send("old", OLD)
     storage.cut_power()
     assert south.disks() == OLD
@@ -58,6 +60,9 @@ def test_a_cut_at_any_point_leaves_one_whole_moment(south, storage, seed, is_lon
         shutil.copytree(saved, south.place)
         storage.flush()
     assert is_confirmed
+    assert point > 3
+    if is_long:
+        figures.append(f"receiving a replica: power cuts at {point - 1} points")
 
 
 def owner(south):

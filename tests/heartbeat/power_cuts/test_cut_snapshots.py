@@ -52,6 +52,7 @@ def test_a_copy_is_whole_or_absent_and_the_timer_clears_up(site, words, seed):
         done(site, *EXPIRE)
         assert len(places(site)) == len(kept(site))
     assert kept(site) == ([site.content()] if words == CREATE else [])
+    assert point > STEP  # at least one cut has hit
 
 
 @pytest.mark.long
@@ -74,6 +75,7 @@ def test_a_cut_revert_starts_no_mixed_disks_and_keeps_the_newest_data(site, seed
         for name in set(names(site)) - {"update"}:
             done(site, *DELETE[:3], name)
     assert site.leftovers() == []
+    assert point > STEP  # at least one cut has hit
 
 
 def test_a_ticket_is_taken_once_and_only_by_its_guest(tmp_path):
