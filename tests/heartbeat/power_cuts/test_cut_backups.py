@@ -81,7 +81,8 @@ def test_a_cut_backup_leaves_a_good_copy_and_the_next_one_clears_up(
 ):
     """Each full backup displaces a chain of two copies."""
     site.back_up()
-    for point, surviving in cuts(seed, 1 if is_long else 47):
+    step = 1 if is_long else 47
+    for point, surviving in cuts(seed, step):
         base = site.content()
         site.write(0, point)
         site.back_up()
@@ -97,7 +98,7 @@ def test_a_cut_backup_leaves_a_good_copy_and_the_next_one_clears_up(
             break
         done(site, *CREATE, "--full")
         assert (copies(site), len([*site.folder.glob("*Z*")])) == ([now], 1)
-    assert point > 3
+    assert point > max(step, 3)  # the first point is at most one step
     if is_long:
         figures.append(f"backup create: power cuts at {point - 1} points")
 

@@ -38,7 +38,8 @@ def test_a_cut_at_any_point_leaves_one_whole_moment(
     assert south.disks() == OLD
     saved, dead = south.folder / "saved", south.folder / "dead"
     shutil.copytree(south.place, saved)
-    for point, surviving in cuts(seed, 1 if is_long else 59):
+    step = 1 if is_long else 59
+    for point, surviving in cuts(seed, step):
         south.faulty(KILL.format(dead=str(dead), count=point - 1, stays_dead=True))
         is_confirmed = False
         with suppress(AgentError):
@@ -60,7 +61,7 @@ def test_a_cut_at_any_point_leaves_one_whole_moment(
         shutil.copytree(saved, south.place)
         storage.flush()
     assert is_confirmed
-    assert point > 3
+    assert point > max(step, 3)  # the first point is at most one step
     if is_long:
         figures.append(f"receiving a replica: power cuts at {point - 1} points")
 
