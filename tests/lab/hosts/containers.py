@@ -13,6 +13,8 @@ import signal
 import uuid
 from pathlib import Path
 
+from lxml import etree
+
 from lab.hosts.host import Host
 from lab.hosts.operation import Resource
 from lab.waiting import until
@@ -101,6 +103,16 @@ class Container:
             if argv[0].endswith("/libvirt_lxc") and self.name in argv:
                 return pid
         return 0
+
+    def is_followed(self, host: Host) -> bool:
+        """Tell whether libvirt hears from its controller, and so will see it reboot.
+
+        libvirt 9.0 drops that connection for good if the first message comes before
+        virLXCMonitorNew has registered its handlers. That message has the process id of
+        the first process, so the record keeps 0.
+        """
+        record = etree.parse(str(host.path(f"/run/libvirt/lxc/{self.name}.xml")))
+        return record.find("init").get("pid") != "0"
 
     def processes(self, host: Host) -> list[int]:
         """Return the processes that live inside it, by its cgroup."""

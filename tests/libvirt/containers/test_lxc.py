@@ -25,6 +25,7 @@ Defined = Callable[..., Container]
 Started = Callable[..., tuple[Resource, Container]]
 ENDS_S = 3.0  # libvirt ends the processes of a container without a controller
 MANY = 200
+STARTS = 10
 _numbers = itertools.count(1)
 
 
@@ -61,6 +62,17 @@ def started(alpha: Host, agent: Path, defined: Defined) -> Started:
         return resource, container
 
     return start
+
+
+@pytest.fixture
+def followed(alpha: Host, started: Started) -> tuple[Resource, Container]:
+    """A started container whose controller libvirt has not lost."""
+    for _ in range(STARTS):
+        resource, container = started()
+        if container.is_followed(alpha):
+            return resource, container
+        assert resource.call(alpha, "stop").code == 0
+    raise AssertionError(f"libvirt has lost {STARTS} controllers in a row")
 
 
 def _lives(host: Host, container: Container) -> bool:
@@ -167,10 +179,10 @@ def test_under_a_silent_libvirt_a_container_is_seen_and_stopped_with_proof(
 
 
 def test_a_container_that_reboots_under_a_hung_libvirt_is_not_called_stopped(
-    alpha: Host, started: Started
+    alpha: Host, followed: tuple[Resource, Container]
 ) -> None:
     """libvirt starts it again as soon as it goes on."""
-    resource, container = started()
+    resource, container = followed
     first = container.first_process(alpha)
     alpha.signal_libvirtd(signal.SIGSTOP)
     os.kill(first, signal.SIGUSR1)
