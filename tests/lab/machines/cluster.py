@@ -21,6 +21,7 @@ PAGE = "reference/storage-recipes.md"
 # A restore leaves 2 GiB of the file system free.
 SCALED = {"--size 20G": "--size 32M", "--size 100G": "--size 3G"}
 WEB_CONSTRAINT = re.compile(r"^(?=pcs constraint .* web\b)", re.MULTILINE)
+FAILURE = re.compile(r'<failure op_key="(.*?)_.* exitstatus="(.*?)"')
 # With a real-time priority, Corosync takes a machine's only processor for good. The
 # token is long because a busy machine looks slow to an idle one: see machine.CLOCK.
 COROSYNC = """\
@@ -146,9 +147,18 @@ class Cluster:
         (node,) = (node for node in self.nodes if node is not than)
         return node
 
-    def settle(self) -> None:
-        """Wait until Pacemaker has nothing left to do; no operation may have failed."""
+    def settle(self, storage_has_hung: bool = False) -> None:
+        """Wait until Pacemaker has nothing left to do; no operation may have failed.
+
+        If the storage has hung, its guard may have been degraded. Pacemaker lists that
+        among the failures until a cleanup, and again if the storage still hangs.
+        """
         self.any.run("crm_resource --wait --timeout 800s")
+        if storage_has_hung:
+            failures = FAILURE.findall(self.any.run("crm_mon --output-as xml"))
+            assert set(failures) <= {("guests-guard", "OCF_DEGRADED")}, failures
+            self.any.run("crm_resource --cleanup --resource guests-guard")
+            self.any.run("crm_resource --wait --timeout 800s")
         status = self.any.run("crm_mon --one-shot --inactive")
         assert "Failed Resource Actions" not in status, status
 

@@ -125,7 +125,7 @@ class Web:
         assert self.said(target, "found") == boots, "it was restarted, not migrated"
         assert not source.call("pgrep -f '^[^ ]*qemu-system.*guest=web'").ok
 
-    def lose_its_node(self) -> Machine:
+    def lose_its_node(self, storage_hangs: bool = False) -> Machine:
         """Cut its node's power: it runs on the other, with every confirmed write."""
         dead = self.home
         survivor = self._cluster.other(dead)
@@ -133,7 +133,7 @@ class Web:
         confirmed = self.said(dead, "wrote")[-1]
         self._cluster.lose(dead)
         assert self._booted(survivor, boots) >= confirmed
-        self._cluster.settle()
+        self._cluster.settle(storage_has_hung=storage_hangs)
         history = survivor.run(f"stonith_admin --history {dead.name} --output-as xml")
         assert 'status="success"' in history, history
         return dead

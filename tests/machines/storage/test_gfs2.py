@@ -26,5 +26,6 @@ def test_the_guest_is_backed_up_and_restored(web):
 
 
 def test_the_guest_survives_its_node(pair, web):
-    web.lose_its_node()
+    """GFS2 waits for the locks of the dead node until that is fenced."""
+    web.lose_its_node(storage_hangs=True)
     assert pair.any.denials() == []

@@ -1,6 +1,5 @@
 """The recipe for NFS, with the kernel's client and server."""
 
-import re
 import time
 
 import pytest
@@ -18,7 +17,6 @@ HOLD = """
 """
 IS_LOCKED = 'grep "POSIX.*:$(stat -c %i /guests/{}.qcow2) " /proc/locks'
 OPEN = "qemu-io -c quit /srv/guests/held.qcow2"
-FAILURE = re.compile(r'<failure op_key="(.*?)_.* exitstatus="(.*?)"')
 
 
 @pytest.fixture(scope="module")
@@ -54,10 +52,7 @@ def test_the_guest_runs_on_while_the_lease_is_shortened(pair, web):
         one.until("grep -q lease_time=10, /proc/self/mountstats")
     web.wait_written(node, web.said(node, "wrote")[-1])
     pair.server.run(IS_LOCKED.format("web"))
-    failures = FAILURE.findall(node.run("crm_mon --output-as xml"))
-    assert set(failures) <= {("guests-guard", "OCF_DEGRADED")}
-    node.run("crm_resource --cleanup --resource guests-guard")
-    pair.settle()
+    pair.settle(storage_has_hung=True)
     assert web.home is node
     assert web.said(node, "found") == boots
 
