@@ -8,18 +8,17 @@ from typing import NamedTuple, Optional
 
 from vmha.agents.cib import Configuration, stopped
 from vmha.agents.protocol.errors import AgentError
-from vmha.heartbeat.apply import single
+from vmha.heartbeat.apply import cluster_file, single
 from vmha.heartbeat.apply.change import (
     ChangeOutcome,
     ChangePlan,
     ConfigurationChange,
     Limits,
 )
-from vmha.heartbeat.apply.cluster_file import editable
 from vmha.heartbeat.apply.comparison import Scope
 from vmha.heartbeat.apply.file_change import Apply
 from vmha.heartbeat.apply.proposal import Proposal
-from vmha.heartbeat.apply.register import SingleChange, has_file
+from vmha.heartbeat.apply.register import ChangeBesideFile, SingleChange, has_file
 from vmha.heartbeat.backup.store import stores
 from vmha.heartbeat.cluster import connections, ownership
 from vmha.heartbeat.clusterfile import editing
@@ -36,6 +35,7 @@ from vmha.heartbeat.operation.refusal import Refusal, of_cluster, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
 from vmha.heartbeat.operation.view import ClusterView
 from vmha.heartbeat.records.restores import RestoreRecord
+from vmha.heartbeat.records.revisions import named
 from vmha.heartbeat.render.marks import EXCHANGE, MARK, MARKED, why_restoring
 from vmha.heartbeat.render.model import ClusterFile
 from vmha.heartbeat.snapshot.catalog import Catalog
@@ -296,12 +296,15 @@ def _removal(
         cib = Configuration(context.cluster.read(context.deadline()))
         if guest not in cib.of_agents(AGENTS):
             raise unknown("guest", guest, cib.of_agents(AGENTS))
-        if cib.meta(guest).get(MARK) != MARKED:  # else somebody has a file with it
-            return SingleChange(limits, guest, lambda live: single.removed(live, guest))
-    draft = editable(context, path)
+        if change := _without_entry(context, limits, guest):
+            return change
+    draft = cluster_file.editable(context, path)
     text, file = draft.text, draft.file
     names = [guest.name for guest in file.guests]
     if guest not in names:
+        is_meant_for_cluster = path is None and not context.is_saved
+        if is_meant_for_cluster and (change := _without_entry(context, limits, guest)):
+            return change
         guess = Guesser().meant(guest, names)
         said = f"{file.path} has no guest {guest}{guess}"
         raise CannotDo(said, "GUEST")
@@ -315,6 +318,28 @@ def _removal(
     changed = draft.changed(new)
     scope = Scope(remove=True)
     return Apply(limits, changed, scope, command="remove", is_announced=is_announced)
+
+
+def _without_entry(
+    context: Context, limits: Limits, guest: str
+) -> ConfigurationChange | None:
+    """Return the removal of a guest that no cluster file has; None for any other.
+
+    It was made with pcs or crm, or by a clone that was killed before its entry.
+    """
+    live = context.cluster.read(context.deadline())
+    cib = Configuration(live)
+    if guest not in cib.of_agents(AGENTS):
+        return None
+    if cib.meta(guest).get(MARK) == MARKED:  # somebody has a file with it
+        return None
+    change = SingleChange(limits, guest, lambda now: single.removed(now, guest))
+    if not named(live):
+        return change
+    own_file = cluster_file.read(context)
+    if any(entry.name == guest for entry in own_file.file.guests):
+        return None
+    return ChangeBesideFile(limits, change, own_file)
 
 
 def _check_others(file: ClusterFile, timeout_s: float, context: Context) -> None:

@@ -153,6 +153,30 @@ class SingleChange(ConfigurationChange):
 
 
 @dataclass
+class ChangeBesideFile(ConfigurationChange):
+    """A ``SingleChange`` in a cluster whose ``own_file`` lacks that guest.
+
+    The file keeps its text, but gets a revision with the journal. Without that,
+    ``vmha undo`` on another node would revert the apply before it.
+    """
+
+    name = "remove"
+    single_change: SingleChange
+    own_file: Draft
+
+    def plan(self, context: Context) -> ChangePlan:
+        """Plan the guest's change alone: the file is not applied."""
+        return self.single_change.plan(context)
+
+    def change(self, context: Context, proposal: Proposal, deadline: Deadline) -> None:
+        """Make it, and record it, as an apply does."""
+        recording = Apply(
+            self.limits, self.own_file, Scope(), command=self.name, is_announced=False
+        )
+        recording.change(context, proposal, deadline)
+
+
+@dataclass
 class CopyChange(SingleChange):
     """Adds a guest that is made from a backup. ``vmha undo`` does not count it.
 

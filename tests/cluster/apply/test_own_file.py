@@ -16,6 +16,18 @@ mkdir copies; echo 'policy: {{health: false}}  # ours' >>vmha.yaml
 sed -e 's|of-data1: {{|&backup: {{folder: /shared/copies}}, |' \
     -e 's|class: of-grows|&\\n    cpu: 1|' vmha.yaml >{FILE}
 """
+CIBADMIN = "/usr/sbin/cibadmin"
+# It kills the clone whose patch Pacemaker has just taken, and puts the real one back.
+KILLING = f"""\
+#!/bin/sh
+if [ "$1" = --patch ] && grep -qa clone /proc/$PPID/cmdline; then
+    {CIBADMIN}.real "$@" || exit
+    mv {CIBADMIN}.real {CIBADMIN}
+    kill -KILL $PPID
+    exit
+fi
+exec {CIBADMIN}.real "$@"
+"""
 
 
 @pytest.fixture(scope="module")
@@ -64,6 +76,29 @@ def test_clones_are_entered_and_can_be_removed(lab):
     vmha(second, "diff")
     assert printed(second).count("class: of-data1") == 2, "data3 needs no backup"
     vmha(second, "remove", "data2", *SETTLE)
+
+
+def test_a_clone_that_is_killed_before_its_entry_can_be_deleted_and_made_anew(lab):
+    first, second, _ = lab.nodes
+    before = printed(first)
+    first.path(f"{CIBADMIN}.new").write_text(KILLING)
+    exchange = f"chmod +x {CIBADMIN}.new; ln {CIBADMIN} {CIBADMIN}.real"
+    first.run(["sh", "-ec", f"{exchange}; mv {CIBADMIN}.new {CIBADMIN}"])
+    first.run(["sh", "-c", "vmha clone data1 twin --yes; [ $? = 137 ]"], 300)
+    lab.wait_idle()
+    assert "twin" in lab.cluster.resources()
+    assert printed(second) == before
+
+    deleted = answer(second, "remove", "twin", "--delete-disks", "--yes")["deletes"]
+    assert any(path.endswith(".qcow2") for path in deleted)
+    assert [path for path in deleted if first.path(path).exists()] == []
+    assert "twin" not in lab.cluster.resources()
+    assert printed(second) == before
+    vmha(second, "diff")
+
+    vmha(first, "clone", "data1", "twin", "--yes")
+    assert "twin" in printed(second)
+    vmha(second, "remove", "twin", "--delete-disks", "--yes")
 
 
 def test_a_resize_is_entered_and_an_outdated_copy_gets_a_warning(lab):

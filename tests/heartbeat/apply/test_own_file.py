@@ -22,7 +22,7 @@ from vmha.heartbeat.guests.resize import utilization
 from vmha.heartbeat.operation.runner import EXECUTED, PLANNED, Consent, Outcome, Plan
 from vmha.heartbeat.records.restores import Phase, Restore, RestoreRecord
 from vmha.heartbeat.records.revisions import named
-from vmha.heartbeat.render.marks import EXCHANGE
+from vmha.heartbeat.render.marks import EXCHANGE, MARK
 
 
 @pytest.fixture
@@ -42,6 +42,10 @@ def apply_as_a_release(site):
     context = site.context
     context.revisions = None
     assert context.vmha("apply", "mine.yaml", "--yes", "--remove")[0] == 0
+
+
+def configured(site):
+    return set(site.live.xpath("configuration//@id"))
 
 
 def test_another_node_undoes_everything_after_the_first_has_died(site):
@@ -290,6 +294,56 @@ def test_a_clone_is_entered_and_a_private_copy_leaves_it_alone(site):
     site.by_hand(deleted)
     assert "Nothing to change" in site.vmha("apply mine.yaml")
     assert site.text == FILE
+
+
+def test_a_clone_that_was_killed_before_its_entry_can_be_removed(site):
+    before = configured(site)
+    clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
+    site.by_hand(lambda cib: resource.added(cib, "db", clone))
+    cloned = configured(site)
+
+    site.vmha("remove db2 --dry-run")
+    assert "no guest db2" in site.vmha("remove db2 --file mine.yaml --yes", 2)
+    assert configured(site) == cloned
+
+    site.vmha("remove db2 --yes")
+    assert (configured(site), site.text) == (before, FILE)
+    site.vmha("diff")
+
+    site.own = "n2"
+    site.vmha("undo --yes")
+    assert (configured(site), site.text) == (cloned, FILE)
+
+
+def test_removing_a_guest_without_an_entry_applies_no_private_copy(site):
+    before = configured(site)
+    clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
+    site.by_hand(lambda cib: resource.added(cib, "db", clone))
+    edited = FILE.replace("  web: {cpu: 1, memory_mib: 512}\n", "")
+    Path("vmha.yaml").write_text(edited)
+
+    site.vmha("remove db2 --yes")
+
+    assert (configured(site), site.text) == (before, FILE)
+    assert Path("vmha.yaml").read_text() == edited
+
+
+def test_a_clone_that_was_killed_before_its_entry_can_be_adopted(site):
+    clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
+    site.by_hand(lambda cib: resource.added(cib, "db", clone))
+    editor = "sed -i 's/^guests:/&\\n  db2: {domain: db2, cpu: 2, memory_mib: 4G}/'"
+    site.vmha("edit --adopt --yes", editor=editor)
+    site.vmha("diff")
+    assert site.live.xpath(f"//primitive[@id='db2']//nvpair[@name='{MARK}']")
+
+
+def test_a_guest_of_another_file_is_not_removed_behind_that_file(site):
+    site.copy.write_text(
+        FILE.replace("rules:", "  app: {cpu: 1, memory_mib: 512}\nrules:")
+    )
+    apply_as_a_release(site)
+    assert "no guest app" in site.vmha("remove app --yes", 2)
+    assert "app" in configured(site)
 
 
 def test_several_clones_are_entered_together(site):

@@ -1,12 +1,14 @@
 """A cluster with its own file: Pacemaker's tools on one CIB, a folder per node."""
 
 import subprocess
+from functools import partial
 
 from lxml import etree
 
 from lab.clusters.context import FakeContext
 from lab.clusters.examples import probed
 from vmha.agents.protocol.errors import Refused
+from vmha.heartbeat.cluster import observed
 from vmha.heartbeat.cluster.live import Cluster
 from vmha.heartbeat.records.revisions import Revisions
 
@@ -65,6 +67,7 @@ class Site(Cluster):
     @property
     def context(self):
         context, home = FakeContext(self, self), self.folder / self.own
+        context.state = partial(observed.look, environ={"CIB_file": str(self.cib)})
         context.revisions = Revisions(lambda: self, str(home / "files"))
         self.patch.setattr("vmha.heartbeat.apply.change.FOLDER", str(home / "undo"))
         return context
