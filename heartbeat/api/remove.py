@@ -103,16 +103,10 @@ class Remove(Operation[Optional[Proposal], str]):
             return []
         deadline = context.deadline(self._change.limits.timeout_s)
         cib = Configuration(context.cluster.read(deadline))
-        refusals = list(_out_of_reach(cib, self._guest, "--force"))
-        if command := cib.meta(self._guest).get(EXCHANGE):
-            text = (
-                f"the disks of {self._guest} are partly exchanged, and only its "
-                f"resource records that: to finish, run vmha {command}"
-            )
-            refusals.append(Refusal("unfinished", text, "--force"))
-        elif why := why_restoring(cib.meta(self._guest)):
-            refusals.append(Refusal("unfinished", f"{self._guest}: {why}", "--force"))
-        return refusals
+        return [
+            *_out_of_reach(cib, self._guest, "--force"),
+            *_unfinished(cib, self._guest),
+        ]
 
 
 @dataclass
@@ -211,8 +205,7 @@ class Delete(Operation[DeletionPlan, str]):
                 )
                 yield Refusal("not-whole", text)
         yield from _out_of_reach(view.cib, self.guest)
-        if why := why_restoring(view.cib.meta(self.guest)):  # it would never expire
-            yield Refusal("unfinished", f"{self.guest}: {why}", "--force")
+        yield from _unfinished(view.cib, self.guest)
         if ownership.is_away(view.cib, self.guest):
             text = (
                 f"the disks of {self.guest} here are the other site's replica: use "
@@ -271,6 +264,18 @@ def _await_probes(context: Context, limits: Limits, guest: str) -> None:
         context.settle(PROBES_S, f"all nodes have probed {guest}")
 
 
+def _unfinished(cib: Configuration, guest: str) -> Iterator[Refusal]:
+    """Yield the work on a guest's disks that could not be finished without it."""
+    if command := cib.meta(guest).get(EXCHANGE):
+        text = (
+            f"the disks of {guest} are partly exchanged, and only its resource "
+            f"records that: to finish, run vmha {command}"
+        )
+        yield Refusal("unfinished", text, "--force")
+    elif why := why_restoring(cib.meta(guest)):  # its backup would never expire
+        yield Refusal("unfinished", f"{guest}: {why}", "--force")
+
+
 def _out_of_reach(
     cib: Configuration, guest: str, override: str = ""
 ) -> Iterator[Refusal]:
@@ -308,7 +313,15 @@ def _removal(
         guess = Guesser().meant(guest, names)
         said = f"{file.path} has no guest {guest}{guess}"
         raise CannotDo(said, "GUEST")
-    _check_others(file, limits.timeout_s, context)
+    cib = Configuration(context.cluster.read(context.deadline(limits.timeout_s)))
+    if _is_unmarked(cib, guest):  # only its entry would go
+        adopting = f"vmha apply {draft.path}" if draft.path else "vmha apply"
+        raise CannotDo(
+            f"{file.path} lists {guest}, but has not taken over its resource: run "
+            f"{adopting} --adopt first",
+            "GUEST",
+        )
+    _check_others(file, cib)
     try:
         new = editing.without_guest(text, guest)
     except editing.Unfit as error:
@@ -328,10 +341,7 @@ def _without_entry(
     It was made with pcs or crm, or by a clone that was killed before its entry.
     """
     live = context.cluster.read(context.deadline())
-    cib = Configuration(live)
-    if guest not in cib.of_agents(AGENTS):
-        return None
-    if cib.meta(guest).get(MARK) == MARKED:  # somebody has a file with it
+    if not _is_unmarked(Configuration(live), guest):
         return None
     change = SingleChange(limits, guest, lambda now: single.removed(now, guest))
     if not named(live):
@@ -342,9 +352,13 @@ def _without_entry(
     return ChangeBesideFile(limits, change, own_file)
 
 
-def _check_others(file: ClusterFile, timeout_s: float, context: Context) -> None:
+def _is_unmarked(cib: Configuration, guest: str) -> bool:
+    """Return whether it is a guest that no apply of any file has written."""
+    return guest in cib.of_agents(AGENTS) and cib.meta(guest).get(MARK) != MARKED
+
+
+def _check_others(file: ClusterFile, cib: Configuration) -> None:
     """Raise CannotDo if the change would stop another guest: the file lacks it too."""
-    cib = Configuration(context.cluster.read(context.deadline(timeout_s)))
     marked = {n for n in cib.of_agents(AGENTS) if cib.meta(n).get(MARK) == MARKED}
     others = sorted(marked - {guest.name for guest in file.guests})
     if others:

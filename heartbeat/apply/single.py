@@ -135,6 +135,11 @@ def removed(live: etree._Element, name: str) -> etree._Element:
         raise Refused(f"{name} is in a group or clone: take it out of that first")
     if other := referrer(_section(after, "."), element):
         raise Refused(f"{name} cannot be removed: {other} names it")
+    for order in constraints.iterfind("rsc_order"):  # from a file's key ``after``
+        if order.get("first") == name:
+            raise Refused(
+                f"{name} cannot be removed: {order.get('then')} starts after it"
+            )
     resources.remove(element)
     return after
 

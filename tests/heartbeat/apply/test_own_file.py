@@ -337,6 +337,29 @@ def test_a_clone_that_was_killed_before_its_entry_can_be_adopted(site):
     assert site.live.xpath(f"//primitive[@id='db2']//nvpair[@name='{MARK}']")
 
 
+def test_a_guest_that_a_file_lists_but_has_not_adopted_is_not_called_removed(site):
+    clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
+    site.by_hand(lambda cib: resource.added(cib, "web", clone))
+    listing = FILE.replace("rules:", "  db2: {cpu: 2, memory_mib: 4G}\nrules:")
+    Path("vmha.yaml").write_text(listing)
+
+    assert "vmha apply vmha.yaml --adopt" in site.vmha("remove db2 --yes", 2)
+    assert Path("vmha.yaml").read_text() == listing
+
+    site.vmha("apply vmha.yaml --adopt --yes")
+    site.vmha("remove db2 --yes")
+    assert "db2" not in configured(site)
+
+
+def test_a_guest_without_an_entry_stays_while_another_one_starts_after_it(site):
+    clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
+    site.by_hand(lambda cib: resource.added(cib, "db", clone))
+    site.sed("s/web: {/web: {after: [db2], /")
+
+    assert "web starts after it" in site.vmha("remove db2 --yes", 2)
+    assert "db2" in configured(site)
+
+
 def test_a_guest_of_another_file_is_not_removed_behind_that_file(site):
     site.copy.write_text(
         FILE.replace("rules:", "  app: {cpu: 1, memory_mib: 512}\nrules:")

@@ -274,6 +274,8 @@ def test_a_half_restored_guest_is_not_freed_by_its_removal(site):
     meta = etree.SubElement(site.cib.find(".//*[@id='db']"), "meta_attributes", id="m")
     etree.SubElement(meta, "nvpair", id="m1", name=EXCHANGE, value="backup restore db")
     assert "vmha backup restore db" in refusal(site, "remove", "db", "--yes")
+    assert "vmha backup restore db" in refusal(site, *DELETE)
+    assert (site.storage / "db.raw").exists()
     answer(site, "remove", "db", "--yes", "--force")
 
 
