@@ -314,11 +314,11 @@ def _removal(
         said = f"{file.path} has no guest {guest}{guess}"
         raise CannotDo(said, "GUEST")
     cib = Configuration(context.cluster.read(context.deadline(limits.timeout_s)))
-    if _is_unmarked(cib, guest):  # only its entry would go
-        adopting = f"vmha apply {draft.path}" if draft.path else "vmha apply"
+    is_unmarked = _is_unmarked(cib, guest)  # applying the file would leave it running
+    if is_unmarked and draft.path:
         raise CannotDo(
             f"{file.path} lists {guest}, but has not taken over its resource: run "
-            f"{adopting} --adopt first",
+            f"vmha apply {draft.path} --adopt first",
             "GUEST",
         )
     _check_others(file, cib)
@@ -329,6 +329,8 @@ def _removal(
     if new == text:  # it comes from a merge key
         raise CannotDo(str(editing.Unfit()), "--file")
     changed = draft.changed(new)
+    if is_unmarked:
+        return ChangeBesideFile(limits, _single_removal(limits, guest), changed)
     scope = Scope(remove=True)
     return Apply(limits, changed, scope, command="remove", is_announced=is_announced)
 
@@ -343,13 +345,17 @@ def _without_entry(
     live = context.cluster.read(context.deadline())
     if not _is_unmarked(Configuration(live), guest):
         return None
-    change = SingleChange(limits, guest, lambda now: single.removed(now, guest))
+    change = _single_removal(limits, guest)
     if not named(live):
         return change
     own_file = cluster_file.read(context)
     if any(entry.name == guest for entry in own_file.file.guests):
         return None
     return ChangeBesideFile(limits, change, own_file)
+
+
+def _single_removal(limits: Limits, guest: str) -> SingleChange:
+    return SingleChange(limits, guest, lambda live: single.removed(live, guest))
 
 
 def _is_unmarked(cib: Configuration, guest: str) -> bool:

@@ -154,10 +154,10 @@ class SingleChange(ConfigurationChange):
 
 @dataclass
 class ChangeBesideFile(ConfigurationChange):
-    """A ``SingleChange`` in a cluster whose ``own_file`` lacks that guest.
+    """A ``SingleChange`` of a guest that the cluster's file has not taken over.
 
-    The file keeps its text, but gets a revision with the journal. Without that,
-    ``vmha undo`` on another node would revert the apply before it.
+    ``own_file`` becomes a revision with the journal, also if its text is the same.
+    Without that, ``vmha undo`` on another node would revert the apply before it.
     """
 
     name = "remove"

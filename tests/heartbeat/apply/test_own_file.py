@@ -351,6 +351,23 @@ def test_a_guest_that_a_file_lists_but_has_not_adopted_is_not_called_removed(sit
     assert "db2" not in configured(site)
 
 
+def test_a_clone_that_was_entered_but_not_adopted_leaves_cluster_and_file(site):
+    before = configured(site)
+    clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
+    site.by_hand(lambda cib: resource.added(cib, "web", clone))
+    site.patch.setattr(guest_entry, "_following", lambda *_: None)  # a guest would move
+    guest_entry.copy(site.context, "web", "db2")
+    entered = (configured(site), site.text)
+    assert "db2: {" in site.text
+
+    site.vmha("remove db2 --yes")
+    assert (configured(site), site.text) == (before, FILE)
+    site.vmha("diff")
+
+    site.vmha("undo --yes")
+    assert (configured(site), site.text) == entered
+
+
 def test_a_guest_without_an_entry_stays_while_another_one_starts_after_it(site):
     clone = resource.NewResource("db2", {"domain": "db2"}, 2, 4160)
     site.by_hand(lambda cib: resource.added(cib, "db", clone))
