@@ -23,7 +23,7 @@ from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.operation.refusal import Refusal, unknown
 from vmha.heartbeat.operation.runner import Consent, Operation, Outcome, Plan
-from vmha.heartbeat.operation.turn import Turn
+from vmha.heartbeat.operation.turn import IDLE_S, Turn
 from vmha.heartbeat.render.model import ClusterFile, Limits
 
 
@@ -56,7 +56,7 @@ def limit(
         guest: Resize(guest, HardwareRequest(limits=limits), command=Limit.name)
         for guest, limits in _wanted(*_chosen(context, file, guests)).items()
     }
-    return runner.run(Limit(resizes), context, consent)
+    return runner.run(Limit(resizes, consent.is_dry_run), context, consent)
 
 
 def _chosen(
@@ -100,6 +100,7 @@ class Limit(Operation[LimitReport, LimitReport]):
     name = "limit"
 
     resizes: Mapping[str, Resize]
+    is_dry_run: bool = False
 
     def unfinished(self, context: Context) -> str:
         """Name the change that is still in the journal."""
@@ -107,6 +108,9 @@ class Limit(Operation[LimitReport, LimitReport]):
 
     def plan(self, context: Context) -> Plan[LimitReport]:
         """Plan each guest; one that cannot be limited does not stop the others."""
+        may_wait = self.resizes and not self.is_dry_run
+        if may_wait and not context.cluster.is_idle(context.deadline()):
+            Turn(context).await_pacemaker()  # the runner waits only with a claim
         report = LimitReport({}, {}, {})
         for guest, resize in self.resizes.items():
             if step := _planned(context, resize, report):
@@ -123,15 +127,19 @@ class Limit(Operation[LimitReport, LimitReport]):
         """Change one guest after the other."""
         report = LimitReport({}, dict(plan.details.done), dict(plan.details.failed))
         turn = Turn(context)
+        is_stirred = False  # Pacemaker works on each change, also on that of a journal
         for guest in plan.details.pending:
             resize = self.resizes[guest]
-            turn.await_holder()
+            if turn.await_holder() or is_stirred:
+                context.settle(IDLE_S)
+                is_stirred = False
             if (step := _planned(context, resize, report)) is None:
                 continue
             change = partial(_change, resize, step)
             if unfinished := self.unfinished(context):  # it must stay undoable
                 report.failed[guest] = unfinished
                 continue
+            is_stirred = True
             try:
                 failure = runner.finish(resize, context, step.claim, change)
             except Refused as error:  # such as by an operation that came in between

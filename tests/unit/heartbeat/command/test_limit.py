@@ -73,3 +73,46 @@ def test_the_guard_of_each_claim_undoes_the_guest_that_is_changed(cluster, limit
     limit()
     claims = [(name, terms.ending) for name, terms in cluster.context.claims]
     assert claims == [("resize", f"vmha resize --undo -- {guest}") for guest in "abd"]
+
+
+class BusyHosts(Hosts):
+    """Each change of a node's attribute makes Pacemaker busy, until it is awaited."""
+
+    def __init__(self):
+        super().__init__()
+        self.waits, self.is_stuck = 0, False
+
+    def set_permanent_attribute(self, *arguments):
+        super().set_permanent_attribute(*arguments)
+        self.is_settled = False
+
+    def settle(self, deadline):
+        self.waits += 1
+        self.is_settled = not self.is_stuck
+        return self.is_settled
+
+
+class TestWhilePacemakerIsBusy:
+    @pytest.fixture
+    def cluster(self):
+        return BusyHosts()
+
+    def test_each_guest_waits_for_the_change_before_it(self, cluster, limit):
+        code, answer = limit()
+        assert (code, answer["failed"], cluster.limited()) == (0, {}, ["a", "b", "d"])
+
+    def test_the_first_waits_for_an_earlier_command(self, cluster, limit):
+        cluster.is_settled = False
+        code, answer = limit("a")
+        assert (code, answer["failed"], cluster.limited()) == (0, {}, ["a"])
+
+    def test_a_dry_run_does_not_wait(self, cluster, limit):
+        cluster.is_settled = False
+        code, answer = limit("a", "--dry-run")
+        assert (code, {*answer["failed"]}, cluster.waits) == (1, {"a"}, 0)
+
+    def test_it_waits_in_vain_only_once(self, cluster, limit):
+        cluster.is_stuck = True
+        code, answer = limit()
+        assert (code, {*answer["failed"]}, cluster.limited()) == (1, {"b", "d"}, ["a"])
+        assert cluster.waits == 1
