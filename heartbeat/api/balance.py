@@ -67,6 +67,7 @@ def balance(
         if expired and not consent.is_dry_run:  # left by a run whose node has died
             release = partial(moving.release, guests=expired)
             runner.finish(operation, context, Terms(moving.ANSWERS_S), release)
+            context.settle()  # the plan would refuse while Pacemaker works on that
         outcome = runner.run(operation, context, consent)
         if outcome.result:
             made.append(outcome.result)

@@ -108,8 +108,7 @@ class Limit(Operation[LimitReport, LimitReport]):
 
     def plan(self, context: Context) -> Plan[LimitReport]:
         """Plan each guest; one that cannot be limited does not stop the others."""
-        may_wait = self.resizes and not self.is_dry_run
-        if may_wait and not context.cluster.is_idle(context.deadline()):
+        if self.resizes and not self.is_dry_run:
             Turn(context).await_pacemaker()  # the runner waits only with a claim
         report = LimitReport({}, {}, {})
         for guest, resize in self.resizes.items():
@@ -127,19 +126,18 @@ class Limit(Operation[LimitReport, LimitReport]):
         """Change one guest after the other."""
         report = LimitReport({}, dict(plan.details.done), dict(plan.details.failed))
         turn = Turn(context)
-        is_stirred = False  # Pacemaker works on each change, also on that of a journal
+        is_worth_waiting = True
         for guest in plan.details.pending:
             resize = self.resizes[guest]
-            if turn.await_holder() or is_stirred:
-                context.settle(IDLE_S)
-                is_stirred = False
+            turn.await_holder()
+            if is_worth_waiting:  # Pacemaker works on the change of the guest before
+                is_worth_waiting = context.settle(IDLE_S)
             if (step := _planned(context, resize, report)) is None:
                 continue
             change = partial(_change, resize, step)
             if unfinished := self.unfinished(context):  # it must stay undoable
                 report.failed[guest] = unfinished
                 continue
-            is_stirred = True
             try:
                 failure = runner.finish(resize, context, step.claim, change)
             except Refused as error:  # such as by an operation that came in between

@@ -80,15 +80,15 @@ class BusyHosts(Hosts):
 
     def __init__(self):
         super().__init__()
-        self.waits, self.is_stuck = 0, False
+        self.waits, self.is_stuck = [], False
 
     def set_permanent_attribute(self, *arguments):
         super().set_permanent_attribute(*arguments)
         self.is_settled = False
 
     def settle(self, deadline):
-        self.waits += 1
-        self.is_settled = not self.is_stuck
+        self.is_settled = self.is_settled or not self.is_stuck
+        self.waits.append(self.is_settled)
         return self.is_settled
 
 
@@ -109,10 +109,10 @@ class TestWhilePacemakerIsBusy:
     def test_a_dry_run_does_not_wait(self, cluster, limit):
         cluster.is_settled = False
         code, answer = limit("a", "--dry-run")
-        assert (code, {*answer["failed"]}, cluster.waits) == (1, {"a"}, 0)
+        assert (code, {*answer["failed"]}, cluster.waits) == (1, {"a"}, [])
 
     def test_it_waits_in_vain_only_once(self, cluster, limit):
         cluster.is_stuck = True
         code, answer = limit()
         assert (code, {*answer["failed"]}, cluster.limited()) == (1, {"b", "d"}, ["a"])
-        assert cluster.waits == 1
+        assert cluster.waits.count(False) == 1

@@ -108,6 +108,19 @@ def test_the_constraint_of_another_run_is_obeyed_until_it_has_expired(town):
     assert [name for name, _ in town.context.claims] == ["balance"]
 
 
+def test_pacemaker_may_finish_after_an_expired_constraint_is_removed(town, monkeypatch):
+    town.cib = moves.placed(town.cib, {"a": "n1"}, town.context.now_s() - 1)
+    effects, digested = town.context.effects, []
+
+    def settle(_):
+        digested[:] = effects
+        return True
+
+    monkeypatch.setattr(town, "settle", settle)
+    monkeypatch.setattr(town, "is_idle", lambda _: digested == effects)
+    assert (said(town, "--yes")[0], town.moved) == (0, 2)
+
+
 @pytest.mark.parametrize(
     "words", [("--measure", "1"), ("--measure", "x"), ("--timer", "--spread")]
 )
