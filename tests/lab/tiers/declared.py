@@ -198,7 +198,9 @@ TIERS = (
             "bzip2",
             "fdisk",
             "iputils-ping",
-            "qemu-system-common",
+            # "vmha nodes" asks these two for their versions.
+            "libvirt-daemon",
+            "qemu-system-x86",
             "qemu-utils",
             "rrdtool",
             "sudo",
