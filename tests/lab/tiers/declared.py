@@ -197,6 +197,7 @@ TIERS = (
             *WEB,
             "bzip2",
             "fdisk",
+            "iproute2",
             "iputils-ping",
             # "vmha nodes" asks these two for their versions.
             "libvirt-daemon",
@@ -206,6 +207,7 @@ TIERS = (
             "sudo",
             *ARCHIVES,
             "xorriso",
+            "xz-utils",
         ),
         verbose=True,
         workers=2,
