@@ -175,6 +175,7 @@ TIERS = (
             "fence-agents",
             "freeipmi-tools",
             "ipmitool",
+            "libxml2-utils",
             "openipmi",
             "pcs",
             "python3-cryptography",
