@@ -37,6 +37,7 @@ const SCREENS = [
 ];
 const PEERS = "vmha:peers";
 const prefersDark = matchMedia("(prefers-color-scheme: dark)");
+let place = location.hash;
 
 function page() {
   const { cluster, failure } = store;
@@ -164,8 +165,20 @@ function applyTheme() {
   document.documentElement.classList.toggle("inset", isInset);
 }
 
+/** What was open belongs to the screen that is left. A busy browser may draw the new
+ * screen before it reports the new address, so the first of the two does this. */
+function noteLocation() {
+  if (location.hash === place) return;
+  place = location.hash;
+  close();
+  closeMenu();
+  scrollTo(0, 0);
+  outdate();
+}
+
 function render() {
   try {
+    noteLocation();
     patch(document.body, page());
   } catch (error) {
     // What was drawn last may say that all is well.
@@ -181,10 +194,5 @@ applyTheme();
 for (const name of ["storage", "cockpit-style"]) addEventListener(name, applyTheme);
 prefersDark.addEventListener("change", applyTheme);
 cockpit.addEventListener("visibilitychange", noteVisibility);
-cockpit.addEventListener("locationchanged", () => {
-  close();
-  closeMenu();
-  scrollTo(0, 0);
-  outdate();
-});
+cockpit.addEventListener("locationchanged", noteLocation);
 redraw();

@@ -38,3 +38,31 @@ def test_a_form_sends_only_what_it_shows(page, vmha):
     visit.finish()
     line = "create new --iso=a.iso --disk=512M --cpu=2 --no-start --yes --detach"
     assert vmha.started == [line.split()]
+
+
+# A busy browser may draw, and take keys, before it delivers the event of a new address.
+DRAWN_BEFORE_THE_EVENT = """async () => {
+    const withhold = (event) => event.stopImmediatePropagation();
+    await new Promise((resolve) => {
+        const once = {capture: true, once: true};
+        addEventListener("hashchange", (event) => resolve(withhold(event)), once);
+        location.hash = "/nodes";
+    });
+    (await import("./store.js")).redraw();
+}"""
+LATE_EVENT = """() => {
+    dispatchEvent(new HashChangeEvent("hashchange"));
+    return new Promise(requestAnimationFrame);
+}"""
+
+
+def test_a_dialog_closes_with_its_own_screen_and_not_with_the_one_before(page):
+    visit = page("guests")
+    visit.frame.evaluate(DRAWN_BEFORE_THE_EVENT)
+    visit.frame.get_by_role("button", name="Maintain node1").click()
+    visit.fill({"Command": "reboot"})
+    visit.frame.evaluate(LATE_EVENT)
+    assert visit.dialog.is_visible()
+    expect(visit.dialog.get_by_label("Command")).to_have_value("reboot")
+    visit.frame.evaluate("history.back()")
+    expect(visit.dialog).to_have_count(0)
