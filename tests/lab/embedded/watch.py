@@ -99,6 +99,7 @@ class Watch:
         self._sightings: dict[str, list[Sighting]] = {}
         self._read: dict[Path, int] = {}
         self._looked_s: dict[Path, float] = {}
+        self._searched_s = 0.0
         self.worst_gap_s = 0.0
         self.failure: Exception | None = None
 
@@ -246,24 +247,40 @@ class Watch:
 
     def _live(self) -> None:
         try:
-            searched = last = 0.0
+            last = 0.0
             while not self._stop.is_set():
                 now = time.monotonic()
                 if last:
                     self.worst_gap_s = max(self.worst_gap_s, now - last)
                 last = now
-                if now - searched >= SEARCH_S:
-                    searched = now
-                    self._search()
-                self._sample()
-                self._listen()
+                self._look()
                 self._stop.wait(SAMPLE_S)
         except Exception as error:  # noqa: BLE001 - a broken witness must say so
             self.failure = error
 
+    def _look(self) -> None:
+        """Take both signs once, and show no tick before the work that wrote it.
+
+        A QEMU can be born and tick between two searches. So the consoles come first: a
+        tick of a guest that is not known on its node starts a search at once.
+        """
+        heard = self._listen()
+        living = {
+            (seen.copy.guest, seen.copy.node)
+            for seen in self._copies.values()
+            if seen.copy.ended_s is None
+        }
+        is_unmet = any((guest, one.node) not in living for guest, one in heard)
+        if is_unmet or time.monotonic() - self._searched_s >= SEARCH_S:
+            self._search()
+        self._sample()
+        with self._lock:
+            for guest, sighting in heard:
+                self._sightings.setdefault(guest, []).append(sighting)
+
     def _search(self) -> None:
         """Find the QEMU processes that are new."""
-        now = time.monotonic()
+        now = self._searched_s = time.monotonic()
         known = self._strangers
         self._strangers = {
             entry: known.get(entry, now)
@@ -296,7 +313,8 @@ class Watch:
         except OSError:
             return
         guest = guest_name(words)
-        if not guest:
+        # The lab's script has QEMU's name, but not yet the words that name its trace.
+        if not guest or "qemu-system" not in words[0]:
             return
         with self._lock:
             self._copies[key] = _Seen(Copy(guest, node, pid), words)
@@ -314,7 +332,9 @@ class Watch:
                 with self._lock:
                     seen.count(spent, before, now)
 
-    def _listen(self) -> None:
+    def _listen(self) -> list[tuple[str, Sighting]]:
+        """Return the ticks since the last look, each with its guest."""
+        heard = []
         for node, directory in self._consoles.items():
             for console in consoles(directory):
                 after_s = self._looked_s.get(console, 0.0)
@@ -322,10 +342,9 @@ class Watch:
                 if not (text := self._news(console)):
                     continue
                 now = time.monotonic()
-                found = [Sighting(now, node, tick, after_s) for tick in ticks(text)]
-                if found:
-                    with self._lock:
-                        self._sightings.setdefault(console.stem, []).extend(found)
+                for tick in ticks(text):
+                    heard.append((console.stem, Sighting(now, node, tick, after_s)))
+        return heard
 
     def _news(self, console: Path) -> str:
         """What was written since the last look, up to the last whole line."""

@@ -1,15 +1,21 @@
-"""The witness tells a guest's work from QEMU's own, in the thread of a real CPU."""
+"""The witness finds a real QEMU in time, and tells a guest's work from QEMU's own."""
 
 import json
+import os
 import subprocess
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
-from lab.embedded.watch import BIRTH_NS, Copy, _Seen
-from lab.images import emulator
+from lab.embedded.files import SERIALS
+from lab.embedded.watch import BIRTH_NS, Copy, Watch, _Seen
+from lab.images import counter, emulator
+from lab.images.guest import ticks
+from lab.waiting import until
 
-PAUSED = "-name guest=db,debug-threads=on -M q35 -nodefaults -display none -S"
+RUNNING = "-name guest=db,debug-threads=on -nodefaults -display none"
+PAUSED = f"{RUNNING} -M q35 -S"
 
 
 class Qemu:
@@ -80,3 +86,64 @@ def test_all_work_counts_if_the_trace_is_gone(qemu, tmp_path):
     (tmp_path / str(qemu.process.pid)).unlink()
     qemu.work()
     assert qemu.look() == (1, 1)
+
+
+class Node:
+    """A network of its own, in which the lab's script waits before it becomes QEMU."""
+
+    def __init__(self, folder, process, console):
+        self.process, self.console = process, console
+        comm = Path(f"/proc/{process.pid}/comm")
+        until(30, lambda: comm.read_text().startswith("qemu"), "no script runs")
+        (folder / "net").mkdir()
+        (folder / "net/node1").symlink_to(f"/proc/{process.pid}/ns/net")
+        node = SimpleNamespace(name="node1", directory=folder / "a/b", disk=folder)
+        self.watch = Watch([node])
+
+    def boot(self):
+        print(file=self.process.stdin, flush=True)
+        until(30, lambda: list(ticks(self.console.read_text())), "no guest ticks")
+
+
+@pytest.fixture
+def node(tmp_path):
+    if os.geteuid() != 0:
+        pytest.skip("needs root: a network namespace")
+    emulator.install(tmp_path, str(tmp_path))
+    script = tmp_path / "qemu-system-x86_64"
+    script.write_text(script.read_text().replace("\n", "\nread\n", 1))
+    console = tmp_path / SERIALS[1:] / "db.serial"
+    console.parent.mkdir(parents=True)
+    console.touch()
+    words = ["unshare", "--net", script, *RUNNING.split(), "-kernel", counter.kernel()]
+    words += ["-serial", f"file:{console}"]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, text=True) as process:
+        try:
+            yield Node(tmp_path, process, console)
+        finally:
+            process.kill()
+
+
+def test_a_guest_that_boots_within_one_look_has_executed_when_it_ticks(
+    node, monkeypatch
+):
+    listen = node.watch._listen
+
+    def held_up():
+        node.boot()
+        return listen()
+
+    monkeypatch.setattr("lab.embedded.watch.SEARCH_S", 600.0)
+    node.watch._search()
+    monkeypatch.setattr(node.watch, "_listen", held_up)
+    node.watch._look()
+    assert node.watch.first_tick("db", 0.0)
+    assert node.watch.first_execution("db", 0.0)
+
+
+def test_a_qemu_that_was_first_seen_as_the_script_is_watched_with_its_trace(node):
+    node.watch._search()
+    node.boot()
+    node.watch._search()
+    (seen,) = node.watch._copies.values()
+    assert seen._state._path.endswith(f"/{node.process.pid}")
