@@ -42,12 +42,7 @@ def test_a_form_sends_only_what_it_shows(page, vmha):
 
 # A busy browser may draw, and take keys, before it delivers the event of a new address.
 DRAWN_BEFORE_THE_EVENT = """async () => {
-    const withhold = (event) => event.stopImmediatePropagation();
-    await new Promise((resolve) => {
-        const once = {capture: true, once: true};
-        addEventListener("hashchange", (event) => resolve(withhold(event)), once);
-        location.hash = "/nodes";
-    });
+    history.pushState(null, "", "#/nodes");  // this sends no event
     (await import("./store.js")).redraw();
 }"""
 LATE_EVENT = """() => {
