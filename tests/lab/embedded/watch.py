@@ -10,6 +10,7 @@ it ended; a live migration, which hands over, never shows that.
 
 from __future__ import annotations
 
+import math
 import os
 import threading
 import time
@@ -297,6 +298,7 @@ class Watch:
             comm, started = identity(entry)
             key = (int(entry), started)
             if comm.startswith("qemu-system") and key not in self._copies:
+                self._strangers[entry] = math.inf  # however long its script takes
                 self._meet(key, node)
 
     def _node_of(self, pid: str) -> str | None:

@@ -141,7 +141,10 @@ def test_a_guest_that_boots_within_one_look_has_executed_when_it_ticks(
     assert node.watch.first_execution("db", 0.0)
 
 
-def test_a_qemu_that_was_first_seen_as_the_script_is_watched_with_its_trace(node):
+def test_a_qemu_that_was_long_seen_as_the_script_is_watched_with_its_trace(
+    node, monkeypatch
+):
+    monkeypatch.setattr("lab.embedded.watch.STRANGE_S", 0.0)
     node.watch._search()
     node.boot()
     node.watch._search()
