@@ -8,6 +8,7 @@ is fresh, a monitor does not take the guest's end for a failure.
 from __future__ import annotations
 
 import enum
+import math
 import time
 from contextlib import suppress
 
@@ -30,6 +31,7 @@ from vmha.agents.vm.presence.states import Presence
 ANSWERS_S = 5.0
 REFUSES_S = 1.0
 RENEWED_S = 30  # each new value of the attribute makes Pacemaker plan again
+REPORTED_S = 10.0  # for GuestWatch to report an ended guest whose mark has expired
 
 
 class Progress(enum.Enum):
@@ -69,7 +71,9 @@ class EarlyShutdown:
         """Keep the mark fresh, and let all nodes show the guest as stopping."""
         self._require_mark()
         self._store.mark(self._resource, SHUTS_DOWN)
-        until_s = int(time.time() + SHUTS_DOWN_S) // RENEWED_S * RENEWED_S
+        # The attribute outlasts the mark, else an ended guest would show as running.
+        earliest_s = time.time() + SHUTS_DOWN_S + REPORTED_S
+        until_s = math.ceil(earliest_s / RENEWED_S) * RENEWED_S
         if attributes.may_disturb(self._cluster, deadline.part(ANSWERS_S)):
             name = STILL_STOPPING_ATTRIBUTE + self._resource
             limit = deadline.part(ANSWERS_S)

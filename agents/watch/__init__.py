@@ -11,6 +11,7 @@ this monitor finds.
 - ``running``    the guests that are known to run
 - ``checkups``   which deep monitors it may answer; who writes a crash dump
 - ``lives``     records when guests begin to execute, end or answer
+- ``shutdowns``  finds a guest that has ended under a command that was killed
 - ``recheck``    repeats a guest's monitor and reports a failure to Pacemaker
 - ``relay``      asks other nodes for a start, over shared logins
 - ``forks``      runs the guests' actions in forks of a process that has loaded them

@@ -52,6 +52,7 @@ from vmha.agents.watch.parameters import NAME, PARAMETERS
 from vmha.agents.watch.queue import EventQueue
 from vmha.agents.watch.recheck import Recheck
 from vmha.agents.watch.running import Running
+from vmha.agents.watch.shutdowns import Shutdowns
 from vmha.agents.watch.verdict import Verdict
 
 TYPE_CHECKING = False
@@ -105,6 +106,7 @@ class Listener:
         self._running = Running(ProcessTable())
         self._lives = Lives(self._store)
         self._checkups = Checkups(self._store)
+        self._shutdowns = Shutdowns(self._store, self._queue, self._has_ended)
         self._events = Events(self._notice, self._lives.note)
         self._recheck = Recheck(self._store, node, log)
         self._logins = Logins()
@@ -211,6 +213,7 @@ class Listener:
 
     def _handle(self, event: GuestEvent, pool: ThreadPoolExecutor) -> None:
         self._check({event.uuid})
+        self._shutdowns.follow(event)
         if event.is_dumping:
             self._log.warning(f"guest {event.name} has crashed, and writes a dump")
         if not event.problem and self._has_hidden_panic(event):
@@ -230,6 +233,15 @@ class Listener:
         else:
             text = "its state is still unclear, so its next monitor decides"
             self._log.warning(f"guest {event.name}: {event.problem}; {text}")
+
+    def _has_ended(self, uuid: str) -> bool:
+        """Return whether libvirt answers that it has no emulator for the guest."""
+        deadline = Deadline(LIBVIRT_ANSWERS_S)
+        try:
+            seen = domains.look(self._connected(), deadline, "", uuid)
+        except AgentError:
+            return False
+        return seen.state in (State.ABSENT, State.SHUT_OFF)
 
     def _has_hidden_panic(self, event: GuestEvent) -> bool:
         """Return whether the guest panicked during a backup, which delays the event."""

@@ -7,6 +7,7 @@ them while the guest runs (``agents.restore``). Functions raise AgentError or OS
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -35,7 +36,7 @@ from vmha.heartbeat.storage.work import Work
 from vmha.heartbeat.text.sizes import size
 
 OTHERWISE = "restore it without --live"
-OLDER = "its vmha is too old"
+OLDER = "its check has failed; its vmha may be too old"
 # The token needs version 3. With lazy refcounts QEMU may store a table before its data.
 OPTIONS = {"compat": "1.1", "lazy_refcounts": "off"}
 
@@ -212,7 +213,7 @@ def _require_room(sources: Iterable[Source]) -> None:
 def _ask_hosts(hosts: Hosts, sources: Iterable[Source]) -> list[str]:
     """Refuse if a failover would fail; return a note on hosts that do not answer."""
     script = request.script(request.CHECK, *(str(source.file) for source in sources))
-    answers = hosts.ask(f"{script} 2>/dev/null || echo {OLDER}")
+    answers = hosts.ask(f"{script} 2>/dev/null || echo {shlex.quote(OLDER)}")
     for host in sorted(hosts.names):
         if why := answers.get(host, "").strip():
             raise Refused(

@@ -185,9 +185,13 @@ def test_a_shutdown_stays_visible_during_a_long_migration(tmp_path, monkeypatch)
     monkeypatch.setattr(Cluster, "attribute_of_all", lambda _, name, __: private[name])
     store = RecordStore(str(tmp_path))
     store.mark("web1", SHUTS_DOWN)
+    renewed_s = time.time()
     EarlyShutdown("web1", store, None, Cluster({})).renew(deadline())
     assert observed.look(deadline(), {}).resources["web1"].activity == "stopping"
     assert observed.look(deadline(), saved).resources["web1"].activity == ""
-    after_kill_s = time.time() + 100
+    after_kill_s = time.time() + 130
+    monkeypatch.setattr(time, "time", lambda: renewed_s + 99)
+    assert not store.is_shutting_down("web1")
+    assert observed.look(deadline(), {}).resources["web1"].activity == "stopping"
     monkeypatch.setattr(time, "time", lambda: after_kill_s)
     assert observed.look(deadline(), {}).resources["web1"].activity == ""

@@ -18,6 +18,7 @@ MONITOR_S = 60.0
 STALLS = ("hung-storage",)
 STOPS = ("stop", "power-off")
 UNSEEN_BLOCKS = 10  # a host that loses power takes its last console lines with it
+ABANDONED_S = 130.0  # so long a guest may be stopping after that command was killed
 RELAYED_S = 60.0  # a killed backup goes on at the guest's host
 
 
@@ -249,10 +250,22 @@ def _about_silence(status, guest, writes, events, notice_s, started):
     is_meant_to_run = row["state"] != "running"
     if row["state"] == "stopped" and may_be_stopped(guest, events, since_s, until_s):
         return
+    if row.get("activity") == "stopping" and _is_abandoned(guest, events, status):
+        return
     if row["state"] in ("stopped", "omitted"):
         is_meant_to_run = _has_always_been_here(status, guest, writes, events)
     if is_meant_to_run and not hosts and status.answer["well"]:
         yield f"all is well; {guest} wrote nowhere"
+
+
+def _is_abandoned(guest, events, status):
+    """The cluster cannot tell a killed command from a slow one (decision 0062)."""
+    return any(
+        event.kind in (*STOPS, "restart")
+        and (event.guest, event.outcome) == (guest, "killed")
+        and event.began_s < status.asked_s < event.ended_s + ABANDONED_S
+        for event in events
+    )
 
 
 def _has_always_been_here(status, guest, writes, events):

@@ -95,6 +95,32 @@ def test_an_intended_end_is_not_reported(
     assert pacemaker.reported(alpha) == []
 
 
+@pytest.mark.parametrize("end", ["shutdown", "late shutdown", "kill"])
+def test_a_guest_that_ends_under_a_killed_stop_is_reported_when_the_mark_expires(
+    alpha, watch, running, end
+):
+    (resource, guest), (deaf, _) = running(), running()
+    pacemaker.expect(alpha, resource.instance, deaf.instance)
+    assert (monitored(alpha, resource), monitored(alpha, deaf)) == (0, 0)
+    marks = [f"/run/vmha/guests/{r.instance}.shuts-down" for r in (resource, deaf)]
+    expire = ("touch", "--date=-91 seconds", *marks)
+    alpha.output(*(expire if end == "late shutdown" else ("touch", *marks)))
+
+    if end == "kill":
+        kill(alpha, guest)
+    else:
+        alpha.virsh("shutdown", guest.name)
+    until(60, lambda: not alpha.emulators(guest.uuid), "the guest does not end")
+    if end != "late shutdown":
+        time.sleep(QUIET_S)
+        assert pacemaker.reported(alpha) == []
+        alpha.output(*expire)
+
+    until(REPORTED_S, lambda: pacemaker.reported(alpha) != [], "nothing is reported")
+    time.sleep(QUIET_S)
+    assert pacemaker.reported(alpha) == [resource.instance]
+
+
 def test_a_dead_guest_is_seen_while_the_listener_is_frozen_and_it_is_replaced(
     alpha: Host, watch: Resource, running: Running
 ) -> None:

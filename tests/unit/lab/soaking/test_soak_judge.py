@@ -157,6 +157,29 @@ def test_status_may_lag_but_not_err(state, node, until_s, faults, is_untrue):
 
 
 @pytest.mark.parametrize(
+    ("state", "activity", "command", "is_untrue"),
+    [
+        ("moving", "stopping", typed("stop", 70, "killed"), False),
+        ("moving", "stopping", typed("restart", 70, "killed"), False),
+        ("moving", "stopping", typed("stop", 60, "killed"), True),
+        ("moving", "stopping", typed("stop", 70), True),
+        ("moving", "stopping", typed("backup", 70, "killed"), True),
+        ("moving", "starting", typed("stop", 70, "killed"), True),
+        ("running", None, typed("stop", 70, "killed"), True),
+    ],
+)
+def test_a_guest_is_stopping_for_a_while_after_that_command_was_killed(
+    state, activity, command, is_untrue
+):
+    guests = [{"name": "db", "state": state, "activity": activity, "node": "n1"}]
+    answer = {"guests": guests, "nodes": [{"name": "n1"}], "quorum": True, "well": True}
+    status = Status(200, 201, "n1", answer)
+    writes = {"db": wrote("n1", "a", 1, 70)}
+    found = judge.untrue_status(status, writes, [command], 30)
+    assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+@pytest.mark.parametrize(
     ("connected", "ended_s", "is_untrue"),
     [({"r1"}, math.inf, False), ({"r2"}, math.inf, True), ({"r1"}, 60, True)],
 )
