@@ -26,6 +26,7 @@ ABSENT = (("stop", "0"), ("monitor", "7"))
 NO_AGENT = ("monitor", "5")
 PROMOTED = ("promoted", "master")
 SHUTDOWN = "shutdown-by-vmha"  # begins the ids of bans that end with the next startup
+RESTART = "restarted-by-vmha-"  # see ``heartbeat.render.marks``
 
 
 class Location(NamedTuple):

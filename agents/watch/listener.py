@@ -235,13 +235,9 @@ class Listener:
             self._log.warning(f"guest {event.name}: {event.problem}; {text}")
 
     def _has_ended(self, uuid: str) -> bool:
-        """Return whether libvirt answers that it has no emulator for the guest."""
-        deadline = Deadline(LIBVIRT_ANSWERS_S)
-        try:
-            seen = domains.look(self._connected(), deadline, "", uuid)
-        except AgentError:
-            return False
-        return seen.state in (State.ABSENT, State.SHUT_OFF)
+        """Return whether libvirt has no emulator for the guest; raises AgentError."""
+        seen = domains.look(self._connected(), Deadline(LIBVIRT_ANSWERS_S), "", uuid)
+        return not seen.state.is_active
 
     def _has_hidden_panic(self, event: GuestEvent) -> bool:
         """Return whether the guest panicked during a backup, which delays the event."""

@@ -6,18 +6,28 @@ it is killed, no stop comes, and no further event of libvirt either.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 
+from vmha.agents.cib.constraints import RESTART
 from vmha.agents.hypervisor.events import GuestEvent
-from vmha.agents.vm.presence.record import SHUTS_DOWN, RecordStore
+from vmha.agents.pacemaker import Cluster
+from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import AgentError
+from vmha.agents.vm.presence.record import SHUTS_DOWN, SHUTS_DOWN_S, RecordStore
 from vmha.agents.watch.queue import EventQueue
 
 AGAIN_S = 1.0
+ASKS_S = SHUTS_DOWN_S + 60.0  # by then the guest's monitor has checked it
+PACEMAKER_ANSWERS_S = 5.0
 ABANDONED = "it has ended, and the command that was stopping it has ordered no stop"
 
 
 class Shutdowns:
-    """Used by the listener's main thread; ``has_ended`` asks libvirt about a UUID."""
+    """Used by the listener's main thread.
+
+    ``has_ended`` asks libvirt about a UUID, and raises AgentError without an answer.
+    """
 
     def __init__(
         self, store: RecordStore, queue: EventQueue, has_ended: Callable[[str], bool]
@@ -35,14 +45,38 @@ class Shutdowns:
         if not self._store.has_marked(SHUTS_DOWN):
             return
         for claim in self._store.claims():
-            if claim.record.uuid != event.uuid:
-                continue
-            run = (event.uuid, claim.since_ns)
-            is_marked = self._store.is_marked(claim.resource, SHUTS_DOWN)
-            if not is_marked or run in self._abandoned:
+            run = (claim.record.uuid, claim.since_ns)
+            if claim.record.uuid != event.uuid or run in self._abandoned:
                 continue
             if self._store.is_shutting_down(claim.resource):
-                self._queue.add(GuestEvent(event.uuid, event.name), AGAIN_S)
-            elif self._has_ended(event.uuid):
+                self._repeat(event)
+            elif self._is_abandoned(claim.resource, event):
                 self._abandoned.add(run)
                 event.problem = event.problem or ABANDONED
+                event.at_s = time.monotonic()
+
+    def _is_abandoned(self, resource: str, event: GuestEvent) -> bool:
+        """Without an answer it is not, and the question is repeated."""
+        if not self._store.is_marked(resource, SHUTS_DOWN):
+            return False
+        try:
+            return self._has_ended(event.uuid) and not _is_stop_ordered(resource)
+        except AgentError:
+            if self._store.is_marked_since(resource, SHUTS_DOWN, ASKS_S):
+                self._repeat(event)
+            return False
+
+    def _repeat(self, event: GuestEvent) -> None:
+        """A newer time would keep the listener from giving up an unclear problem."""
+        again = GuestEvent(event.uuid, event.name)
+        again.at_s = event.at_s
+        self._queue.add(again, AGAIN_S)
+
+
+def _is_stop_ordered(resource: str) -> bool:
+    """A busy Pacemaker may begin an ordered stop only after the mark has expired."""
+    cib = Cluster({}).read(Deadline(PACEMAKER_ANSWERS_S))
+    if cib.meta(resource).get("target-role", "").lower() == "stopped":
+        return True
+    locations = cib.root.iterfind("configuration/constraints/rsc_location")
+    return any(location.get("id") == RESTART + resource for location in locations)

@@ -5,7 +5,7 @@ Pure. ``apply`` changes and removes only this; ``importing`` reads it back exact
 
 from __future__ import annotations
 
-from vmha.agents.cib import membership
+from vmha.agents.cib import constraints, membership
 from vmha.agents.protocol.formats import Format
 
 TYPE_CHECKING = False
@@ -30,7 +30,7 @@ RESIZE = "vmha-resize"
 """The attribute of a node on which ``vmha resize`` has not ended."""
 MIGRATION = "moved-by-vmha-"
 """Begins the constraint of a move. With "vmha-", ``vmha apply`` would remove it."""
-RESTART = "restarted-by-vmha-"
+RESTART = constraints.RESTART
 """With a guest's name: the expiring constraint of ``vmha restart``."""
 BEFORE = "vmha-role-before"
 """A guest's target-role from before vmha stopped it to exchange its disks."""

@@ -261,7 +261,7 @@ def _about_silence(status, guest, writes, events, notice_s, started):
 def _is_abandoned(guest, events, status):
     """The cluster cannot tell a killed command from a slow one (decision 0062)."""
     return any(
-        event.kind in (*STOPS, "restart")
+        event.kind in ("stop", "restart")
         and (event.guest, event.outcome) == (guest, "killed")
         and event.began_s < status.asked_s < event.ended_s + ABANDONED_S
         for event in events

@@ -100,6 +100,7 @@ def test_a_guest_that_ends_under_a_killed_stop_is_reported_when_the_mark_expires
     alpha, watch, running, end
 ):
     (resource, guest), (deaf, _) = running(), running()
+    pacemaker.configure(alpha, resource, deaf)
     pacemaker.expect(alpha, resource.instance, deaf.instance)
     assert (monitored(alpha, resource), monitored(alpha, deaf)) == (0, 0)
     marks = [f"/run/vmha/guests/{r.instance}.shuts-down" for r in (resource, deaf)]

@@ -163,7 +163,7 @@ def test_status_may_lag_but_not_err(state, node, until_s, faults, is_untrue):
         ("moving", "stopping", typed("restart", 70, "killed"), False),
         ("moving", "stopping", typed("stop", 60, "killed"), True),
         ("moving", "stopping", typed("stop", 70), True),
-        ("moving", "stopping", typed("backup", 70, "killed"), True),
+        ("moving", "stopping", typed("power-off", 70, "killed"), True),
         ("moving", "starting", typed("stop", 70, "killed"), True),
         ("running", None, typed("stop", 70, "killed"), True),
     ],
