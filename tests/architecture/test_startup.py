@@ -62,7 +62,7 @@ def test_metadata_loads_the_protocol_only(commands: dict[str, list[str]]) -> Non
 
 @pytest.mark.bench
 def test_metadata_costs_little_more_than_the_interpreter(
-    commands: dict[str, list[str]],
+    commands: dict[str, list[str]], figures: list[str]
 ) -> None:
     bare = ["/usr/bin/python3", "-I", "-c", "pass"]
     slow = {}
@@ -70,7 +70,9 @@ def test_metadata_costs_little_more_than_the_interpreter(
         _run(command)  # the first run writes the bytecode
         pairs = [(_milliseconds(bare), _milliseconds(command)) for _ in range(PAIRS)]
         bare_ms, metadata_ms = map(median, zip(*pairs))
-        print(f"{name}: interpreter {bare_ms:.1f} ms, metadata {metadata_ms:.1f} ms")
+        figures.append(
+            f"{name}: interpreter {bare_ms:.1f} ms, metadata {metadata_ms:.1f} ms"
+        )
         # Pair by pair: the machine's speed changes by half within a second.
         if median(own - 2 * interpreter for interpreter, own in pairs) > OWN_MS:
             slow[name] = (bare_ms, metadata_ms)

@@ -116,7 +116,7 @@ def took_s(action):
     return time.monotonic() - began_s
 
 
-def test_the_list_is_quick_and_follows_the_cluster(crowded, chromium):
+def test_the_list_is_quick_and_follows_the_cluster(crowded, chromium, figures):
     node, tab = crowded.nodes[0], chromium.open("node1")
     frame = tab.frame
     frame.get_by_role("link", name="Guests").click()
@@ -130,19 +130,19 @@ def test_the_list_is_quick_and_follows_the_cluster(crowded, chromium):
         list_s.append(frame.evaluate(SEEN, "running") / 1000)
     expect(frame.get_by_role("heading", name=f"{GUESTS} guests")).to_be_visible()
     ratio = statistics.median(list_s) / statistics.median(status_s)
-    print(f"\nlist {list_s}, vmha status {status_s}: ratio {ratio:.2f}")
+    figures.append(f"list {list_s}, vmha status {status_s}: ratio {ratio:.2f}")
 
     time.sleep(15)
     node.run(
         ["crm_resource", "-r", "g1", "--meta", "-p", "target-role", "-v", "Stopped"]
     )
     follows_s = took_s(lambda: frame.evaluate(SEEN, "stopped"))
-    print(f"from ordering a stop until the page shows it: {follows_s:.2f} s")
+    figures.append(f"from ordering a stop until the page shows it: {follows_s:.2f} s")
     assert ratio < 2
     assert follows_s < 2
 
 
-def test_an_open_page_is_cheap(crowded, chromium):
+def test_an_open_page_is_cheap(crowded, chromium, figures):
     node, tab = crowded.nodes[0], chromium.open("node1")
     frame = tab.frame
     frame.get_by_role("link", name="Guests").click()
@@ -158,13 +158,13 @@ def test_an_open_page_is_cheap(crowded, chromium):
         "browser": session,
     }
     shares = idle_shares(parts)
-    print(f"of a core: {shares}")
+    figures.append(f"of a core: {shares}")
 
     frame.evaluate("location.hash = '#/nodes/node2'")  # both bars and graphs
     expect(frame.get_by_role("slider", name="Processor")).to_be_visible()
     time.sleep(15)
     with_graphs = idle_shares(parts)
-    print(f"of a core, with graphs: {with_graphs}")
+    figures.append(f"of a core, with graphs: {with_graphs}")
     for measured in (shares, with_graphs):
         assert 0 < measured["node"] < 0.02
         assert 0 < measured["another node"] < 0.02
