@@ -1,4 +1,4 @@
-"""Five minutes of the soak. tests/soak runs it longer, and with other seeds."""
+"""Short runs of the soak. tests/soak runs it longer, and with other seeds."""
 
 from itertools import islice
 
@@ -19,3 +19,13 @@ def test_three_nodes_survive_mixed_faults(debs, suite, figures):
     report = soak(Plan("three", suite, SEED, rounds=rounds), debs)
     assert not report.violations, report.complaint
     figures.append(report.text)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+def test_each_command_succeeds_at_two_sites_without_faults(debs, suite):
+    """The closing round moves the guest away, where its disks cannot be moved."""
+    guest = SHAPES["sites"].guests[0]
+    rounds = [[schedule.Step(0, "set", guest, guest)]]
+    report = soak(Plan("sites", suite, SEED, rounds=rounds, ends_calm=True), debs)
+    assert not report.violations, report.complaint

@@ -98,6 +98,10 @@ class Soak:
         Among faults any command may fail, so one that never works would go unnoticed.
         """
         guest, judged = self._guests[0], operations.JUDGED_AS.get(kind, kind)
+        is_away = self._host(guest).site != self._members[0].site
+        must_return = is_away and kind in operations.ONLY_AT_HOME
+        if must_return and (violations := self.prove("site-move")):
+            return violations
         ends_s = time.monotonic() + HEALS_S * self._slowness
         while True:
             if violations := self.play([Step(0, kind, guest, guest)]):

@@ -75,7 +75,7 @@ MINUTES = {
     "cluster/setup/membership": 35,
     "cluster/setup/setup": 45,
     "cluster/sites": 40,
-    "cluster/soak": 50,
+    "cluster/soak": 60,
     "cluster/storage": 45,
     "cluster/support": 15,
     "cluster/upgrade/mixed_releases": 5,
