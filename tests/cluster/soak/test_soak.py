@@ -24,8 +24,8 @@ def test_three_nodes_survive_mixed_faults(debs, suite, figures):
 @pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_each_command_succeeds_at_two_sites_without_faults(debs, suite):
-    """The closing round moves the guest away, where its disks cannot be moved."""
+    """The guest is away when the closing round begins, and again in its middle."""
     guest = SHAPES["sites"].guests[0]
-    rounds = [[schedule.Step(0, "set", guest, guest)]]
+    rounds = [[schedule.Step(0, "site-move", guest, guest)]]
     report = soak(Plan("sites", suite, SEED, rounds=rounds, ends_calm=True), debs)
     assert not report.violations, report.complaint

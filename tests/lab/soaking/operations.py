@@ -32,8 +32,8 @@ COMMANDS = {
 }
 # The judge holds these to the same rules.
 JUDGED_AS = {"live-restore": "restore"}
-# vmha refuses these for a guest that runs on the images of its replica.
-ONLY_AT_HOME = ("storage-move",)
+# The second site has only one node, and the images of a replica cannot be moved.
+ONLY_AT_HOME = ("move", "storage-move")
 # Before and after a round with a rename; both must succeed.
 MAKE_RENAMED = COMMANDS["create"].replace("spare", "before --no-start")
 USE_RENAMED = "vmha start after --yes && vmha remove after --delete-disks --yes"
