@@ -152,6 +152,13 @@ def _of_lost_nodes(guest: Resource, now: ObservedPlacement) -> str:
     return f"{text}; the cluster is fencing it"
 
 
+def _of_joining_node(guest: Resource, now: ObservedPlacement) -> str:
+    was_on = now.observed.where(guest.id)
+    if was_on not in now.joining or was_on in now.lost:
+        return ""
+    return f"last seen on {was_on}, which is joining and has not yet said what it runs"
+
+
 def _of_forgotten_hosts(guest: Resource, now: ObservedPlacement) -> str:
     """Say that the agent refuses its start; Pacemaker itself sees no obstacle."""
     cib = now.cib.configuration
@@ -265,6 +272,7 @@ _REASONS: tuple[Callable[[Resource, ObservedPlacement], str], ...] = (
     _of_role,
     _of_shutdown,
     _of_all,
+    _of_joining_node,
     _of_operations,
     _of_lost_nodes,
     _of_forgotten_hosts,

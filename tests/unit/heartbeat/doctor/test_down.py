@@ -58,6 +58,23 @@ def test_a_guest_of_a_lost_node_is_not_known_to_run() -> None:
     assert {row.name: row.state for row in rows}["web1"] == "down"
 
 
+def test_a_guest_of_a_node_that_joins_again_is_not_known_to_run() -> None:
+    """crm_mon shows it as started there, although the node may have lost power."""
+    back = NodeState("n2", True, is_standby=True, is_pending=True)
+    now = situation(Patient(), None, back)
+    said = told(now)
+    assert (said["node"], said["state"]) == (None, "is not known to run")
+    assert str(said["why"]).startswith("last seen on n2, which is joining")
+    rows = overview.of(now.cib, now.observed, None, {}).guests
+    states = {row.name: row.state for row in rows}
+    assert (states["web1"], states["db1"]) == ("down", "running")
+
+
+def test_a_guest_runs_on_while_its_remote_host_is_connected_anew() -> None:
+    host = NodeState("n2", False, is_pending=True, is_remote=True)
+    assert situation(Patient(), None, host).where("web1") == "n2"
+
+
 def test_every_start_waits_for_the_proof_that_a_lost_node_is_off() -> None:
     now = situation(Patient(), {"db1": "n1", "web2": "n3"}, LOST)
     said = told(now)
