@@ -224,8 +224,16 @@ class Cluster:
         self._run([*_of(resource), "--delete-parameter", name], deadline)
 
     def set_attribute(self, name: str, value: str, deadline: Deadline) -> None:
-        """Set a transient attribute of this node; it ends when the node leaves."""
+        """Set a transient attribute of this node; it ends when the node leaves.
+
+        From 2.1.6 on, pacemaker-attrd forgets at each new connection that a host is a
+        remote one (controld_remote_ra.c, remote_node_up), and keeps its attributes out
+        of the CIB. crm_attribute says so with each update, attrd_updater never.
+        """
         words = ["attrd_updater", "--name", name, "--update", value]
+        if is_remote_host():
+            which = ["--name", name, "--lifetime", "reboot"]
+            words = ["crm_attribute", *which, f"--update={value}"]
         self._run(words, deadline)
 
     def set_permanent_attribute(

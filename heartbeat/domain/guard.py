@@ -36,6 +36,7 @@ AGENT_ANSWERS_S = 8
 LIBVIRTS_DEFAULT = -2
 OWN_PAUSES = ("paused (user)", "paused (unknown)")  # the second after libvirt's restart
 VIRSH, ATTRIBUTES = "/usr/bin/virsh", "/usr/sbin/attrd_updater"
+SETTER = "/usr/sbin/crm_attribute"  # for remote hosts: see Cluster.set_attribute
 
 
 class _Lock:
@@ -74,7 +75,7 @@ class _Guest:
         self._uri = uri
         self._uuid = uuid
         self._file = file
-        self._attribute = (ATTRIBUTES, "--name", attribute)
+        self._attribute = ("--name", attribute)
 
     def thaw(self) -> None:
         """Thaw it, or tell the cluster that it may be frozen."""
@@ -85,9 +86,9 @@ class _Guest:
             with suppress(OSError):
                 os.unlink(self._file)
         else:
-            _run(*self._attribute, "--update", self._uuid)
+            _run(SETTER, *self._attribute, "--lifetime=reboot", "--update", self._uuid)
         if not os.path.exists(self._file):  # also if it has left this node meanwhile
-            _run(*self._attribute, "--delete")
+            _run(ATTRIBUTES, *self._attribute, "--delete")
 
     def insist(self, command: str, within_s: float) -> bool:
         """Repeat a command of virsh; return whether it has worked."""

@@ -16,8 +16,10 @@ from vmha.heartbeat.operation.context import Context
 START = "[ ! -d /run/systemd/system ] || systemctl start pacemaker_remote"
 CONNECTS_S = 2.0
 # After a clean shutdown there is no failure to clean up, and the scheduler does not run
-# before its next recheck. Any change of an attribute makes it run.
-RESCHEDULE = "attrd_updater -n vmha-reconnect -U 1; attrd_updater -n vmha-reconnect -D"
+# before its next recheck. Any change of an attribute makes it run. This node may be a
+# remote host too: see Cluster.set_attribute.
+CHANGE = "crm_attribute --lifetime reboot --name vmha-reconnect"
+RESCHEDULE = f"{CHANGE} --update 1; {CHANGE} --delete"
 
 
 def listens(cib: Configuration, host: str) -> bool:

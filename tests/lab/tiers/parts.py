@@ -67,7 +67,7 @@ MINUTES = {
     "cluster/quorum/two_nodes": 15,
     "cluster/quorum/votes": 10,
     "cluster/recovery": 20,
-    "cluster/remote": 50,
+    "cluster/remote": 55,
     "cluster/reports": 15,
     "cluster/setup/bridge": 10,
     "cluster/setup/bridge_later": 10,

@@ -61,6 +61,23 @@ def test_a_node_without_its_cluster_is_told_from_a_refusal(
             pacemaker.answer(["crm_node"], Deadline(1), {})
 
 
+@pytest.mark.parametrize(
+    ("is_remote", "command"),
+    [
+        (False, "attrd_updater --name a --update -5"),
+        (True, "crm_attribute --name a --lifetime reboot --update=-5"),
+    ],
+)
+def test_a_remote_host_sets_attributes_with_the_tool_that_says_it_is_one(
+    monkeypatch, is_remote, command
+):
+    ran = []
+    monkeypatch.setattr(pacemaker, "is_remote_host", lambda: is_remote)
+    monkeypatch.setattr(pacemaker, "answer", lambda words, *_: ran.append(words))
+    Cluster({}).set_attribute("a", "-5", Deadline(1))
+    assert ran == [command.split()]
+
+
 def test_an_attribute_is_read_for_all_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     found = cluster(monkeypatch, ATTRIBUTES).attribute_of_all("a", Deadline(1))
     assert found == {"node1": "quiet", "node2": "ask:s1/node2/1f leaves"}

@@ -40,7 +40,8 @@ def begun(folder: Path, *constants: str) -> subprocess.Popen[bytes]:
         program.chmod(0o755)
     (folder / "mark").touch()
     text = (ROOT / "heartbeat/domain/guard.py").read_text(encoding="utf-8")
-    own = "\n".join((f'VIRSH, ATTRIBUTES = "{virsh}", "{attributes}"', *constants))
+    programs = f'VIRSH = "{virsh}"\nATTRIBUTES = SETTER = "{attributes}"'
+    own = "\n".join((programs, *constants))
     (folder / "guard.py").write_text(f"{text}\n{own}\n")
     words = [sys.executable, "-I", "-c", START, str(folder), "qemu:///system"]
     words += [UUID, SOCKET, str(folder / "mark"), "vmha-frozen-db1"]
@@ -114,7 +115,7 @@ def test_a_backup_that_hangs_leaves_no_frozen_guest(tmp_path, words, limit):
 
 
 @pytest.mark.parametrize(
-    ("has_left", "said"), [(0, f"--update {UUID}"), (1, "--delete")]
+    ("has_left", "said"), [(0, f"--lifetime=reboot --update {UUID}"), (1, "--delete")]
 )
 def test_a_guest_that_cannot_be_thawed_is_reported_unless_it_has_left(
     tmp_path, has_left, said
