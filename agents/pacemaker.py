@@ -226,9 +226,9 @@ class Cluster:
     def set_attribute(self, name: str, value: str, deadline: Deadline) -> None:
         """Set a transient attribute of this node; it ends when the node leaves.
 
-        From 2.1.6 on, pacemaker-attrd forgets at each new connection that a host is a
-        remote one (controld_remote_ra.c, remote_node_up), and keeps its attributes out
-        of the CIB. crm_attribute says so with each update, attrd_updater never.
+        Members from 2.1.6 on forget that a host is a remote one when it connects
+        (controld_remote_ra.c, remote_node_up), and then keep its attributes out of the
+        CIB. crm_attribute says so with each update, attrd_updater never.
         """
         words = ["attrd_updater", "--name", name, "--update", value]
         if is_remote_host():

@@ -157,6 +157,15 @@ class Observed(NamedTuple):
         """Return the hosts that vote, fence and send alerts."""
         return {name: node for name, node in self.nodes.items() if not node.is_remote}
 
+    @property
+    def joining(self) -> list[str]:
+        """Return the members that are back, but have not yet said what they run.
+
+        Until then the cluster keeps what such a node ran before it was lost
+        (controld_join_dc.c, do_dc_join_ack).
+        """
+        return [name for name, node in self.members.items() if node.is_pending]
+
     def unpromoted_on(self, node: str) -> list[str]:
         """Return the lockstep guests that may have their secondary on a node."""
         return [r.id for r in self.resources.values() if node in r.unpromoted]

@@ -62,6 +62,8 @@ def _of_failures(guest: Resource, now: ObservedPlacement, free: list[str]) -> st
 
 def is_stopped(guest: Resource, now: ObservedPlacement) -> bool:
     """Return whether a guest is to be down, by its role, its owner or a shutdown."""
+    if _of_joining_node(guest, now):  # it may still run
+        return False
     if ownership.is_away(now.cib.configuration, guest.id):
         return True
     return _has_stopped_role(guest, now) or bool(_of_shutdown(guest, now))
@@ -154,7 +156,7 @@ def _of_lost_nodes(guest: Resource, now: ObservedPlacement) -> str:
 
 def _of_joining_node(guest: Resource, now: ObservedPlacement) -> str:
     was_on = now.observed.where(guest.id)
-    if was_on not in now.joining or was_on in now.lost:
+    if was_on not in now.observed.joining or was_on in now.lost:
         return ""
     return f"last seen on {was_on}, which is joining and has not yet said what it runs"
 
@@ -267,12 +269,12 @@ def _runs(name: str, now: ObservedPlacement) -> bool:
 
 
 _REASONS: tuple[Callable[[Resource, ObservedPlacement], str], ...] = (
+    _of_joining_node,
     _of_exchange,
     _of_owner,
     _of_role,
     _of_shutdown,
     _of_all,
-    _of_joining_node,
     _of_operations,
     _of_lost_nodes,
     _of_forgotten_hosts,

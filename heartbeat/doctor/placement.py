@@ -40,19 +40,10 @@ class ObservedPlacement(obstacles.ClusterPlacement):
         )
         return super().used(node, name) + sum(size.get(name, 0) for size in sizes)
 
-    @property
-    def joining(self) -> list[str]:
-        """Return the members that are back, but have not yet said what they run.
-
-        Until then the cluster keeps what such a node ran before it was lost
-        (controld_join_dc.c, do_dc_join_ack).
-        """
-        return [name for name, node in self.observed.members.items() if node.is_pending]
-
     def where(self, resource: str) -> str | None:
         """Return the node on which a resource runs, None if it was only last seen."""
         node = self.observed.where(resource)
-        return None if node in (*self.lost, *self.joining) else node
+        return None if node in (*self.lost, *self.observed.joining) else node
 
 
 def why_here(guest: str, node: str, now: ObservedPlacement) -> str:

@@ -198,15 +198,20 @@ def of(state: State, seen: Observed) -> State:
     nodes = seen.nodes.values()
     unclean = tuple(node.name for node in nodes if node.is_unclean)
     away = [node for node in nodes if not (node.is_online or node.is_unclean)]
+    unconfirmed = [
+        name
+        for name in state.guests
+        if seen.where(name) in seen.joining and resources[name].is_managed
+    ]
     return state._replace(
         dc=seen.dc,
         has_quorum=seen.has_quorum,
-        is_busy=bool(unclean)
+        is_busy=bool(unclean or unconfirmed)
         or any(one.pending in observed.UNDER_WAY for one in resources.values()),
         down=tuple(
             name
             for name in sorted(state.guests.difference(held))
-            if not seen.where(name)
+            if (name in unconfirmed or not seen.where(name))
             and (name not in resources or resources[name].is_managed)
         ),
         blocked=tuple(

@@ -1,6 +1,6 @@
 """What a remote host says of itself reaches the CIB, also just after it has connected.
 
-From 2.1.6 on, pacemaker-attrd forgets at each connection that the host is a remote one.
+From 2.1.6 on, pacemaker-attrd forgets that a host is a remote one when it connects.
 """
 
 import os

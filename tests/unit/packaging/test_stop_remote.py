@@ -39,7 +39,7 @@ def waited(monkeypatch, peers, answers):
 
 
 def test_it_asks_again_when_another_member_has_connected(monkeypatch):
-    ran = ["attrd_updater", "cibadmin", "attrd_updater"]
+    ran = ["crm_attribute", "cibadmin", "crm_attribute"]
     assert waited(monkeypatch, ["a", "a", "b", ""], ["", None, ""]) == (True, ran)
 
 

@@ -70,6 +70,17 @@ def test_a_guest_of_a_node_that_joins_again_is_not_known_to_run() -> None:
     assert (states["web1"], states["db1"]) == ("down", "running")
 
 
+def test_a_guest_that_is_to_stop_is_not_called_stopped_while_its_node_joins() -> None:
+    ill = Patient()
+    ill.meta("web1", "target-role", "Stopped")
+    now = situation(ill, None, NodeState("n2", True, is_pending=True))
+    rows = {
+        row.name: row for row in overview.of(now.cib, now.observed, None, {}).guests
+    }
+    assert rows["web1"].state == "down"
+    assert rows["web1"].why.startswith("last seen on n2")
+
+
 def test_a_guest_runs_on_while_its_remote_host_is_connected_anew() -> None:
     host = NodeState("n2", False, is_pending=True, is_remote=True)
     assert situation(Patient(), None, host).where("web1") == "n2"

@@ -132,6 +132,21 @@ def test_successes_are_left_out_first() -> None:
     assert kept[0].event == CRASHED.event
 
 
+@pytest.mark.parametrize(("is_managed", "down"), [(True, ("a",)), (False, ())])
+def test_a_guest_that_was_last_seen_on_a_joining_node_is_awaited(is_managed, down):
+    """Not an unmanaged one: a node whose Pacemaker was stopped is pending for good."""
+    nodes = {
+        "node1": NodeState("node1", is_online=True),
+        "node2": NodeState("node2", is_online=True, is_pending=True),
+    }
+    resources = {
+        "a": ResourceState("a", "Started", ("node2",), is_managed=is_managed),
+        "b": ResourceState("b", "Started", ("node1",)),
+    }
+    state = cluster.of(CALM, Observed("node1", "2", True, nodes, resources, (), ()))
+    assert (state.down, state.is_busy) == (down, is_managed)
+
+
 def test_crm_mon_shows_what_is_down() -> None:
     nodes = {
         "node1": NodeState("node1", is_online=True),
