@@ -226,6 +226,7 @@ class Listener:
         verdict = Verdict.LATER if is_busy else self._recheck.run(event, pool)
         if verdict is Verdict.REPORT:  # once: Pacemaker counts each report
             self._started.pop(event.uuid, None)
+            self._shutdowns.note_report(event.uuid)
         if verdict is not Verdict.LATER:
             return
         if time.monotonic() - event.at_s < GIVE_UP_S:

@@ -35,7 +35,7 @@ class Shutdowns:
         self._store = store
         self._queue = queue
         self._has_ended = has_ended
-        self._abandoned: set[tuple[str, int]] = set()  # UUID and time of its record
+        self._settled: set[tuple[str, int]] = set()  # UUID and time of its record
 
     def follow(self, event: GuestEvent) -> None:
         """Repeat the event while the mark is fresh, then give it a problem.
@@ -46,14 +46,23 @@ class Shutdowns:
             return
         for claim in self._store.claims():
             run = (claim.record.uuid, claim.since_ns)
-            if claim.record.uuid != event.uuid or run in self._abandoned:
+            if claim.record.uuid != event.uuid or run in self._settled:
                 continue
             if self._store.is_shutting_down(claim.resource):
                 self._repeat(event)
             elif self._is_abandoned(claim.resource, event):
-                self._abandoned.add(run)
+                self._settled.add(run)
                 event.problem = event.problem or ABANDONED
                 event.at_s = time.monotonic()
+
+    def note_report(self, uuid: str) -> None:
+        """Follow a reported guest no further; its mark may have expired just then."""
+        if not self._store.has_marked(SHUTS_DOWN):
+            return
+        for claim in self._store.claims():
+            is_followed = self._store.is_marked(claim.resource, SHUTS_DOWN)
+            if claim.record.uuid == uuid and is_followed:
+                self._settled.add((uuid, claim.since_ns))
 
     def _is_abandoned(self, resource: str, event: GuestEvent) -> bool:
         """Without an answer it is not, and the question is repeated."""

@@ -9,7 +9,7 @@ from vmha.agents import cib
 from vmha.agents.hypervisor.events import GuestEvent
 from vmha.agents.pacemaker import Cluster
 from vmha.agents.protocol.errors import Unreachable
-from vmha.agents.vm.presence.record import SHUTS_DOWN, Record, RecordStore
+from vmha.agents.vm.presence.record import GUEST, SHUTS_DOWN, Record, RecordStore
 from vmha.agents.watch import shutdowns
 from vmha.agents.watch.queue import EventQueue
 
@@ -67,6 +67,19 @@ def test_it_is_a_problem_once_when_its_own_mark_has_expired(node):
     node.marked(91)
     assert node.follow() == (True, False)
     assert node.follow() == (False, False)
+
+
+def test_a_report_ends_only_the_following_of_that_guests_marked_run(node):
+    node.store.mark("db2", SHUTS_DOWN)
+    node.shutdowns.note_report(UUID)
+    node.marked(10)
+    node.shutdowns.note_report("another")
+    assert node.follow() == (False, True)
+    node.shutdowns.note_report(UUID)
+    node.marked(91)
+    assert node.follow() == (False, False)
+    os.utime(node.store.beside("db", GUEST), (1, 1))  # the record of another run
+    assert node.follow() == (True, False)
 
 
 def test_a_guest_that_runs_on_is_no_problem_until_it_ends(node):
