@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 
 from vmha.agents.cib.constraints import RESTART
 from vmha.agents.hypervisor.events import GuestEvent
@@ -56,9 +57,15 @@ class Shutdowns:
                 event.at_s = time.monotonic()
 
     def note_report(self, uuid: str) -> None:
-        """Follow a reported guest no further; its mark may have expired just then."""
+        """Follow a reported guest no further; its mark may have expired just then.
+
+        A paused one may continue and end later, so it is still followed.
+        """
         if not self._store.has_marked(SHUTS_DOWN):
             return
+        with suppress(AgentError):
+            if not self._has_ended(uuid):
+                return
         for claim in self._store.claims():
             is_followed = self._store.is_marked(claim.resource, SHUTS_DOWN)
             if claim.record.uuid == uuid and is_followed:

@@ -82,6 +82,19 @@ def test_a_report_ends_only_the_following_of_that_guests_marked_run(node):
     assert node.follow() == (True, False)
 
 
+@pytest.mark.parametrize(
+    ("has_ended", "is_reported_later"), [(False, True), (True, False), (None, False)]
+)
+def test_a_report_of_a_living_guest_does_not_hide_its_end(
+    node, has_ended, is_reported_later
+):
+    node.marked(91)
+    node.has_ended = has_ended
+    node.shutdowns.note_report(UUID)
+    node.has_ended = True
+    assert node.follow() == (is_reported_later, False)
+
+
 def test_a_guest_that_runs_on_is_no_problem_until_it_ends(node):
     node.marked(3600)
     node.has_ended = False
