@@ -15,6 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from lab import stock
+from lab.hosts.keeper import SEGFAULTED
 from lab.images import emulator
 from lab.images.cache import CACHE
 from lab.waiting import until
@@ -175,6 +176,10 @@ class Host:
         """Return the same processes by the ids that the host itself knows them by."""
         found = self.run("pgrep", "-f", f"^{program}", check=False).stdout
         return [int(word) for word in found.split()]
+
+    def has_segfaulted(self, pid_inside: int) -> bool:
+        """Tell whether a daemon of the host has ended by SIGSEGV."""
+        return self.path(f"{SEGFAULTED}/{pid_inside}").exists()
 
     def emulators(self, guest_uuid: str) -> list[int]:
         """Return the QEMU processes that were started for a guest."""

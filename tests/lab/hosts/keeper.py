@@ -27,7 +27,9 @@ COVERED = (
 INSTALLED = "/usr/lib/vmha"
 LAST_PID = "/proc/sys/kernel/ns_last_pid"  # User-mode Linux lacks it
 BOUND = {"libvirt": "/etc/libvirt", "hosts": "/etc/hosts"}
+SEGFAULTED = "/run/segfaulted"  # a file for each such orphan, named by its process id
 MADE = (
+    SEGFAULTED,
     "/run/lock",
     "/run/libvirt",
     "/run/guests",
@@ -102,8 +104,10 @@ def _keep() -> None:
 
 def _reap() -> None:
     try:
-        while os.waitpid(-1, os.WNOHANG)[0]:
-            pass
+        while (ended := os.waitpid(-1, os.WNOHANG))[0]:
+            pid, status = ended
+            if os.waitstatus_to_exitcode(status) == -signal.SIGSEGV:
+                os.close(os.open(f"{SEGFAULTED}/{pid}", os.O_CREAT, 0o600))
     except ChildProcessError:
         return
 

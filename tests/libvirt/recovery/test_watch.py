@@ -181,7 +181,7 @@ def test_a_death_under_a_silent_libvirt_is_reported(
     alpha.revive()
 
 
-@pytest.mark.long  # one of 20 runs on a busy machine has lost the second report
+@pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_death_after_a_silence_of_libvirt_is_reported(
     alpha: Host, watch: Resource, running: Running, number: signal.Signals
@@ -189,6 +189,7 @@ def test_a_death_after_a_silence_of_libvirt_is_reported(
     (resource, guest), (later, later_guest) = running(), running()
     pacemaker.expect(alpha, resource.instance, later.instance)
     assert (monitored(alpha, resource), monitored(alpha, later)) == (0, 0)
+    (first,) = alpha.pids_inside(".*GuestWatch listen$")
     alpha.signal_libvirtd(number)
     kill(alpha, guest)
     until(REPORTED_S, lambda: pacemaker.reported(alpha) != [], "nothing is reported")
@@ -197,14 +198,23 @@ def test_a_death_after_a_silence_of_libvirt_is_reported(
     alpha.revive()
     kill(alpha, later_guest)
     both = {resource.instance, later.instance}
-    # Nobody recovers them here, so one that is seen twice is reported twice.
-    try:
-        until(REPORTED_S, lambda: set(pacemaker.reported(alpha)) == both, "one is lost")
-    except AssertionError as lost:
-        listed = alpha.virsh("list", "--all")
-        codes = [monitored(alpha, one) for one in (watch, resource, later)]
-        told = f"{lost}: {pacemaker.reported(alpha)}, {listed}, {codes}"
-        raise AssertionError(told) from lost
+
+    def are_reported() -> bool:
+        """Nobody recovers them here, so one that is seen twice is reported twice."""
+        return set(pacemaker.reported(alpha)) == both
+
+    until(
+        REPORTED_S, lambda: are_reported() or alpha.has_segfaulted(first), "one is lost"
+    )
+    if alpha.has_segfaulted(first):
+        # Only libvirt's CVE-2024-4418 is excused (docs/reference/limits.md).
+        version = tuple(map(int, alpha.virsh("--version").split(".")))
+        assert number == signal.SIGSTOP
+        assert version < (10, 4)
+        assert monitored(alpha, watch) == 7  # so Pacemaker replaces it
+        pacemaker.configure(alpha, resource, later)
+        assert watch.call(alpha, "start").code == 0
+        until(REPORTED_S, are_reported, "the new listener does not find the dead guest")
 
 
 def test_a_storm_of_events_neither_hides_a_death_nor_reports_the_living(
