@@ -207,7 +207,8 @@ def test_a_death_after_a_silence_of_libvirt_is_reported(
         REPORTED_S, lambda: are_reported() or alpha.has_segfaulted(first), "one is lost"
     )
     if alpha.has_segfaulted(first):
-        # Only libvirt's CVE-2024-4418 is excused (docs/reference/limits.md).
+        # Taken for libvirt's CVE-2024-4418 (docs/reference/limits.md), so only where
+        # that can happen. The test cannot tell another segfault from it.
         version = tuple(map(int, alpha.virsh("--version").split(".")))
         assert number == signal.SIGSTOP
         assert version < (10, 4)
