@@ -193,7 +193,7 @@ def changes(work: Work, export: Export) -> Changes:
     """
     options = {**export.options, "x-dirty-bitmap": f"qemu:dirty-bitmap:{export.bitmap}"}
     words = [QEMU_IMG, "map", "--output=json", "-f", "nbd", named(options)]
-    said = work.run(words)
+    said = work.ask(words)
     try:
         extents = json.loads(said, object_hook=_extent)
     except ValueError:

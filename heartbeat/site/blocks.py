@@ -101,11 +101,11 @@ def writing(path: str, kind: str, tick: Tick) -> Iterator[Writer]:
 
 
 def qemu_img(words: Sequence[str], tick: Tick) -> bytes:
-    """Run qemu-img for as long as it moves, and return its output; raises Refused."""
+    """Run qemu-img for as long as it moves, and return its answer; raises Refused."""
     said: list[bytes] = []
     line = ["setpriv", "--pdeathsig", "KILL", QEMU_IMG, *words]
     watch = Watch("qemu-img", lambda _: tick())
-    Work(lambda work: said.append(work.run(line))).wait(watch)
+    Work(lambda work: said.append(work.ask(line))).wait(watch)
     return said[0]
 
 

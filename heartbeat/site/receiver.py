@@ -123,9 +123,18 @@ class Receiver:
         except Broken:
             pass
         except AgentError as error:
-            self._turn = None
-            with suppress(Broken):
-                self._channel.send(Message(wire.REFUSED, str(error)))
+            self._refuse(str(error))
+        except Exception as error:  # nobody reads the standard error of this process
+            kind = type(error).__name__
+            self._refuse(
+                f"unexpected {kind}: {error}; this is a bug in vmha, please report it"
+            )
+            raise
+
+    def _refuse(self, reason: str) -> None:
+        self._turn = None
+        with suppress(Broken):
+            self._channel.send(Message(wire.REFUSED, reason))
 
     def _handle(self, paired: Pairing, request: Message, payload: bytes) -> None:
         verb, body = request.verb, request.body

@@ -165,11 +165,19 @@ class Work:
         self.done_bytes += done_bytes
 
     def run(self, words: Sequence[str], stdin: str = "") -> bytes:
-        """Run a program and return its output; raises Failed."""
+        """Run a program and return all that it prints, warnings too; raises Failed."""
         with self._running(words, stdin) as (child, output):
             _check(child, output)
             output.seek(0)
             return output.read()
+
+    def ask(self, words: Sequence[str]) -> bytes:
+        """Run a program and return only its standard output; raises Failed."""
+        with TemporaryFile() as answer:
+            with self._running(words, "", answer) as (child, complaints):
+                _check(child, complaints)
+            answer.seek(0)
+            return answer.read()
 
     def run_and_hash(
         self, words: Sequence[str], path: str, also: Reader | None = None
@@ -235,13 +243,14 @@ class Work:
 
     @contextmanager
     def _running(
-        self, words: Sequence[str], stdin: str
+        self, words: Sequence[str], stdin: str, answer: IO[bytes] | None = None
     ) -> Iterator[tuple[subprocess.Popen[bytes], IO[bytes]]]:
+        """Yield a program and all that it prints, but for what goes to ``answer``."""
         with TemporaryFile() as commands, TemporaryFile() as output:
             commands.write(stdin.encode())
             commands.seek(0)
             self._check_wanted()
-            child = _started(words, commands, output)
+            child = _started(words, commands, answer or output, output)
             try:
                 with self._lock:
                     self._check_wanted()
@@ -265,14 +274,14 @@ def flush(descriptor: int) -> None:
 
 
 def _started(
-    words: Sequence[str], stdin: IO[bytes], output: IO[bytes]
+    words: Sequence[str], stdin: IO[bytes], stdout: IO[bytes], stderr: IO[bytes]
 ) -> subprocess.Popen[bytes]:
     try:
         return subprocess.Popen(
             words,
             stdin=stdin,
-            stdout=output,
-            stderr=subprocess.STDOUT,
+            stdout=stdout,
+            stderr=stderr,
             env={"PATH": PATH, "LC_ALL": "C"},
             start_new_session=True,
         )

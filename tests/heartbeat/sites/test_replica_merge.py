@@ -10,7 +10,7 @@ from vmha.agents.domainxml import document
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.restore import overlay
 from vmha.heartbeat.records import protection, replicas
-from vmha.heartbeat.site import blocks, departure, store, survey
+from vmha.heartbeat.site import blocks, departure, drills, store, survey
 from vmha.heartbeat.site import connection as lines
 from vmha.heartbeat.site.connection import SiteConnection
 from vmha.heartbeat.site.stopped import StoppedGuest
@@ -72,6 +72,52 @@ def test_a_merge_that_works_again_ends_the_report(south):
     replica = store.promote(south.place)
     assert (replica.merge_error, south.disks()) == ("", NEW)
     assert south.images() == ["vda.qcow2", "vdb.qcow2", "vdd.qcow2"]
+
+
+@pytest.fixture
+def torn(south):
+    """A committed cycle whose merge was killed just as QEMU had opened the image.
+
+    A guest that has run on an image leaves bitmaps in it. To mark them as in use, QEMU
+    clears the header's bit for valid bitmaps, and then sets it again. Without the bit,
+    each reader prints a warning.
+    """
+    south.send("old", OLD)
+    path = store.load(south.place).images[0].path
+    subprocess.run(["qemu-img", "bitmap", "--add", path, "changes"], check=True)
+    with store.held(south.place):
+        south.send("new", NEW, OLD)
+    with open(path, "r+b") as image:
+        image.seek(88)  # autoclear_features, in QEMU's docs/interop/qcow2
+        image.write(bytes(8))
+    info = subprocess.run(["qemu-img", "info", path], check=True, capture_output=True)
+    assert b"warning" in info.stderr
+    return south
+
+
+def test_an_image_that_qemu_warns_of_takes_the_next_cycle(torn):
+    torn.send("last", OLD, NEW)
+    replica = store.load(torn.place)
+    assert (replica.moment, replica.merge_error, torn.disks()) == ("last", "", OLD)
+    assert not any(image.deltas for image in replica.images)
+
+
+def test_an_image_that_qemu_warns_of_is_failed_over(torn):
+    replica = store.promote(torn.place)
+    assert (replica.merge_error, torn.disks()) == ("", NEW)
+
+
+def test_an_image_that_qemu_warns_of_is_drilled(torn):
+    with store.held(torn.place) as replica:
+        image = replica.images[0]
+        layers = [path for path, _ in drills._chain(image).images]
+    assert layers == [*image.deltas, image.path]
+
+
+def test_the_sender_hears_of_a_bug_in_the_receiver(south):
+    south.faulty("staging.store.merge = lambda *_: {}['size']")
+    with pytest.raises(Refused, match="south1: unexpected KeyError: 'size'; .* a bug"):
+        south.send("old", OLD)
 
 
 BELOW = "<backingStore><format type='{}'/><source file='{{base}}'/>{}</backingStore>"

@@ -54,6 +54,16 @@ def quick_looks(monkeypatch):
     monkeypatch.setattr(work, "LOOKS_S", 0.001)
 
 
+def test_an_answer_has_no_warnings_and_a_failure_has_its_reason():
+    said = []
+    words = ["sh", "-c", "echo careful >&2; echo '[1]'; exit $0"]
+    watch = Watch("db1", lambda _: None)
+    Work(lambda one: said.append(one.ask([*words, "0"]))).wait(watch)
+    assert said == [b"[1]\n"]
+    with pytest.raises(Failed, match=r"^careful$"):
+        Work(lambda one: one.ask([*words, "1"])).wait(watch)
+
+
 @pytest.mark.parametrize(
     "step",
     [
