@@ -293,7 +293,8 @@ def _check(child: subprocess.Popen[bytes], output: IO[bytes]) -> None:
     """Wait for a program; raises Failed with its last line that is no progress."""
     if child.wait() != 0:
         lines = _SHARE.sub(b"", _tail(output)).decode(errors="replace").split("\n")
-        said = [line.strip().removeprefix("qemu-img: ") for line in lines]
+        # QEMU's advice for hidden bitmaps lacks its end of line.
+        said = [line.split("qemu-img: ", 1)[-1].strip() for line in lines]
         said = [line for line in said if not line.startswith(_SUMMARIES)]
         silent = f"a program has ended with {child.returncode}"
         raise Failed(next(filter(None, reversed(said)), silent), child.returncode)

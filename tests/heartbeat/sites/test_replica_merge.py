@@ -116,7 +116,7 @@ def test_an_image_that_qemu_warns_of_is_drilled(torn):
 
 def test_the_sender_hears_of_a_bug_in_the_receiver(south):
     south.faulty("staging.store.merge = lambda *_: {}['size']")
-    with pytest.raises(Refused, match="south1: unexpected KeyError: 'size'; .* a bug"):
+    with pytest.raises(Refused, match=r"south1: unexpected KeyError: 'size';.* a bug"):
         south.send("old", OLD)
 
 

@@ -64,6 +64,13 @@ def test_an_answer_has_no_warnings_and_a_failure_has_its_reason():
         Work(lambda one: one.ask([*words, "1"])).wait(watch)
 
 
+def test_a_reason_lacks_the_advice_that_qemu_has_printed_before_it():
+    said = "run 'qemu-img check -r' on the image file to fix.qemu-img: No space left"
+    words = ["sh", "-c", 'echo "$0" >&2; exit 1', said]
+    with pytest.raises(Failed, match=r"^No space left$"):
+        Work(lambda one: one.ask(words)).wait(Watch("db1", lambda _: None))
+
+
 @pytest.mark.parametrize(
     "step",
     [
