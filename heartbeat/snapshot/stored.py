@@ -14,7 +14,7 @@ from vmha.agents.protocol import process
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import snapshot
-from vmha.heartbeat.storage.images import QEMU_IMG
+from vmha.heartbeat.storage.images import QEMU_IMG, QEMU_IO
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -88,7 +88,14 @@ def change(path: str, option: str, tag: str, lock: str) -> None:
 
 
 def repair(path: str) -> None:
-    """Correct what qemu-img has left behind when it was killed; raises Refused."""
+    """Correct what qemu-img has left behind when it was killed; raises Refused.
+
+    Its repair deletes all snapshots of an image with bitmaps (QEMU 7.2 and 10.0): it
+    marks them as in use, and so writes the header before it has read the snapshots.
+    """
+    _remove_bitmaps(path)
+    if not _qcow2_facts(path).get("corrupt"):  # only a repair may open such an image
+        _drop_unlisted_bitmaps(path)
     _run(["check", "-q", "-r", "all", "-f", "qcow2", place(path)], LONGEST_S)
 
 
@@ -98,10 +105,25 @@ def apply(path: str, tag: str) -> None:
     Records of changes (bitmaps) go first: they would not include this one. So the next
     backup copies everything.
     """
-    data = _info(path).get("format-specific", {}).get("data", {})
-    for bitmap in data.get("bitmaps", ()):
-        _run(["bitmap", "--remove", place(path), str(bitmap["name"])], ANSWERS_S)
+    _remove_bitmaps(path)
     _run(["snapshot", "-a", tag, place(path)], LONGEST_S)
+
+
+def _remove_bitmaps(path: str) -> None:
+    for bitmap in _qcow2_facts(path).get("bitmaps", ()):
+        _run(["bitmap", "--remove", place(path), str(bitmap["name"])], ANSWERS_S)
+
+
+def _drop_unlisted_bitmaps(path: str) -> None:
+    """A kill while QEMU opens an image hides its bitmaps; any writer drops those."""
+    words = [QEMU_IO, "-f", "qcow2", "-c", "quit", place(path)]
+    answer = process.run(words, Deadline(LONGEST_S))
+    if answer.exit_code != 0:
+        raise Refused(" ".join(answer.stderr.split()).removeprefix("qemu-io: "))
+
+
+def _qcow2_facts(path: str) -> dict[str, Any]:
+    return dict(_info(path).get("format-specific", {}).get("data", {}))
 
 
 def _info(path: str) -> dict[str, Any]:

@@ -1,0 +1,94 @@
+"""The repair after a killed revert keeps the snapshots of real images with bitmaps."""
+
+import json
+import subprocess
+from contextlib import nullcontext
+
+import pytest
+
+from vmha.heartbeat.domain.snapshot import Snapshot
+from vmha.heartbeat.snapshot import stored
+from vmha.heartbeat.snapshot.reverting import Reverting
+
+UPDATE = Snapshot("update", 100.0, 900.0)
+THEN, NOW = 1, 2
+INCOMPATIBLE, AUTOCLEAR = 72, 88  # in the header: QEMU's docs/interop/qcow2
+CORRUPT = 2
+
+
+class Killed(BaseException):
+    pass
+
+
+def qemu_img(*words):
+    return subprocess.run(["qemu-img", *words], check=True, capture_output=True).stdout
+
+
+def fill(path, value):
+    words = ["qemu-io", "-c", f"write -q -P {value} 0 128k", path]
+    subprocess.run(words, check=True)
+
+
+def values(path):
+    qemu_img("convert", "-O", "raw", path, f"{path}.raw")
+    with open(f"{path}.raw", "rb") as raw:
+        return set(raw.read())
+
+
+def set_features(path, at, bits):
+    with open(path, "r+b") as image:
+        image.seek(at)
+        image.write(bits.to_bytes(8, "big"))
+
+
+def whole(_path):
+    pass
+
+
+def in_use(path):
+    subprocess.run(["qemu-io", "-c", "sigraise 9", path], check=False)
+    assert b"in-use" in qemu_img("info", path)
+
+
+def killed_while_opened(path):
+    set_features(path, AUTOCLEAR, 0)
+
+
+def marked_corrupt(path):
+    qemu_img("bitmap", "--remove", path, "backup")
+    set_features(path, INCOMPATIBLE, CORRUPT)
+    facts = json.loads(qemu_img("info", "--output=json", path))
+    assert facts["format-specific"]["data"]["corrupt"]
+
+
+@pytest.mark.parametrize("left", [whole, in_use, killed_while_opened, marked_corrupt])
+def test_a_revert_that_was_killed_between_two_disks_loses_no_snapshot(
+    tmp_path, monkeypatch, left
+):
+    paths = [str(tmp_path / name) for name in ("vda.qcow2", "vdb.qcow2")]
+    for path in paths:
+        qemu_img("create", "-f", "qcow2", path, "128k")
+        fill(path, THEN)
+        stored.create(path, UPDATE.tag)
+        qemu_img("bitmap", "--add", path, "backup")
+        fill(path, NOW)
+    reverting = Reverting(paths, lambda _: nullcontext(), print)
+    apply = stored.apply
+
+    def only_the_first(path, tag):
+        apply(path, tag)
+        raise Killed
+
+    with monkeypatch.context() as patch, pytest.raises(Killed):
+        patch.setattr(stored, "apply", only_the_first)
+        reverting.revert(UPDATE)
+    left(stored.place(paths[1]))
+    had = [stored.tags(path) for path in paths]
+
+    before = reverting.revert(UPDATE)
+    assert [stored.tags(path) for path in paths] == had
+    assert [values(path) for path in paths] == [{THEN}, {THEN}]
+    for path in paths:
+        qemu_img("check", path)
+    reverting.revert(before)
+    assert [values(path) for path in paths] == [{NOW}, {NOW}]
