@@ -92,9 +92,12 @@ def repair(path: str) -> None:
 
     Its repair deletes all snapshots of an image with bitmaps (QEMU 7.2 and 10.0): it
     marks them as in use, and so writes the header before it has read the snapshots.
+    Such an image needs no repair, for ``apply`` removes them before it changes data.
     """
-    _remove_bitmaps(path)
-    if not _qcow2_facts(path).get("corrupt"):  # only a repair may open such an image
+    facts = _qcow2_facts(path)
+    if facts.get("bitmaps"):
+        return
+    if not facts.get("corrupt"):  # else a writer has had it, and no other may open it
         _drop_unlisted_bitmaps(path)
     _run(["check", "-q", "-r", "all", "-f", "qcow2", place(path)], LONGEST_S)
 
@@ -105,13 +108,9 @@ def apply(path: str, tag: str) -> None:
     Records of changes (bitmaps) go first: they would not include this one. So the next
     backup copies everything.
     """
-    _remove_bitmaps(path)
-    _run(["snapshot", "-a", tag, place(path)], LONGEST_S)
-
-
-def _remove_bitmaps(path: str) -> None:
     for bitmap in _qcow2_facts(path).get("bitmaps", ()):
         _run(["bitmap", "--remove", place(path), str(bitmap["name"])], ANSWERS_S)
+    _run(["snapshot", "-a", tag, place(path)], LONGEST_S)
 
 
 def _drop_unlisted_bitmaps(path: str) -> None:

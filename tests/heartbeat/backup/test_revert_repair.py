@@ -3,9 +3,11 @@
 import json
 import subprocess
 from contextlib import nullcontext
+from pathlib import Path
 
 import pytest
 
+from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.snapshot import Snapshot
 from vmha.heartbeat.snapshot import stored
 from vmha.heartbeat.snapshot.reverting import Reverting
@@ -61,10 +63,9 @@ def marked_corrupt(path):
     assert facts["format-specific"]["data"]["corrupt"]
 
 
-@pytest.mark.parametrize("left", [whole, in_use, killed_while_opened, marked_corrupt])
-def test_a_revert_that_was_killed_between_two_disks_loses_no_snapshot(
-    tmp_path, monkeypatch, left
-):
+@pytest.fixture
+def killed(tmp_path, monkeypatch):
+    """Two images, of which only the first is reverted, and the guest's reverts."""
     paths = [str(tmp_path / name) for name in ("vda.qcow2", "vdb.qcow2")]
     for path in paths:
         qemu_img("create", "-f", "qcow2", path, "128k")
@@ -79,9 +80,16 @@ def test_a_revert_that_was_killed_between_two_disks_loses_no_snapshot(
         apply(path, tag)
         raise Killed
 
-    with monkeypatch.context() as patch, pytest.raises(Killed):
+    with monkeypatch.context() as patch:
         patch.setattr(stored, "apply", only_the_first)
-        reverting.revert(UPDATE)
+        with pytest.raises(Killed):
+            reverting.revert(UPDATE)
+    return paths, reverting
+
+
+@pytest.mark.parametrize("left", [whole, in_use, killed_while_opened, marked_corrupt])
+def test_a_revert_that_was_killed_between_two_disks_loses_no_snapshot(killed, left):
+    paths, reverting = killed
     left(stored.place(paths[1]))
     had = [stored.tags(path) for path in paths]
 
@@ -92,3 +100,14 @@ def test_a_revert_that_was_killed_between_two_disks_loses_no_snapshot(
         qemu_img("check", path)
     reverting.revert(before)
     assert [values(path) for path in paths] == [{NOW}, {NOW}]
+
+
+def test_a_corrupt_image_with_bitmaps_is_not_written_and_keeps_the_guest_down(killed):
+    paths, reverting = killed
+    held = Path(stored.place(paths[1]))
+    set_features(held, INCOMPATIBLE, CORRUPT)
+    had = held.read_bytes()
+    with pytest.raises(Refused, match=r"stays stopped.*corrupt"):
+        reverting.revert(UPDATE)
+    assert held.read_bytes() == had
+    assert not any(Path(path).exists() for path in paths)
