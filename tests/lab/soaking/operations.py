@@ -44,7 +44,7 @@ PREPARATIONS = {
     "apply": "vmha edit --print | grep -v guest_overhead_mib | "
     "sed 's/^policy:/&\\n  guest_overhead_mib: {new}/' >/var/tmp/changed.yaml",
     "storage-move": "mkdir -p {folder}",
-    "image": "vmha image delete soak.iso --yes; "
+    "image": "vmha image delete soak.iso --yes || :; "
     "printf %32774s CD001 >/var/tmp/soak.iso; truncate -s 8M /var/tmp/soak.iso",
 }
 # After the verdict, so that no unfinished work makes the next round's commands refuse.
