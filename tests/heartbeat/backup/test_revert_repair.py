@@ -1,11 +1,13 @@
 """The repair after a killed revert keeps the snapshots of real images with bitmaps."""
 
 import json
+import os
 import subprocess
 from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
+from lab.checkout import guide
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.snapshot import Snapshot
@@ -15,7 +17,10 @@ from vmha.heartbeat.snapshot.reverting import Reverting
 UPDATE = Snapshot("update", 100.0, 900.0)
 THEN, NOW = 1, 2
 INCOMPATIBLE, AUTOCLEAR = 72, 88  # in the header: QEMU's docs/interop/qcow2
+REFCOUNT_TABLE = 48
 CORRUPT = 2
+CLUSTER = 65536
+ONLY_LEAKS = 3
 
 
 class Killed(BaseException):
@@ -61,6 +66,24 @@ def marked_corrupt(path):
     set_features(path, INCOMPATIBLE, CORRUPT)
     facts = json.loads(qemu_img("info", "--output=json", path))
     assert facts["format-specific"]["data"]["corrupt"]
+
+
+def leak(path):
+    """Count a reference to a new cluster that nothing refers to."""
+    with open(path, "r+b") as image:
+        table = number_at(image, REFCOUNT_TABLE)
+        block = number_at(image, table)
+        unused = image.seek(0, os.SEEK_END) // CLUSTER + 1
+        image.truncate((unused + 1) * CLUSTER)
+        image.seek(block + 2 * unused)
+        image.write((1).to_bytes(2, "big"))
+    checked = subprocess.run(["qemu-img", "check", path], check=False)
+    assert checked.returncode == ONLY_LEAKS
+
+
+def number_at(image, at):
+    image.seek(at)
+    return int.from_bytes(image.read(8), "big")
 
 
 @pytest.fixture
@@ -111,3 +134,29 @@ def test_a_corrupt_image_with_bitmaps_is_not_written_and_keeps_the_guest_down(ki
         reverting.revert(UPDATE)
     assert held.read_bytes() == had
     assert not any(Path(path).exists() for path in paths)
+
+
+@pytest.mark.parametrize("left", [whole, in_use, killed_while_opened])
+def test_the_manuals_repair_frees_leaks_and_keeps_the_snapshots(tmp_path, left):
+    path = str(tmp_path / "IMAGE")
+    qemu_img("create", "-f", "qcow2", path, "128k")
+    fill(path, THEN)
+    stored.create(path, UPDATE.tag)
+    qemu_img("bitmap", "--add", path, "NAME")
+    fill(path, NOW)
+    left(path)
+    leak(path)
+    (recipe,) = [
+        body
+        for heading, _, body in guide.blocks("explanation/snapshot-kinds.md")
+        if heading == "Repairing an image"
+    ]
+
+    for line in recipe.splitlines():
+        if "NAME" not in line or b"name: NAME" in qemu_img("info", path):
+            subprocess.run(["sh", "-c", line], cwd=tmp_path, check=True)
+
+    qemu_img("check", path)
+    assert values(path) == {NOW}
+    qemu_img("snapshot", "-a", UPDATE.tag, path)
+    assert values(path) == {THEN}
