@@ -38,3 +38,14 @@ def test_markup_and_evaluated_text_are_refused(tmp_path: Path) -> None:
         if message["severity"] == 2
     }
     assert errors == REFUSED
+
+
+def test_a_wrong_type_is_refused(tmp_path: Path) -> None:
+    (tmp_path / PAGE).mkdir(parents=True)
+    (tmp_path / PAGE / "main.js").write_text("document.title = 1;\n")
+    argv = checks(tmp_path)["tsc"]
+    checked = subprocess.run(
+        argv, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300
+    )
+    assert checked.returncode != 0
+    assert "error TS2322" in checked.stdout

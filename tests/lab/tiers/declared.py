@@ -76,14 +76,13 @@ RELEASE = (
     "rpm",
 )
 
-# lab.browser and lab.cockpit. A tier with nodejs gets the tools of package.json too.
+# lab.browser and lab.cockpit.
 WEB = (
     "chromium",
     "cockpit-system",
     "cockpit-ws",
     "dbus-daemon",
     "node-xterm",
-    "nodejs",
     "novnc",
 )
 
@@ -113,6 +112,8 @@ class Tier(NamedTuple):
     by_file: bool = False
     # What it also needs with --long.
     long_packages: tuple[str, ...] = ()
+    # It needs the tools of package.json.
+    javascript: bool = False
 
     @property
     def folder(self) -> str:
@@ -121,7 +122,7 @@ class Tier(NamedTuple):
 
 
 TIERS = (
-    Tier("static", 1, ("nodejs",)),
+    Tier("static", 1, javascript=True),
     # One process: handing a test to a worker takes longer than most of these do.
     # The manual's lines with "vmha plan" need crm_simulate.
     Tier("unit", 3, ("pacemaker-cli-utils",)),
@@ -213,6 +214,7 @@ TIERS = (
         verbose=True,
         workers=2,
         long_packages=("xfsprogs",),
+        javascript=True,
     ),
     Tier(
         "cluster",
@@ -234,6 +236,7 @@ TIERS = (
         workers=2,  # one for each row of tests/cluster/order.py
         by_file=True,
         long_packages=RELEASE,
+        javascript=True,
     ),
     Tier(
         "packages",

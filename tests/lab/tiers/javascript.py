@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from .machine import node_modules
+from .machine import node_modules, with_node
 
 PAGE = "heartbeat/web"
 PRETTIER = ("--no-config", "--print-width", "88", "--check")
@@ -20,9 +20,9 @@ def checks(tree: Path) -> dict[str, tuple[str, ...]]:
     """Return the command of each tool, to be run at the top of ``tree``."""
     programs = node_modules() / ".bin"
     scripts = sorted(str(path) for path in (tree / PAGE).rglob("*.[jt]s"))
-    finding = ("env", f"NODE_PATH={node_modules()}")
+    node = (*with_node(), f"NODE_PATH={node_modules()}")
     return {
-        "prettier": (str(programs / "prettier"), *PRETTIER, PAGE),
-        "eslint": (*finding, str(programs / "eslint"), *ESLINT, PAGE),
-        "tsc": (str(programs / "tsc"), *TSC, *scripts),
+        "prettier": (*node, str(programs / "prettier"), *PRETTIER, PAGE),
+        "eslint": (*node, str(programs / "eslint"), *ESLINT, PAGE),
+        "tsc": (*node, str(programs / "tsc"), *TSC, *scripts),
     }

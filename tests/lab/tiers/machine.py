@@ -11,6 +11,7 @@ import fcntl
 import hashlib
 import json
 import os
+import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -26,6 +27,8 @@ REQUIREMENTS = Path(__file__).with_name("requirements.txt")
 # Write the lock with `npm install --omit-lockfile-registry-resolved`, and delete its
 # "funding" and "deprecated" entries: no file here names a registry or a sponsor.
 NPM_FILES = [Path(__file__).with_name(f"package{end}.json") for end in ("", "-lock")]
+# The tiers' PATH has only the distribution's programs, so this variable names Node.js.
+NODE = "VMHA_NODE"
 POLICY = Path("/usr/sbin/policy-rc.d")
 POLICY_TEXT = "#!/bin/sh\n# vmha's tests/all: no service starts now\nexit 101\n"
 APT_LIMIT_S = 1200
@@ -52,7 +55,33 @@ def environment() -> dict[str, str]:
         PATH="/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin",
         PYTHONUNBUFFERED="1",
     )
-    return kept
+    return {**kept, NODE: _node()}
+
+
+def _node() -> str:
+    return os.environ.get(NODE) or shutil.which("node") or ""
+
+
+def with_node() -> tuple[str, ...]:
+    """Return the words before a program that is to run with the caller's Node.js."""
+    return ("env", f"PATH={Path(_node()).parent}:{environment()['PATH']}")
+
+
+def require_node() -> None:
+    """Refuse a Node.js that is missing, or older than package.json allows."""
+    wanted = json.loads(NPM_FILES[0].read_bytes())["engines"]["node"].removeprefix(">=")
+    node = shutil.which(_node())
+    found = f"{_node() or 'node'} was not found"
+    if node:
+        said = call([node, "--version"], stdout=PIPE, timeout=60, check=False).stdout
+        major = re.match(rb"v(\d+)\.", said)
+        if major and int(major[1]) >= int(wanted):
+            return
+        found = f"{node} is {said.decode(errors='replace').strip() or 'broken'}"
+    raise SetUpError(
+        f"the checks of the web page need Node.js {wanted} or later, but {found}; "
+        f"install it, or put its path into the variable {NODE}"
+    )
 
 
 def install(packages: Sequence[str], console: Console, may_install: bool) -> None:
@@ -87,9 +116,6 @@ def node_modules() -> Path:
 
 def javascript_tools(console: Console, may_install: bool) -> None:
     """Fill ``node_modules()`` when it is not there yet."""
-    # Node.js from its makers includes npm, and conflicts with Debian's package.
-    if not shutil.which("npm", path=environment()["PATH"]):
-        install(["npm"], console, may_install)
     pinned = json.loads(NPM_FILES[0].read_bytes())["devDependencies"]
     names = [f"{name}@{version}" for name, version in pinned.items()]
     _provide(node_modules().parent, names, _with_npm, console, may_install)
@@ -121,7 +147,8 @@ def _with_npm(place: Path, console: Console) -> None:
         shutil.copy(file, place)
     npm = ("npm", "ci", "--prefix", str(place), "--cache", str(place / "cache"))
     quiet = ("--no-audit", "--no-fund", "--no-update-notifier")
-    _run(console, (*npm, "--include=dev", "--ignore-scripts", *quiet), NPM_LIMIT_S)
+    argv = (*with_node(), *npm, "--include=dev", "--ignore-scripts", *quiet)
+    _run(console, argv, NPM_LIMIT_S)
 
 
 def _with_pip(place: Path, console: Console) -> None:

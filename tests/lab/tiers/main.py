@@ -161,9 +161,12 @@ def _run(chosen: list[Part], options: argparse.Namespace, console: Console) -> i
         console.line(report.expected(tiers))
     needed = [*EVERYWHERE, *(name for tier in tiers for name in tier.packages)]
     needed += [name for tier in tiers for name in tier.long_packages if options.long]
+    javascript = any(tier.javascript for tier in tiers)
+    if javascript:
+        machine.require_node()
     machine.install(needed, console, not options.no_install)
     tools = machine.tools(console, not options.no_install)
-    if "nodejs" in needed:
+    if javascript:
         machine.javascript_tools(console, not options.no_install)
     commit = report.commit(ROOT)
     mark = leftovers.new_mark()
