@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 
+from vmha.agents.protocol import linux
+
 _TASKS = "/proc/self/task"
 
 
@@ -37,12 +39,12 @@ def end(wanted: set[int]) -> None:
 
     for pid in wanted:
         try:
-            pidfd = os.pidfd_open(pid)
+            pidfd = linux.pidfd_open(pid)
         except OSError:
             continue
         try:
             if pid in pids():
-                signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+                linux.pidfd_send_signal(pidfd, signal.SIGKILL)
         except OSError:
             continue
         finally:

@@ -13,6 +13,8 @@ from __future__ import annotations
 import os
 import time
 
+from vmha.agents.protocol import linux
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import NoReturn
@@ -56,7 +58,7 @@ def _has_written(writer: int) -> bool:
     """Wait for the writing process, but not for long."""
     import select
 
-    ended = os.pidfd_open(writer)
+    ended = linux.pidfd_open(writer)
     try:
         waiting = select.poll()
         waiting.register(ended, select.POLLIN)

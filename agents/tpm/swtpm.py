@@ -14,6 +14,8 @@ import signal
 from contextlib import suppress
 from pathlib import Path
 
+from vmha.agents.protocol import linux
+
 PID_FILES = Path("/run/libvirt/qemu/swtpm")
 VERSION_FOLDER = "tpm2"
 STATE = "tpm2-00.permall"
@@ -36,7 +38,7 @@ class Swtpm:
 
     def __init__(self, pid: int) -> None:
         self._pid = pid
-        self._handle = os.pidfd_open(pid)
+        self._handle = linux.pidfd_open(pid)
 
     def stop_at_renames(self, folder: Path) -> None:
         """Have the kernel stop it before a rename in the folder returns."""
@@ -53,13 +55,13 @@ class Swtpm:
 
     def stop(self) -> None:
         """Stop it, and wait until it has stopped."""
-        signal.pidfd_send_signal(self._handle, signal.SIGSTOP)
+        linux.pidfd_send_signal(self._handle, signal.SIGSTOP)
         while not self._is_stopped():
             self.require_alive(STOPS_S)
 
     def resume(self) -> None:
         """Let it continue."""
-        signal.pidfd_send_signal(self._handle, signal.SIGCONT)
+        linux.pidfd_send_signal(self._handle, signal.SIGCONT)
 
     def require_alive(self, wait_s: float = 0.0) -> None:
         """Wait so long for its end."""

@@ -12,6 +12,7 @@ import select
 import threading
 import time
 
+from vmha.agents.protocol import linux
 from vmha.agents.vm.presence.emulator import ProcessTable
 
 TYPE_CHECKING = False
@@ -94,7 +95,7 @@ class Running:
 
     def _add(self, uuid: str, name: str, pid: int) -> None:
         try:
-            pidfd = os.pidfd_open(pid)
+            pidfd = linux.pidfd_open(pid)
         except OSError:
             return
         if not self._table.is_emulator(pid, uuid):  # the process id was reused

@@ -19,6 +19,7 @@ from contextlib import suppress
 
 from lxml import etree
 
+from vmha.agents.protocol import linux
 from vmha.agents.protocol.errors import Refused
 
 TYPE_CHECKING = False
@@ -67,7 +68,7 @@ def _in_words(cib: etree._Element) -> Iterator[Change]:
 
 def in_memory(content: bytes = b"") -> BinaryIO:
     """Return a file that has no name and no place on a disk: a CIB holds passwords."""
-    file = os.fdopen(os.memfd_create("vmha"), "w+b")
+    file = os.fdopen(linux.memfd_create("vmha"), "w+b")
     file.write(content)
     file.flush()
     file.seek(0)

@@ -26,6 +26,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from vmha.agents.protocol import linux
 from vmha.agents.protocol.errors import NotInstalled, Refused, Unreachable
 from vmha.agents.protocol.process import PATH, Result
 from vmha.heartbeat.cluster import answers
@@ -185,7 +186,7 @@ class _Run:
 
     def decision(self, deadline: Deadline) -> Decision:
         """Wait for the answer and read it."""
-        ended = os.pidfd_open(self._child.pid)
+        ended = linux.pidfd_open(self._child.pid)
         try:
             is_done, _, _ = select.select([ended], [], [], deadline.remaining_s())
         finally:

@@ -14,6 +14,7 @@ import signal
 import time
 
 from vmha.agents.hypervisor.uri import LXC, QEMU
+from vmha.agents.protocol import linux
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.vm.presence import ownership
 from vmha.agents.vm.presence.container import Container, Containers
@@ -182,7 +183,7 @@ class ProcessTable:
         if emulator.driver == LXC:
             return self._end_container(emulator, deadline, signal_number)
         try:
-            pidfd = os.pidfd_open(emulator.pid)
+            pidfd = linux.pidfd_open(emulator.pid)
         except ProcessLookupError:
             return True
         try:
@@ -192,7 +193,7 @@ class ProcessTable:
                 return not self._is_half_dead(emulator.pid, of_anybody=True)
             if not now.is_libvirts:
                 return False
-            signal.pidfd_send_signal(pidfd, signal_number)
+            linux.pidfd_send_signal(pidfd, signal_number)
             return _wait([pidfd], deadline)
         except ProcessLookupError:
             return True
@@ -312,7 +313,7 @@ def _of_container(container: Container) -> Emulator:
 
 def _opened(pid: int) -> int | None:
     try:
-        return os.pidfd_open(pid)
+        return linux.pidfd_open(pid)
     except ProcessLookupError:
         return None
 
@@ -320,7 +321,7 @@ def _opened(pid: int) -> int | None:
 def _send(pidfd: int, signal_number: int) -> bool:
     """Send a signal; return False if the process has ended."""
     try:
-        signal.pidfd_send_signal(pidfd, signal_number)
+        linux.pidfd_send_signal(pidfd, signal_number)
     except ProcessLookupError:
         return False
     return True

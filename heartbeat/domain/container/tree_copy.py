@@ -17,6 +17,7 @@ import stat
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 
+from vmha.agents.protocol import linux
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.container import trees
 from vmha.heartbeat.storage.work import Work
@@ -139,7 +140,7 @@ def _copy_data(work: Work, handle: int, path: str, size_bytes: int) -> None:
                 count = min(PIECE, os.lseek(source, at, os.SEEK_HOLE) - at)
                 done = 0
                 with _ignoring(_NO_SHORTCUT):
-                    done = os.copy_file_range(source, target, count, at, at)
+                    done = linux.copy_file_range(source, target, count, at)
                 done = done or os.pwrite(target, os.pread(source, count, at), at)
                 if not done:
                     raise OSError(errno.ENODATA, "a file has shrunk while it was read")

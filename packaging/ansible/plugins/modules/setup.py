@@ -129,8 +129,8 @@ ARGUMENTS = {
 
 def _accounts_file(vmha: Command, accounts: list[dict[str, Any]]) -> str:
     """Return the path of a file that is only in memory, and ends with this process."""
-    descriptor = os.memfd_create("controllers")
-    os.fchmod(descriptor, 0o600)
+    # Not memfd_create, which some builds of Python lack. O_EXCL: it never gets a name.
+    descriptor = os.open("/dev/shm", os.O_TMPFILE | os.O_EXCL | os.O_RDWR, 0o600)  # noqa: S108
     for number, account in enumerate(accounts, 1):
         fields = [account[key] or "" for key in ACCOUNT]
         line = " ".join(fields)
