@@ -2,7 +2,7 @@
 
 Python has them only if it was compiled with recent headers, and portable builds such as
 conda-forge's are not. Without them a stop could not kill an emulator. So each function
-uses Python's own if there is one, and else the C library, with the same OSError.
+uses Python's own if there is one, and else glibc (2.27), with the same OSError.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 
 # glibc has functions for these two only since 2.36. The numbers are those of
-# asm-generic/unistd.h, which x86, ARM, POWER, s390 and RISC-V share from 424 on.
+# asm-generic/unistd.h, which x86-64 shares from 424 on, like most architectures.
 _PIDFD_SEND_SIGNAL = 424
 _PIDFD_OPEN = 434
 _MFD_CLOEXEC = 1
@@ -24,7 +24,7 @@ def pidfd_open(pid: int) -> int:
 
 
 def pidfd_send_signal(pidfd: int, signal_number: int) -> None:
-    """Signal the process of a pidfd; raise ProcessLookupError if it has ended."""
+    """Signal the process of a pidfd; raise ProcessLookupError once it is reaped."""
     import signal  # over 1 ms, which no monitor pays
 
     if hasattr(signal, "pidfd_send_signal"):
@@ -52,12 +52,18 @@ def copy_file_range(source: int, target: int, count: int, at: int) -> int:
     copy = CDLL(None, use_errno=True).copy_file_range
     copy.restype = c_ssize_t
     read_at, write_at = byref(c_int64(at)), byref(c_int64(at))
-    return _checked(copy(source, read_at, target, write_at, c_size_t(count), 0))
+    while True:
+        try:
+            return _checked(copy(source, read_at, target, write_at, c_size_t(count), 0))
+        except InterruptedError:  # PEP 475
+            continue
 
 
 def _syscall(*words: int) -> int:
-    from ctypes import CDLL, c_long
+    from ctypes import CDLL, c_int, c_long
 
+    if any(c_int(word).value != word for word in words):  # the kernel would cut it
+        raise OverflowError("a number is too large for a system call")
     return _checked(CDLL(None, use_errno=True).syscall(*map(c_long, words)))
 
 

@@ -52,6 +52,11 @@ def test_another_failure_is_not_taken_for_the_end_of_the_process(child):
     assert raised.value.errno == errno.EINVAL
 
 
+def test_too_large_a_number_names_no_process():
+    with pytest.raises(OverflowError):
+        linux.pidfd_open(2**32 + os.getpid())
+
+
 def test_a_file_in_memory_has_no_name_and_is_not_inherited():
     with os.fdopen(linux.memfd_create("vmha"), "w+b") as file:
         assert os.readlink(f"/proc/self/fd/{file.fileno()}") == "/memfd:vmha (deleted)"
