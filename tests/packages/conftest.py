@@ -19,6 +19,8 @@ __all__ = ["BUILD", "NAMES", "ROOT", "install"]
 
 # Agents that the guides name (each has its own package in Debian 13), and the manual.
 OTHERS = ("drbd-utils", "fence-agents-apc-snmp", "man-db")
+# Against a hang only: this tier gives way to others, and then takes many times as long.
+LINT_LIMIT_S = 600
 
 
 @pytest.fixture(scope="session")

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import pytest
 from lab.cockpit import NOVNC
 from lab.commands import run
-from packages.conftest import BUILD, NAMES, ROOT
+from packages.conftest import BUILD, LINT_LIMIT_S, NAMES, ROOT
 
 from vmha.agents.protocol.version import VERSION
 
@@ -265,11 +265,12 @@ def test_the_same_tree_gives_the_same_bytes(
         assert _digest(again[name]) == _digest(debs[name]), name
 
 
+@pytest.mark.timeout(2 * LINT_LIMIT_S)
 def test_lintian_is_content(debs: dict[str, Path]) -> None:
     packages = [str(debs[name]) for name in NAMES]
     argv = ["lintian", "--allow-root", "--fail-on", "error,warning", *packages]
     found = subprocess.run(
-        argv, capture_output=True, text=True, check=False, timeout=120
+        argv, capture_output=True, text=True, check=False, timeout=LINT_LIMIT_S
     )
     assert (found.returncode, found.stdout) == (0, ""), found.stdout + found.stderr
 

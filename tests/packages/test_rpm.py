@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from packages.conftest import NAMES, ROOT
+from packages.conftest import LINT_LIMIT_S, NAMES, ROOT
 from packages.overlay import OverlayRoot
 
 from vmha.agents.protocol.version import VERSION
@@ -117,6 +117,7 @@ def test_the_same_tree_gives_the_same_bytes(
         assert _digest(again[name]) == _digest(rpm), name
 
 
+@pytest.mark.timeout(2 * LINT_LIMIT_S)
 def test_rpmlint_is_content(rpms: dict[str, Path]) -> None:
     """Each word that it may say has its reason in the file of filters."""
     filters = ROOT / "packaging/rpm/rpmlint.toml"
@@ -126,7 +127,7 @@ def test_rpmlint_is_content(rpms: dict[str, Path]) -> None:
         capture_output=True,
         text=True,
         check=False,
-        timeout=120,
+        timeout=LINT_LIMIT_S,
     )
     assert found.returncode == 0, found.stdout + found.stderr
     assert f"{len(NAMES)} packages and 0 specfiles checked; 0 errors" in found.stdout
