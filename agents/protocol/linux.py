@@ -2,7 +2,7 @@
 
 Python has them only if it was compiled with recent headers, and portable builds such as
 conda-forge's are not. Without them a stop could not kill an emulator. So each function
-uses Python's own if there is one, and else glibc (2.27), with the same OSError.
+uses Python's own if there is one, and otherwise needs glibc 2.27 or later.
 """
 
 from __future__ import annotations
@@ -52,11 +52,7 @@ def copy_file_range(source: int, target: int, count: int, at: int) -> int:
     copy = CDLL(None, use_errno=True).copy_file_range
     copy.restype = c_ssize_t
     read_at, write_at = byref(c_int64(at)), byref(c_int64(at))
-    while True:
-        try:
-            return _checked(copy(source, read_at, target, write_at, c_size_t(count), 0))
-        except InterruptedError:  # PEP 475
-            continue
+    return _checked(copy(source, read_at, target, write_at, c_size_t(count), 0))
 
 
 def _syscall(*words: int) -> int:
