@@ -14,9 +14,14 @@ from typing import Any, Protocol
 import pytest
 from hypothesis import HealthCheck, settings
 
-# No example has a time limit: a busy machine would break it.
 settings.register_profile(
-    "vmha", deadline=None, suppress_health_check=[HealthCheck.too_slow]
+    "vmha",
+    # Where CI is set, Hypothesis starts from another profile, which ignores the seed.
+    parent=settings.get_profile("default"),
+    # No example has a time limit: a busy machine would break it.
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+    print_blob=True,
 )
 settings.load_profile("vmha")
 
