@@ -3,7 +3,7 @@
 import { open } from "./dialog.js";
 import { h } from "./dom.js";
 import { redraw, store } from "./store.js";
-import { button, icon } from "./widgets.js";
+import { button, icon, spokenName } from "./widgets.js";
 
 const MARGIN_PX = 8;
 /** @type {{label: string, entries: MenuEntries, anchor: HTMLElement} | null} */
@@ -26,7 +26,7 @@ export function menu(label, entries, text) {
     class: !text && "quiet dots",
     onclick,
     disabled: Boolean(store.failure),
-    "aria-label": label,
+    "aria-label": spokenName(text, label),
     "aria-haspopup": "menu",
     "aria-expanded": String(current?.label === label),
   };
@@ -74,8 +74,7 @@ function itemView(entry) {
   return button([verb, why && h("span.note", null, why)], choose, {
     role: "menuitem",
     class: isDanger && "destroys",
-    "aria-label": title,
-    "aria-description": why || null,
+    "aria-label": why ? null : title, // with a reason, it is read out as it is shown
     "aria-disabled": why ? "true" : null,
   });
 }

@@ -51,9 +51,25 @@ export const link = (label, ...path) => h("a", { href: address(...path) }, label
 /** @param {...string} path */
 export const address = (...path) => `#/${path.map(encodeURIComponent).join("/")}`;
 
+/** @param {string} text */
+function wordsOf(text) {
+  const words = text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+  return ` ${words.join(" ")} `;
+}
+
+/** Voice control finds a button by the words on it, so its name has them (WCAG 2.5.3).
+ * @param {View} label @param {string} name */
+export function spokenName(label, name) {
+  const shown = [label].flat().find((part) => typeof part === "string");
+  return !shown || wordsOf(name).includes(wordsOf(shown)) ? name : `${shown}: ${name}`;
+}
+
 /** @param {View} label @param {() => unknown} onclick @param {Props} [props] */
-export const button = (label, onclick, props) =>
-  h("button", { type: "button", onclick, ...props }, label);
+export function button(label, onclick, props = {}) {
+  const name = props["aria-label"];
+  const spoken = typeof name === "string" && { "aria-label": spokenName(label, name) };
+  return h("button", { type: "button", onclick, ...props, ...spoken }, label);
+}
 
 const ICONS = {
   dots: "M8 2.7v.6M8 7.7v.6M8 12.7v.6",

@@ -46,7 +46,10 @@ class Visit:
     def press(self, name: str, menu: str = "") -> None:
         """Press a button, or an entry of the menu with this label."""
         if menu:
-            self._click(self.frame.get_by_role("button", name=menu, exact=True))
+            # Its name may begin with what it shows: "More: Actions of db".
+            label = re.escape(menu).replace("/", r"\/")
+            named = re.compile(rf"^(\w+: )?{label}$")
+            self._click(self.frame.get_by_role("button", name=named))
         within = self.dialog if self.dialog.count() else self.frame
         role = "menuitem" if menu else "button"
         self._click(within.get_by_role(role, name=name).first)

@@ -213,7 +213,8 @@ def test_a_site_is_paired_and_its_replicas_are_listed(page, vmha):
     vmha.change(guests=[])
     visit.sees("contested")
     visit.look("site")
-    for title, guest in {"Resume": "db1", "Give up": "mail", "Forget": "shop"}.items():
+    give_up = "Give up this site's copy"
+    for title, guest in {"Resume": "db1", give_up: "mail", "Forget": "shop"}.items():
         visit.press(title, f"Actions of {guest}")
         visit.look(f"site-{title.split()[0].lower()}")
         visit.press("Cancel")
@@ -222,7 +223,7 @@ def test_a_site_is_paired_and_its_replicas_are_listed(page, vmha):
     visit.press("Cancel")
     visit.do("Send db1")
     visit.do("Drill: boot shop")
-    visit.do("Give up", {"Type the guest's name": "mail"}, menu="Actions of mail")
+    visit.do(give_up, {"Type the guest's name": "mail"}, menu="Actions of mail")
     assert [(words[1], words[-1]) for words in vmha.started[1:]] == [
         ("send", "db1"),
         ("drill", "shop"),

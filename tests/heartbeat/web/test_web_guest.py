@@ -1,10 +1,12 @@
 """The page of one guest: what it shows, and the command line of each change."""
 
+import re
 import shlex
 import time
 
 import pytest
 from lab import load
+from lab.browser import PHONE
 from lab.waiting import until
 from playwright.sync_api import expect
 
@@ -145,10 +147,22 @@ def test_the_whole_screen_is_above_the_fold_and_the_menu_says_why_not(page):
     assert box["y"] + box["height"] <= 850
     visit.look("guest")
     visit.press(MORE)
-    rename = visit.frame.get_by_role("menuitem", name="Rename db1")
+    rename = visit.frame.get_by_role("menuitem", name="Rename")
     expect(rename).to_be_disabled()
     expect(rename).to_contain_text("only a stopped guest")
+    expect(rename).to_have_accessible_name(re.compile("only a stopped guest"))
     visit.look("guest-menu")
+
+
+def test_a_button_is_named_with_the_words_that_it_shows(page):
+    visit = page("guests/db1/hardware")
+    visit.press(MORE)
+    assert visit.tab.accessibility_findings() == []
+    visit.tab.page.keyboard.press("Escape")
+    visit.at("history")
+    visit.resize(*PHONE)
+    folded = visit.frame.get_by_label("More screens")
+    expect(folded).to_have_accessible_name("History: More screens")
 
 
 # By name: the tab, the menu, the button, what is filled in, and the command line.
