@@ -157,6 +157,7 @@ def test_the_whole_screen_is_above_the_fold_and_the_menu_says_why_not(page):
 def test_a_button_is_named_with_the_words_that_it_shows(page):
     visit = page("guests/db1/hardware")
     visit.press(MORE)
+    visit.look("guest-hardware-menu")
     assert visit.tab.accessibility_findings() == []
     visit.tab.page.keyboard.press("Escape")
     visit.at("history")
