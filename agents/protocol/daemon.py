@@ -44,18 +44,40 @@ def holder(folder: str) -> int:
 def begin(argv: list[str]) -> None:
     """Start the process; it continues when this one has ended."""
     null = "/dev/null"
-    child = os.posix_spawn(
-        argv[0],
-        argv,
-        os.environ,
-        file_actions=[
-            (os.POSIX_SPAWN_OPEN, 0, null, os.O_RDONLY, 0),
-            (os.POSIX_SPAWN_OPEN, 1, null, os.O_WRONLY, 0),
-            (os.POSIX_SPAWN_OPEN, 2, null, os.O_WRONLY, 0),
-        ],
-        setsid=True,
-    )
+    try:
+        child = os.posix_spawn(
+            argv[0],
+            argv,
+            os.environ,
+            file_actions=[
+                (os.POSIX_SPAWN_OPEN, 0, null, os.O_RDONLY, 0),
+                (os.POSIX_SPAWN_OPEN, 1, null, os.O_WRONLY, 0),
+                (os.POSIX_SPAWN_OPEN, 2, null, os.O_WRONLY, 0),
+            ],
+            setsid=True,
+        )
+    except NotImplementedError:  # nothing was started
+        _begin_with_subprocess(argv)
+        return
     os.waitpid(child, 0)  # see detach
+
+
+def _begin_with_subprocess(argv: list[str]) -> None:
+    """Do the same on a Python built for glibc before 2.26, such as conda-forge's.
+
+    Its posix_spawn has no ``setsid``. The others save the 12 ms of this import.
+    """
+    import subprocess
+
+    subprocess.Popen(
+        argv,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        close_fds=False,
+        restore_signals=False,
+        start_new_session=True,
+    ).wait()
 
 
 def detach() -> None:

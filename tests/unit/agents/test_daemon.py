@@ -23,6 +23,13 @@ daemon.take_lock(sys.argv[1])
 print("held", flush=True)
 time.sleep(600)
 """
+DESCRIBE = """\
+import os, sys
+role = "leader" if os.getsid(0) == os.getpid() else "member"
+streams = [os.readlink(f"/proc/self/fd/{number}") for number in range(3)]
+with open(sys.argv[1], "w") as seen:
+    print(role, *streams, os.environ["OCF_RESOURCE_INSTANCE"], file=seen)
+"""
 
 
 @pytest.fixture
@@ -54,3 +61,35 @@ def test_a_frozen_one_is_ended(tmp_path: Path, running: subprocess.Popen[str]) -
 def test_where_none_runs_there_is_nothing_to_end(tmp_path: Path) -> None:
     assert daemon.holder(str(tmp_path / "never")) == 0
     assert daemon.end(str(tmp_path), Deadline(60)) == 0
+
+
+@pytest.fixture(params=["as built", "without setsid"])
+def build(request, monkeypatch):
+    """conda-forge's Python refuses that argument, before it starts anything."""
+    spawn = os.posix_spawn
+
+    def lacking(*words, setsid=False, **options):
+        if setsid:
+            raise NotImplementedError(
+                "posix_spawn: setsid unavailable on this platform"
+            )
+        return spawn(*words, **options)
+
+    if request.param == "without setsid":
+        monkeypatch.setattr(os, "posix_spawn", lacking)
+
+
+@pytest.mark.usefixtures("build")
+def test_it_begins_outside_the_agents_session_and_without_its_pipes(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setenv("OCF_RESOURCE_INSTANCE", "watch")
+    daemon.begin([sys.executable, "-c", DESCRIBE, str(tmp_path / "seen")])
+    seen = (tmp_path / "seen").read_text().split()
+    assert seen == ["leader", "/dev/null", "/dev/null", "/dev/null", "watch"]
+
+
+@pytest.mark.usefixtures("build")
+def test_a_missing_program_is_an_error(tmp_path):
+    with pytest.raises(FileNotFoundError):
+        daemon.begin([str(tmp_path / "missing")])
