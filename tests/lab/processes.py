@@ -9,7 +9,9 @@ from __future__ import annotations
 import os
 import signal
 import time
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING
 
 from lab.commands import environment
@@ -60,6 +62,11 @@ class Process:
 
     def signal(self, number: int) -> None:
         """Send a signal; to a process that is gone it is nothing."""
+        if not hasattr(os, "pidfd_open"):  # as in conda-forge's Python
+            if self.alive():
+                with suppress(ProcessLookupError):
+                    os.kill(self.pid, number)
+            return
         try:
             handle = os.pidfd_open(self.pid)
         except OSError:
@@ -90,9 +97,12 @@ def spawn(argv: list[str], log: Path) -> Process:
         (os.POSIX_SPAWN_OPEN, 1, str(log), append, 0o644),
         (os.POSIX_SPAWN_DUP2, 1, 2),
     ]
-    clean = environment()
+    start = partial(os.posix_spawnp, file_actions=files)
     try:
-        pid = os.posix_spawnp(argv[0], argv, clean, file_actions=files, setsid=True)
+        try:
+            pid = start(argv[0], argv, environment(), setsid=True)
+        except NotImplementedError:  # conda-forge's Python; setsid(1) keeps the pid
+            pid = start("setsid", ["setsid", *argv], environment())
     except OSError as error:
         raise CannotHost(f"{argv[0]} cannot be run: {error.strerror}") from error
     return Process.of(pid)

@@ -16,18 +16,38 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 DAY = datetime.timedelta(days=1)
+SIGNS_CERTIFICATES = x509.KeyUsage(
+    digital_signature=False,
+    content_commitment=False,
+    key_encipherment=False,
+    data_encipherment=False,
+    key_agreement=False,
+    key_cert_sign=True,
+    crl_sign=True,
+    encipher_only=False,
+    decipher_only=False,
+)
 
 
 class Authority:
-    """Signs certificates; ``path`` is its own, for ca_file."""
+    """Signs certificates; ``path`` is its own, for ca_file.
 
-    def __init__(self, folder: Path) -> None:
+    Like those of many controllers, they lack extensions that RFC 5280 requires. A
+    ``conforming`` authority adds them: Python 3.13 and later demand them by default.
+    """
+
+    def __init__(self, folder: Path, conforming: bool = False) -> None:
         self._folder = folder
+        self._conforming = conforming
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = _name("vmha test authority")
         own = _builder(self._name, self._name, self._key).add_extension(
             x509.BasicConstraints(ca=True, path_length=None), critical=True
         )
+        if conforming:
+            key_id = x509.SubjectKeyIdentifier.from_public_key(self._key.public_key())
+            own = own.add_extension(key_id, critical=False)
+            own = own.add_extension(SIGNS_CERTIFICATES, critical=True)
         self.path = folder / "authority.pem"
         signed = own.sign(self._key, hashes.SHA256())
         self.path.write_bytes(signed.public_bytes(serialization.Encoding.PEM))
@@ -41,6 +61,10 @@ class Authority:
         issuer = subject if by_itself else self._name
         names = x509.SubjectAlternativeName([_general(text) for text in addresses])
         builder = _builder(subject, issuer, key, 3 if expired else 0)
+        if self._conforming and not by_itself:
+            signer = self._key.public_key()
+            key_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer)
+            builder = builder.add_extension(key_id, critical=False)
         signed = builder.add_extension(names, critical=False).sign(
             key if by_itself else self._key, hashes.SHA256()
         )

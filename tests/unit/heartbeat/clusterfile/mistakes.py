@@ -389,7 +389,9 @@ WHOLE = [
     ("b: 1\na: &a {<<: [*a, *a], c: 1}\n", 2, "", "aliases"),
     ("a: 1\nb: 2\nc: x\0y\n", 3, "", "not valid YAML"),
     ("a: 1\nb: \x7f\n", 2, "", "not valid YAML"),
-    ("[" * 50_000, 1, "", "nested deeper"),
+    ("[" * 100, 1, "", "nested deeper"),
+    # libyaml 0.2.6 reads ahead, and meets its own limit first: "maximum nesting depth".
+    ("[" * 50_000, 1, "", "nest"),
     ("a: " + "{b: " * 50_000, 1, "", "nested deeper"),
     ("- " * 50_000 + "a", 1, "", "nested deeper"),
 ]

@@ -70,7 +70,7 @@ def test_a_login_is_sent_only_with_encryption(
 def test_a_login_is_sent_only_to_the_right_server(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    authority = Authority(tmp_path)
+    authority = Authority(tmp_path, conforming=True)
     monkeypatch.setenv("SSL_CERT_FILE", str(authority.path))
     mailbox = Mailbox(tls=authority.context(name))
     monkeypatch.setattr(mailbox, "handle_error", lambda *_: None)
