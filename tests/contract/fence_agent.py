@@ -76,7 +76,7 @@ def flags_of(parameter: ET.Element) -> set[str]:
 def loaded_for_metadata(agent: Agent) -> set[str]:
     """Return the modules that are imported to print the metadata."""
     # -X importtime names each module that is imported, on stderr.
-    command = ["/usr/bin/python3", "-I", "-X", "importtime", str(agent.path)]
+    command = [ocf_root.PYTHON, "-I", "-X", "importtime", str(agent.path)]
     text = "action=metadata\n"
     done = subprocess.run(
         command, check=True, input=text, capture_output=True, text=True

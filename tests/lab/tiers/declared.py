@@ -24,6 +24,9 @@ EVERYWHERE = (
     "python3-yaml",
 )
 
+# As in docs/how-to/pip.md: pip compiles libvirt-python.
+PIP_BUILD = ("gcc", "libvirt-dev", "pkg-config", "python3-dev")
+
 # The guests' own kernel is unpacked by the lab: nothing is added to what boots here.
 QEMU = (
     "iproute2",
@@ -264,8 +267,7 @@ TIERS = (
         verbose=True,
         workers=2,
         by_file=True,
-        # As in docs/how-to/pip.md: pip compiles libvirt-python.
-        long_packages=("gcc", "libvirt-dev", "pkg-config", "python3-dev"),
+        long_packages=PIP_BUILD,
     ),
     Tier(
         "machines",
@@ -277,6 +279,8 @@ TIERS = (
 )
 
 LEFT_OUT_BY_FAST = ("cluster", "machines")
+# These can run on another Python. The hosts of the others start the system's.
+ANY_PYTHON = ("unit", "contract", "bmc")
 
 # It mostly waits, so it runs beside the others, which give way to it: its nodes must
 # hear from each other in time.

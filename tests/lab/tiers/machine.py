@@ -15,15 +15,20 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from subprocess import DEVNULL, PIPE
 from subprocess import run as call
+
+from lab.checkout.ocf_root import OTHER_PYTHON
 
 from .child import Console, run_quietly
 
 CACHE = Path("/var/cache/vmha-dev")
 PYTHON = "/usr/bin/python3"
 REQUIREMENTS = Path(__file__).with_name("requirements.txt")
+# vmha's libraries for another Python, which cannot use those of the distribution.
+LIBRARIES = Path(__file__).with_name("libraries.txt")
 # Write the lock with `npm install --omit-lockfile-registry-resolved`, and delete its
 # "funding" and "deprecated" entries: no file here names a registry or a sponsor.
 NPM_FILES = [Path(__file__).with_name(f"package{end}.json") for end in ("", "-lock")]
@@ -48,6 +53,7 @@ def environment() -> dict[str, str]:
     start-up is measured as it is on an installed system.
     """
     dropped = ("PYTHONDONTWRITEBYTECODE", "PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV")
+    dropped += (OTHER_PYTHON,)
     kept = {name: text for name, text in os.environ.items() if name not in dropped}
     kept.update(
         DEBIAN_FRONTEND="noninteractive",
@@ -98,13 +104,36 @@ def install(packages: Sequence[str], console: Console, may_install: bool) -> Non
         _apt(console, "install", "-qq", "-y", "--no-install-recommends", *missing)
 
 
-def tools(console: Console, may_install: bool) -> Path:
-    """Return the folder of the pinned tools; make it when it is not there yet."""
-    text = REQUIREMENTS.read_text(encoding="utf-8")
-    version = call([PYTHON, "-VV"], stdout=PIPE, timeout=60, check=True).stdout
+def find_python(name: str) -> Path:
+    """Return the interpreter that ``name`` starts, behind any link or launcher."""
+    found = shutil.which(name)
+    if not found:
+        raise SetUpError(f"{name} was not found; install it, or give its path")
+    asked = [found, "-I", "-c", "import sys; print(sys.executable)"]
+    said = call(asked, stdout=PIPE, stderr=DEVNULL, timeout=60, check=False)
+    python = os.fsdecode(said.stdout.strip())
+    if said.returncode or not os.path.isfile(python):
+        raise SetUpError(f"{found} does not start a Python 3")
+    return Path(python).resolve()
+
+
+def tools(console: Console, may_install: bool, other: Path | None = None) -> Path:
+    """Return the folder of the pinned tools; make it when it is not there yet.
+
+    It is a virtual environment of the system's Python, or of the ``other`` one.
+    """
+    if other:
+        venv = [str(other), "-m", "venv"]
+        files = [REQUIREMENTS, LIBRARIES]
+    else:
+        venv = [PYTHON, "-m", "venv", "--system-site-packages"]
+        files = [REQUIREMENTS]
+    text = "".join(file.read_text(encoding="utf-8") for file in files)
+    version = call([venv[0], "-VV"], stdout=PIPE, timeout=60, check=True).stdout
     digest = hashlib.sha256(text.encode() + version).hexdigest()[:12]
     place = CACHE / digest
-    _provide(place, text.split(), _with_pip, console, may_install)
+    pinned = text.split()
+    _provide(place, pinned, partial(_with_pip, venv, pinned), console, may_install)
     return place
 
 
@@ -151,12 +180,12 @@ def _with_npm(place: Path, console: Console) -> None:
     _run(console, argv, NPM_LIMIT_S)
 
 
-def _with_pip(place: Path, console: Console) -> None:
+def _with_pip(
+    venv: Sequence[str], pinned: Sequence[str], place: Path, console: Console
+) -> None:
     pip = (str(place / "bin/python"), "-m", "pip", "install", "-q", "--no-input")
-    venv = (PYTHON, "-m", "venv", "--system-site-packages", str(place))
-    _run(console, venv, PIP_LIMIT_S)
-    options = ("--disable-pip-version-check", "-r", str(REQUIREMENTS))
-    _run(console, (*pip, *options), PIP_LIMIT_S)
+    _run(console, (*venv, str(place)), PIP_LIMIT_S)
+    _run(console, (*pip, "--disable-pip-version-check", *pinned), PIP_LIMIT_S)
 
 
 def _installed(package: str) -> bool:

@@ -11,17 +11,20 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
+from lab.checkout.ocf_root import OTHER_PYTHON
 from lab.processes import RUN_MARK
 
 from . import javascript, leftovers, machine, parts, report
 from .child import Console, run, run_quietly
 from .declared import (
+    ANY_PYTHON,
     BESIDE,
     EMULATED,
     EVERYWHERE,
     GIVES_WAY,
     LEFT_OUT_BY_FAST,
     ONE_TEST_S,
+    PIP_BUILD,
     SILENT_S,
     TIERS,
     TIMED,
@@ -80,6 +83,8 @@ def main() -> int:
         chosen = _chosen(options)
     except parts.UnknownName as error:
         parser.error(str(error))
+    if options.python and any(part.tier.name not in ANY_PYTHON for part in chosen):
+        parser.error(f"--python runs only these tiers: {', '.join(ANY_PYTHON)}")
     if options.list:
         print(*report.listing(parts.split(chosen)), sep="\n")
         return 0
@@ -134,6 +139,12 @@ def _parser() -> argparse.ArgumentParser:
         "what the tier packages installs into: 12 (default) or 13",
     )
     parser.add_argument(
+        "--python",
+        metavar="PROGRAM",
+        help="use this Python, with vmha's libraries from PyPI, for the tiers "
+        + ", ".join(ANY_PYTHON),
+    )
+    parser.add_argument(
         "--verbose", action="store_true", help="show the tests' output as it comes"
     )
     parser.add_argument("--seed", type=int, help="repeat the random choices of a run")
@@ -164,13 +175,20 @@ def _run(chosen: list[Part], options: argparse.Namespace, console: Console) -> i
     javascript = any(tier.javascript for tier in tiers)
     if javascript:
         machine.require_node()
+    python = None
+    if options.python:
+        python = machine.find_python(options.python)
+        console.line(f"Python: {python}")
+        needed += PIP_BUILD
     machine.install(needed, console, not options.no_install)
-    tools = machine.tools(console, not options.no_install)
+    tools = machine.tools(console, not options.no_install, python)
     if javascript:
         machine.javascript_tools(console, not options.no_install)
     commit = report.commit(ROOT)
     mark = leftovers.new_mark()
     environment = {**machine.environment(), **machine.caches(tools), RUN_MARK: mark}
+    if python:
+        environment[OTHER_PYTHON] = str(tools / "bin/python")
     plan = Plan(
         chosen, options.long, seed, options.suite, tools, environment, options.verbose
     )
@@ -251,6 +269,8 @@ def _chosen(options: argparse.Namespace) -> list[Part]:
     """Pick what runs, always in the tiers' order; naming a tier overrides --fast."""
     tiers = [parts.whole(tier, ROOT) for tier in TIERS]
     left_out = LEFT_OUT_BY_FAST if options.fast else ()
+    if options.python and not options.names:
+        return [tier for tier in tiers if tier.name in ANY_PYTHON]
     if not options.names:
         return [tier for tier in tiers if tier.name not in left_out]
     chosen = parts.named(options.names, tiers, left_out)
