@@ -52,6 +52,13 @@ def test_the_executables_of_the_tests_import_the_checkout(run, tmp_path):
         assert done.returncode == 0, done.stderr
 
 
+def test_the_executables_start_the_python_of_the_tests(tmp_path):
+    executable = ocf_root.build(tmp_path) / "sbin/vmha"
+    python = executable.read_text().split()[0].removeprefix("#!")
+    said = subprocess.check_output([python, "-VV"], text=True, timeout=60)
+    assert said.strip() == f"Python {sys.version}"
+
+
 def test_the_agents_that_a_host_gets_import_their_copy(run, tmp_path):
     installed.install(SimpleNamespace(path=lambda inside: tmp_path / inside[1:]))
     script = f"mount --bind {tmp_path}/run /run; exec {installed.AGENT} meta-data"
