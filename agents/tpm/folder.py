@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
-from vmha.agents.protocol import daemon, process
+from vmha.agents.protocol import daemon, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.tpm import record, swtpm, volume
@@ -103,7 +103,7 @@ def _is_unmounted(point: Path, deadline: Deadline) -> bool:
 
 def _mount(point: Path, deadline: Deadline) -> None:
     for folder in (point.parent, point):
-        if not folder.exists():
+        if not vfs.exists(folder):
             folder.mkdir(exist_ok=True)
             folder.chmod(0o711)
     result = process.run([*MOUNT, "vmha-tpm", str(point)], deadline)

@@ -14,7 +14,7 @@ import signal
 from contextlib import suppress
 from pathlib import Path
 
-from vmha.agents.protocol import linux
+from vmha.agents.protocol import linux, vfs
 
 PID_FILES = Path("/run/libvirt/qemu/swtpm")
 VERSION_FOLDER = "tpm2"
@@ -25,7 +25,7 @@ STOPS_S = 0.001
 
 def find(folder: Path) -> int:
     """Return the process id of the swtpm with this state folder, 0 for none."""
-    for file in PID_FILES.glob("*.pid"):
+    for file in vfs.glob(PID_FILES, "*.pid"):
         with suppress(OSError, ValueError):  # it is starting, or has ended
             pid = int(file.read_bytes())
             if f"\0dir={folder},".encode() in Path(f"/proc/{pid}/cmdline").read_bytes():

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.acceptance import counter
 from vmha.heartbeat.acceptance.commands import OK, Commands
@@ -98,9 +98,9 @@ def remove(
         for path, why in removal.plan.get("keeps", {}).items():
             if not (journal.folder and Path(path).is_relative_to(journal.scratch)):
                 raise Refused(f"{path} stays ({why}): delete it yourself")
-    if journal.folder and journal.scratch.exists():
+    if journal.folder and vfs.exists(journal.scratch):
         _delete_own_files(journal)
-        if journal.scratch.exists():
+        if vfs.exists(journal.scratch):
             context.notice(f"warning: {journal.scratch} stays: it has other files")
     shutil.rmtree(FOLDER)
 
@@ -112,13 +112,13 @@ def _delete_own_files(journal: Journal) -> None:
     """
     folders = [journal.scratch / name for name in ("backups", "disks")]
     for folder in folders:
-        for path in list(folder.glob(f"*{journal.guest}*")):
-            if path.is_dir():
+        for path in list(vfs.glob(folder, f"*{journal.guest}*")):
+            if vfs.is_dir(path):
                 shutil.rmtree(path)
             else:
                 path.unlink()
     for folder in (*folders, journal.scratch):
-        if folder.is_dir() and not any(folder.iterdir()):
+        if vfs.is_dir(folder) and not any(folder.iterdir()):
             folder.rmdir()
 
 

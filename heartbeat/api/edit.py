@@ -15,7 +15,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.apply import cluster_file
 from vmha.heartbeat.apply.change import ChangeOutcome, Limits
@@ -174,7 +174,7 @@ class WorkingCopy:
 
     def close(self) -> None:
         """Delete the file, unless it has a text that would be lost."""
-        if not self.path.exists():
+        if not vfs.exists(self.path):
             return
         if self.is_applied or self.path.read_bytes() == self.base.encode():
             self.path.unlink()

@@ -13,7 +13,7 @@ import sysconfig
 from collections.abc import Iterator
 from pathlib import Path
 
-from vmha.agents.protocol import events, files
+from vmha.agents.protocol import events, files, vfs
 from vmha.heartbeat.operation.errors import CannotDo
 
 PACKAGED = "#!/usr/bin/python3 -I\n"
@@ -68,7 +68,9 @@ def _brought(folder: str) -> list[Path]:
     """Return vmha's executables in a folder of this environment."""
     place = Path(sysconfig.get_path("data")) / folder
     names = ("fence_vmha_*",) if folder == FENCES else ("*",)
-    paths = [path for name in names for path in place.glob(name) if path.is_file()]
+    paths = [
+        path for name in names for path in vfs.glob(place, name) if vfs.is_file(path)
+    ]
     return [p for p in paths if p.read_text(encoding="utf-8").startswith(PACKAGED)]
 
 

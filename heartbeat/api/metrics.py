@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from vmha.agents.cib import Configuration
 from vmha.agents.health.node import published
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
@@ -137,7 +138,7 @@ def _own_name(context: Context, deadline: Deadline) -> str:
 def _lags(cib: Configuration, is_kept: bool) -> tuple[lags.Lag, ...]:
     """Return how far the replicas are behind; as the timer, ask both sites."""
     notes = lags.read()
-    if is_kept and (notes or replicas.sites_folder().exists() or lags.of(cib, {})):
+    if is_kept and (notes or vfs.exists(replicas.sites_folder()) or lags.of(cib, {})):
         from vmha.heartbeat.site import survey
 
         notes = survey.look(cib)

@@ -11,6 +11,7 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.heartbeat.cluster import connections
 from vmha.heartbeat.cluster.parallel import together
@@ -109,7 +110,7 @@ def _ask_owner(
     context: Context, nodes: Nodes, ident: str, offset: int = 0, cancels: bool = False
 ) -> TaskReport:
     node, _ = tasks.split(ident)
-    if node == nodes.own or tasks.path_of(ident).exists():
+    if node == nodes.own or vfs.exists(tasks.path_of(ident)):
         return of_node(context, ident, offset, cancels)
     how = "--cancel" if cancels else f"--offset={offset}"
     try:

@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import AgentError
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.apply.proposal import Proposal
@@ -60,6 +61,6 @@ def _restored(folder: str, cluster: str, guests: list[str]) -> list[str]:
     restored = []
     for guest in guests:
         record = restores.RestoreRecord(Path(folder, name_for(guest)), cluster)
-        if (record.folder / restores.FILE).exists():
+        if vfs.exists(record.folder / restores.FILE):
             restored.append(guest)
     return restored

@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import lock_on_storage
 from vmha.heartbeat.records import copies
@@ -47,7 +47,7 @@ def begun(
     while True:
         place = folder / copies.name_of(named_s)
         named_s += 1
-        if not (place.exists() or place.name in taken):
+        if not (vfs.exists(place) or place.name in taken):
             with suppress(FileExistsError):
                 mark = place.with_suffix(UNFINISHED).open("xb", buffering=0)
                 break
@@ -72,20 +72,20 @@ def begun(
 
 def _clear(folder: Path, owner: Owner) -> None:
     """Delete the owner's unfinished copies, and those that others have abandoned."""
-    for rest in folder.glob(f"{NAMES}{DELETED}"):
+    for rest in vfs.glob(folder, f"{NAMES}{DELETED}"):
         shutil.rmtree(rest, ignore_errors=True)
-    for name in {one.stem for one in folder.glob(f"{NAMES}*")}:
+    for name in {one.stem for one in vfs.glob(folder, f"{NAMES}*")}:
         place = folder / name
         mark = folder / f"{name}{UNFINISHED}"
         with suppress(OSError), ExitStack() as files:
             is_own = False
-            if mark.exists():
+            if vfs.exists(mark):
                 file = files.enter_context(mark.open("r+b"))
                 if not lock_on_storage(file, fcntl.LOCK_EX | fcntl.LOCK_NB):
                     continue
-                is_own = file.read() == str(owner).encode() or not place.exists()
-            if not (place / copies.RECORD).exists():
-                if not (is_own or _is_abandoned([mark, place, *place.glob("*")])):
+                is_own = file.read() == str(owner).encode() or not vfs.exists(place)
+            if not vfs.exists(place / copies.RECORD):
+                if not (is_own or _is_abandoned([mark, place, *vfs.glob(place, "*")])):
                     continue
                 shutil.rmtree(place, ignore_errors=True)
                 durable.sync_folder(folder)
@@ -93,7 +93,7 @@ def _clear(folder: Path, owner: Owner) -> None:
 
 
 def _is_abandoned(paths: Sequence[Path]) -> bool:
-    written = [path.stat().st_mtime for path in paths if path.exists()]
+    written = [path.stat().st_mtime for path in paths if vfs.exists(path)]
     return time.time() - max(written, default=0.0) > ABANDONED_S
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.backup.hold import NAMES, UNFINISHED
@@ -63,7 +63,7 @@ class BackupMove:
         every = store.read()
         if unreadable := store.unreadable(every):
             raise Refused(min(unreadable.values()))
-        is_seen = store.folder.exists() or self.target.exists()
+        is_seen = vfs.exists(store.folder) or vfs.exists(self.target)
         if self._renaming.has_backups and not is_seen:
             raise Refused(f"{store.folder} is missing on this node: mount its storage")
         self._require_no_restore()
@@ -74,10 +74,11 @@ class BackupMove:
         if own:
             self._require_movable()
         for copy in own:
-            if (taken := self.target / copy.name).exists():
+            if vfs.exists(taken := self.target / copy.name):
                 raise Refused(f"{taken} is another backup: move it away")
         read = [store.folder / copy.name / DEFINITION for copy in own]
-        if any(map(_is_locked, [*read, *store.folder.glob(NAMES + UNFINISHED)])):
+        marks = vfs.glob(store.folder, NAMES + UNFINISHED)
+        if any(map(_is_locked, [*read, *marks])):
             raise Refused(
                 f"a backup of {store.guest} is being written, verified or sent: try "
                 "again when that has ended"
@@ -92,7 +93,7 @@ class BackupMove:
             context, hosts, lambda host: inventory.run(context, host, script)
         )
         for host, answer in answers.items():
-            if not all(Path(path).exists() for path in answer.splitlines()):
+            if not all(vfs.exists(Path(path)) for path in answer.splitlines()):
                 raise Refused(
                     f"{host} has backups in {folder} that this node lacks: mount the "
                     "same storage there on every node"
@@ -125,7 +126,9 @@ class BackupMove:
 
     def _arrived(self) -> list[Path]:
         """Return its copies in the new folder, whichever name their records have."""
-        places = sorted(file.parent for file in self.target.glob(f"{NAMES}/{RECORD}"))
+        places = sorted(
+            file.parent for file in vfs.glob(self.target, f"{NAMES}/{RECORD}")
+        )
         return [place for place in places if self._owner.owns(copies.at(place))]
 
     def _keep_drills(self, context: Context, drills: list[trials.Trial]) -> None:
@@ -138,7 +141,7 @@ class BackupMove:
 
     def _require_movable(self) -> None:
         for folder in (self._store.folder, self.target):
-            if folder.is_symlink() or "." in mounts_in(str(folder)):
+            if vfs.is_symlink(folder) or "." in mounts_in(str(folder)):
                 raise Refused(
                     f"{folder} is a mount point or a link, so the backups cannot move: "
                     "make it a plain folder"
@@ -148,7 +151,7 @@ class BackupMove:
         """Its record has the old paths, and its previous disks have the old names."""
         for folder in (self._store.folder, self.target):
             is_open = restores.RestoreRecord(folder, self._store.cluster).read()
-            if not (is_open or (folder / restores.FILE).exists()):
+            if not (is_open or vfs.exists(folder / restores.FILE)):
                 continue
             if folder == self.target:
                 raise Refused(f"{folder} has an earlier guest's restore: move it away")

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_uuid
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, read_text
@@ -143,7 +144,8 @@ class Store:
         """
         names = {copy.name for copy in found}
         reasons = {}
-        for record in sorted(self.folder.glob(f"????-??-??T??????Z/{copies.RECORD}")):
+        pattern = f"????-??-??T??????Z/{copies.RECORD}"
+        for record in sorted(vfs.glob(self.folder, pattern)):
             place = record.parent
             if place.name not in names:
                 try:
@@ -151,7 +153,7 @@ class Store:
                 except Newer as error:
                     reasons[place.name] = str(error)
                 except Refused:
-                    if record.exists():
+                    if vfs.exists(record):
                         reasons[place.name] = (
                             f"the record of the backup {place.name} is damaged, so it "
                             f"cannot be verified; move {place} away"
@@ -184,7 +186,7 @@ class Store:
                 if is_due(copies.at(self.folder / copy.name)):
                     read.append(self.reread(copy, say))
             except Refused:
-                if (self.folder / copy.name).exists():
+                if vfs.exists(self.folder / copy.name):
                     raise
         return read
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document, parse
 from vmha.agents.domainxml.identity import declared_uuid
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.firmware import store_of
@@ -50,7 +50,7 @@ def require_state(form: DiskForm, place: Path) -> None:
     definition = _definition(place)
     if not firmware.has_emulated_tpm(definition):
         return
-    if not (firmware.has_plain_tpm(definition) and (place / tpm.IN_COPY).exists()):
+    if not (firmware.has_plain_tpm(definition) and vfs.exists(place / tpm.IN_COPY)):
         raise Refused(
             f"the backup {place.name} lacks the state of a plain TPM 2.0: choose "
             "another one, or make a guest with a new TPM by --as NAME"
@@ -77,7 +77,7 @@ def give_back(form: DiskForm, new: Sequence[Volume], place: Path, aside: str) ->
         file = tpm_file(declared_uuid(definition))
         durable.make_folders(file.parent, 0o700)
         file.parent.parent.chmod(0o711)
-        if file.exists() and not state.startswith(file.read_bytes()):
+        if vfs.exists(file) and not state.startswith(file.read_bytes()):
             durable.rename(file, file.parent.with_name(f"{file.name}.{aside}"))
         file.unlink(missing_ok=True)  # an interrupted restore has begun it
         with images.written(str(file)):
@@ -88,7 +88,7 @@ def give_back(form: DiskForm, new: Sequence[Volume], place: Path, aside: str) ->
 def why_unfit(place: Path, now: Document) -> str:
     """Return why a backup has no state for the guest's present volume, or ""."""
     then = _definition(place)
-    if not (place / tpm.IN_COPY).exists():
+    if not vfs.exists(place / tpm.IN_COPY):
         return "the backup has none"
     if declared_uuid(then) != declared_uuid(now) or not firmware.has_plain_tpm(then):
         return "the guest's UUID or <tpm> has changed"

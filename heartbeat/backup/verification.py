@@ -13,6 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from vmha.agents.domainxml import document
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.restore.blocks import SUFFIX
 from vmha.heartbeat.domain import renamed
@@ -160,12 +161,12 @@ def _missing(copy: Copy, place: Path) -> str:
             backing = images.backing_file(place / file)
             if backing and backing != f"../{copy.parent}/{file}":
                 return f"{file} builds on {backing}, which its record does not name"
-            if backing and not (place / backing).exists():
+            if backing and not vfs.exists(place / backing):
                 return f"{file} builds on {backing}, which is missing"
         if not copy.checksums:  # version 1 has them only for disks
             file = DEFINITION
             document.parse((place / file).read_text("utf-8"), file)
-            if (place / NVRAM).exists() and not (place / NVRAM).stat().st_size:
+            if vfs.exists(place / NVRAM) and not (place / NVRAM).stat().st_size:
                 return f"{NVRAM} is empty"
     except OSError as error:
         return f"{file} cannot be read: {error.strerror}"

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import parse
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import tpm
 from vmha.heartbeat.domain import identity
@@ -25,7 +26,7 @@ from vmha.heartbeat.storage.tpm import SIZE_BYTES as TPM_BYTES
 def contents(copy: Copy, place: Path) -> dict[str, int]:
     """Return the files of a backup that become volumes, with a guest's size of each."""
     sizes = {str(place / disk.file): disk.size_bytes for disk in copy.disks}
-    if (place / NVRAM).exists():
+    if vfs.exists(place / NVRAM):
         sizes[str(place / NVRAM)] = (place / NVRAM).stat().st_size
     return sizes
 
@@ -69,7 +70,7 @@ def check_whole(
     copied = {disk.target for disk in copy.disks}
     if copy.is_container:
         raise Refused(f"{copy.name} has a container: it cannot be on a {storage.noun}")
-    if identity.at(root, "os/nvram") and not (place / NVRAM).exists():
+    if identity.at(root, "os/nvram") and not vfs.exists(place / NVRAM):
         raise Refused(f"the backup {copy.name} lacks the UEFI variables")
     for disk in Definition(root).disks:
         if storage.is_volume(disk.location) and disk.target not in copied:

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from vmha.agents.cib import Configuration, guest_clusters
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
@@ -79,7 +79,7 @@ def authorize(wanted: list[str], comment: str) -> None:
         durable.sync_name(path.parent)
         content = os.fsencode("".join(f"{text}\n" for text in lines))
         write_atomically(
-            str(path), content, like=path.stat() if path.exists() else None
+            str(path), content, like=path.stat() if vfs.exists(path) else None
         )
     except OSError as error:
         if wanted:

@@ -26,6 +26,7 @@ from vmha.agents.hypervisor.connection import connect
 from vmha.agents.hypervisor.errors import Unsupported
 from vmha.agents.hypervisor.uri import LXC
 from vmha.agents.pacemaker import Cluster
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.vm.frozen import Frozen
@@ -208,7 +209,7 @@ class Standstill:
     def check(self) -> None:
         """Tell guard and monitor that the work goes on; raises Refused to end it."""
         is_needed = any(self._store.is_held(self.guest, a) for a in (STOPS, MOVES))
-        if is_needed or not self._freezer.file.exists():
+        if is_needed or not vfs.exists(self._freezer.file):
             raise GaveWay("the cluster needed the guest")
         if self._guard and self._guard.stdin:
             if self._limit.expired():

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.identity import declared_uuid
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.tpm import volume
 from vmha.heartbeat.domain.disks import nvram_device
@@ -65,7 +65,7 @@ class State:
 
     def _tpm_files(self, own: Path) -> dict[str, Path]:
         """Lay out a folder as libvirt's default one, which has a folder per version."""
-        if not own.is_dir():
+        if not vfs.is_dir(own):
             return {f"{TPM}/{own.name}": own}
         inside = Path(TPM)
         pattern = f"*/{SWTPM_FILES}"
@@ -73,21 +73,23 @@ class State:
             is_old = "1.2" in self._running.attributes("devices/tpm/backend", "version")
             inside = inside / ("tpm1.2" if is_old else "tpm2")
             pattern = SWTPM_FILES
-        files = sorted(own.glob(pattern))
+        files = sorted(vfs.glob(own, pattern))
         return {str(inside / file.relative_to(own)): file for file in files}
 
     def _read(self, what: str, place: str, files: Mapping[str, Path]) -> None:
         count = len(self.contents)
         for name, file in files.items():
             with suppress(FileNotFoundError):  # swtpm deletes some of its files
-                if file.is_file() and (content := file.read_bytes()):
+                if vfs.is_file(file) and (content := file.read_bytes()):
                     self.origins[name] = origin(str(file))
                     self.contents[name] = content
         if len(self.contents) == count:
             why = (
-                "is no file" if Path(place).is_block_device() else "is missing or empty"
+                "is no file"
+                if vfs.is_block_device(Path(place))
+                else "is missing or empty"
             )
-            self.missing_count += not Path(place).is_block_device()
+            self.missing_count += not vfs.is_block_device(Path(place))
             self.left_out.append(f"{what} ({place} {why})")
 
 

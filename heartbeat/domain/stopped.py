@@ -19,6 +19,7 @@ from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.domainxml import document
 from vmha.agents.domainxml.identity import declared_name, declared_uuid
 from vmha.agents.hypervisor import virsh
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm import firmware
 from vmha.heartbeat.cluster import connections, ownership
@@ -269,6 +270,6 @@ def _stamp_of_trees(folders: Sequence[Folder], work: Work) -> int:
             work.advance()
             entry = waiting.pop()
             total_ns += entry.lstat().st_ctime_ns
-            if not entry.is_symlink() and entry.is_dir():
+            if not vfs.is_symlink(entry) and vfs.is_dir(entry):
                 waiting.extend(set(entry.iterdir()) - mounts)
     return total_ns

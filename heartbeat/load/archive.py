@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.heartbeat.load.rates import LONGEST_S, Measurement, Rates
@@ -54,7 +54,7 @@ class Archive:
         have ``left`` need updates too, because only an update completes a step.
         """
         self._folder.mkdir(0o700, parents=True, exist_ok=True)
-        existing = {path.stem for path in self._folder.glob("*.rrd")}
+        existing = {path.stem for path in vfs.glob(self._folder, "*.rrd")}
         commands = []
         for key, measurement in measurements.items():
             began_s = at_s - round(measurement.length_s)
@@ -77,14 +77,15 @@ class Archive:
 
     def prune(self, now_s: float, present: Collection[str]) -> None:
         """Delete the files that no graph reaches back to."""
-        for path in self._folder.glob("*.rrd*"):  # also those of a killed create
+        # Also those of a killed create.
+        for path in vfs.glob(self._folder, "*.rrd*"):
             is_used = path.stem in present and path.suffix == ".rrd"
             if not is_used and now_s - path.stat().st_mtime > KEPT_S:
                 path.unlink()
 
     def rows(self, key: str, start_s: int, end_s: int, step_s: int) -> list[Row]:
         """Return the steps between two times in which something was measured here."""
-        if not (self._folder / f"{key}.rrd").exists():
+        if not vfs.exists(self._folder / f"{key}.rrd"):
             return []
         fetch = f"fetch {key}.rrd AVERAGE -r {step_s} -s {start_s} -e {end_s - 1}"
         (answer,) = self._run([fetch])

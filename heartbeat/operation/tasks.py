@@ -19,6 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, TextIO
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.formats import BadRecord
@@ -194,11 +195,11 @@ def listed() -> TaskReport:
     """Return all tasks, the oldest first; raises OSError."""
     tasks = []
     unreadable = []
-    for path in FOLDER.glob("*.json"):
+    for path in vfs.glob(FOLDER, "*.json"):
         try:
             tasks.append(_current(path))
         except (BadRecord, Refused) as error:
-            if path.exists():  # else it has just been pruned
+            if vfs.exists(path):  # else it has just been pruned
                 unreadable.append(str(error))
     return TaskReport(sorted(tasks, key=lambda task: task.started_s), (*unreadable,))
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.formats import BadRecord
 from vmha.agents.restore.overlay import PIN
 from vmha.heartbeat.records.copies import Copy, ancestors
@@ -107,7 +108,7 @@ def alerts(cib: Configuration) -> dict[str, str]:
 def needed(folder: Path, copies: Sequence[Copy]) -> set[str]:
     """Return those copies in a folder that a guest of any cluster runs from."""
     pinned = set()
-    for pin in folder.glob(f"*.{PIN}"):
+    for pin in vfs.glob(folder, f"*.{PIN}"):
         with suppress(FileNotFoundError):
             pinned.add(pin.read_text("utf-8", "replace"))
     chains = (ancestors(c, copies) or copies for c in copies if c.name in pinned)

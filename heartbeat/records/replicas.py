@@ -19,7 +19,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused, Unreachable
 from vmha.agents.protocol.files import name_for
@@ -174,7 +174,7 @@ def sites_folder() -> Path:
 
 def pairings() -> dict[str, Pairing]:
     """Return this node's pairings by the other site's name; raises BadRecord."""
-    records = map(PAIRING.load, sorted(sites_folder().glob(f"*/{SITE}")))
+    records = map(PAIRING.load, sorted(vfs.glob(sites_folder(), f"*/{SITE}")))
     return {record.site: record for record in records if record}
 
 

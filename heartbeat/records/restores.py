@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
 from vmha.heartbeat.text.record import Record
@@ -134,7 +134,7 @@ class RestoreRecord:
     def remove_if_unused(self) -> None:
         """Delete the folder if a killed command has left it without any content."""
         with suppress(OSError):
-            for draft in self.folder.glob(f"{FILE}.*.new"):
+            for draft in vfs.glob(self.folder, f"{FILE}.*.new"):
                 draft.unlink()
             self.folder.rmdir()
             durable.sync_name(self.folder)
@@ -142,7 +142,7 @@ class RestoreRecord:
     def remove(self) -> None:
         """Delete all that is kept with the record, and the record last."""
         try:
-            for file in self.folder.glob("*"):
+            for file in vfs.glob(self.folder, "*"):
                 if file != self._file:
                     file.unlink()
             durable.sync_name(self._file)

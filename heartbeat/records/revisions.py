@@ -20,7 +20,7 @@ from typing import NamedTuple
 from lxml import etree
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import write_atomically
@@ -167,7 +167,10 @@ class Revisions:
             return
         needed = [checksum, *filter(None, self.get(checksum, cib).earlier)]
         self._fetch(needed, cib)
-        for path in (*self.folder.glob("*.json"), *self.folder.glob("*.new")):
+        for path in (
+            *vfs.glob(self.folder, "*.json"),
+            *vfs.glob(self.folder, "*.new"),
+        ):
             with suppress(FileNotFoundError):
                 if path.stem not in needed and path.stat().st_mtime < now_s - UNUSED_S:
                     path.unlink()

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.files import write_atomically
 from vmha.agents.protocol.formats import BadRecord
 from vmha.heartbeat.cluster.locks import lock_on_storage
@@ -158,7 +159,7 @@ def add(folder: Path, trial: Trial) -> None:
     path = folder / FILE
     with (folder / LOCK).open("ab") as lock:  # another cluster may use the folder
         lock_on_storage(lock, fcntl.LOCK_EX)
-        text = path.read_text("utf-8", "backslashreplace") if path.exists() else ""
+        text = path.read_text("utf-8", "backslashreplace") if vfs.exists(path) else ""
         history = History(text, path)
         entries = [*history.entries, (_line(trial._asdict()), trial)]
         whose = ((trial.cluster, trial.uuid), ("", ""))

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.files import name_for, write_atomically
 from vmha.heartbeat.text.record import Record
 
@@ -36,7 +37,7 @@ def read() -> dict[str, str]:
     """Return the warnings of all topics; each key begins with its topic."""
     return {
         f"{path.stem} {key}": text
-        for path in sorted(Path(FOLDER).glob("*.json"))
+        for path in sorted(vfs.glob(Path(FOLDER), "*.json"))
         for key, text in (FORMAT.cached(path) or {}).items()
     }
 

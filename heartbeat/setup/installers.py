@@ -14,6 +14,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.protocol import vfs
+
 UNWANTED = (
     "fence-agents",
     "qemu-system-gui",
@@ -146,7 +148,7 @@ DNF = Installer(
 
 def package_files(folder: Path) -> list[Path]:
     """Return vmha's packages in a folder, for any system."""
-    return sorted([*folder.glob(APT.files), *folder.glob(DNF.files)])
+    return sorted([*vfs.glob(folder, APT.files), *vfs.glob(folder, DNF.files)])
 
 
 def archive(files: Mapping[str, bytes]) -> str:

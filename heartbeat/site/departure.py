@@ -20,7 +20,7 @@ from vmha.agents.cib.stopped import why_unproven
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.document import Document
 from vmha.agents.domainxml.identity import declared_uuid
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import locks
@@ -62,7 +62,7 @@ def alone(paired: Pairing, guest: str, wait_s: float = WAITS_S) -> Iterator[None
     """Keep other moves, failovers and copies of a guest out, on all nodes."""
     busy = f"a move, a failover or the copy of its unsent changes uses {guest}: wait"
     with store.refusing(paired.root):
-        if not (paired.root / replicas.MARK).exists():
+        if not vfs.exists(paired.root / replicas.MARK):
             raise replicas.unmounted(paired)
         path = f"{paired.root}/{guest}.move.lock"
         with locks.locked(path, busy, deadline=Deadline(wait_s)):
@@ -183,7 +183,7 @@ def _keep_and_adopt(
     replica = as_replica(paired, guest, own, None)
     kept = place / f"{UNSENT}{epoch}"
     number = 1
-    while kept.exists():
+    while vfs.exists(kept):
         number += 1
         kept = place / f"{UNSENT}{epoch}-{number}"
     _keep(context, paired, own, kept)
@@ -242,7 +242,7 @@ def _keep(context: Context, paired: Pairing, own: Document, kept: Path) -> None:
         )
         xml = identity.link_down(identity.renewed(own.text, who).xml)
         state.keep(new, {**files, CONFIG: xml.encode()})
-        access.make_searchable(*new.glob(TPM))  # as swtpm needs it
+        access.make_searchable(*vfs.glob(new, TPM))  # as swtpm needs it
         durable.rename(new, kept)
     finally:
         shutil.rmtree(new, ignore_errors=True)

@@ -17,7 +17,7 @@ from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol import durable, process
+from vmha.agents.protocol import durable, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
@@ -81,7 +81,7 @@ def _with_unmanaged(resources: list[Identity], lists: Iterable[str]) -> list[Ide
 
 def _lists(paired: Pairing) -> Iterator[str]:
     """A failover does without a host that stays silent, so its list expires."""
-    for file in sorted((paired.root / LISTS).glob("*.txt")):
+    for file in sorted(vfs.glob(paired.root / LISTS, "*.txt")):
         with suppress(FileNotFoundError):
             if time.time() - file.stat().st_mtime < lags.SILENT_S:
                 yield file.read_text("utf-8", "replace")

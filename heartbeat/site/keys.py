@@ -16,7 +16,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from vmha.agents.protocol import durable, process
+from vmha.agents.protocol import durable, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
@@ -58,14 +58,14 @@ def check(kind: str, pattern: str, texts: Iterable[str]) -> None:
 
 def own_host_keys() -> tuple[str, ...]:
     """Return this node's public host keys."""
-    files = sorted(Path(HOST_KEYS).glob("ssh_host_*_key.pub"))
+    files = sorted(vfs.glob(Path(HOST_KEYS), "ssh_host_*_key.pub"))
     return tuple(" ".join(file.read_text("latin-1").split()[:2]) for file in files)
 
 
 def public(paired: Pairing) -> str:
     """Return this site's public key for another site; the first call makes the key."""
     _make_folder(paired)
-    if not (paired.keys / KEY).exists():
+    if not vfs.exists(paired.keys / KEY):
         with TemporaryDirectory(dir=paired.keys) as folder:
             _run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{folder}/new")
             write_atomically(str(paired.keys / KEY), Path(folder, "new").read_bytes())
@@ -116,7 +116,7 @@ def remove(paired: Pairing) -> None:
     if not others:
         _timers("disable")
     (paired.keys / KEY).unlink(missing_ok=True)
-    if paired.keys.exists():
+    if vfs.exists(paired.keys):
         shutil.rmtree(paired.keys)
     durable.sync_name(paired.keys)
 

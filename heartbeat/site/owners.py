@@ -19,7 +19,7 @@ from vmha.agents.cib.constraints import last_result
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol import durable, process
+from vmha.agents.protocol import durable, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster import answers, locks, ownership, transition
@@ -309,7 +309,7 @@ class Owners:
         return state
 
     def _of_server(self) -> etree._Element:
-        if not (self._paired.root / replicas.MARK).exists():
+        if not vfs.exists(self._paired.root / replicas.MARK):
             raise replicas.unmounted(self._paired)
         stored = FORMAT.load(self._paired.root / FILE) or ServerOwners({})
         holdings = {g: Holding(r, r.is_ours) for g, r in stored.guests.items()}

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from vmha.agents import pacemaker
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for, write_atomically
@@ -130,7 +130,7 @@ def _describe(context: Context, request: Keys) -> Facts:
 
 def _look(_: Context, request: Keys) -> Facts:
     folder = Path(os.path.realpath(request.paired.folder))
-    if not (folder if folder.exists() else folder.parent).is_dir():
+    if not vfs.is_dir(folder if vfs.exists(folder) else folder.parent):
         raise Refused(f"{folder} cannot be a folder for replicas: is it mounted?")
     if (share := _share(request.paired)) and share.locks == shares.LOCAL:
         raise Refused(
@@ -157,7 +157,7 @@ def _prepare(context: Context, request: Keys) -> Facts:
     if paired.site in replicas.pairings():
         store.require_mounted(paired)
     with ExitStack() as undo:
-        if not folder.exists():
+        if not vfs.exists(folder):
             folder.mkdir()
             undo.callback(folder.rmdir)
             folder.chmod(store.SEARCHABLE)
@@ -180,7 +180,7 @@ def _prepare(context: Context, request: Keys) -> Facts:
 def _see(_: Context, request: Keys) -> Facts:
     probe = Path(request.paired.folder)
     os.listdir(probe.parent.parent)  # NFS forgets that the folder was missing
-    if not probe.exists():
+    if not vfs.exists(probe):
         raise Refused(f"{probe.parent} is not on storage that all nodes share")
     return Facts()
 
@@ -243,7 +243,8 @@ STEPS: dict[str, Callable[[Context, Keys], Facts]] = {
 
 def _notes(paired: Pairing) -> list[Facts]:
     store.require_mounted(paired)
-    return list(filter(None, map(FACTS.cached, sorted(paired.root.glob(f"{NODES}/*")))))
+    files = sorted(vfs.glob(paired.root, f"{NODES}/*"))
+    return list(filter(None, map(FACTS.cached, files)))
 
 
 def hosts(_: Context, paired: Pairing, _body: object) -> object:

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from pathlib import Path
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.records.replicas import FILES, Age, Image, Replica
@@ -121,7 +121,7 @@ class Staging(ExitStack):
                 f"{below.path} is missing: mount its storage, or run "
                 f"`vmha site forget {guest}` there for a new replica"
             )
-        if Path(below.path).is_block_device():
+        if vfs.is_block_device(Path(below.path)):
             with open(below.path, "rb") as device:
                 flush(device.fileno())  # another node may have written it
                 has_bytes = device.seek(0, os.SEEK_END)
@@ -149,7 +149,7 @@ class Staging(ExitStack):
         unique = os.urandom(6).hex()
         if target in self._below:
             path = self._folder / f"{target}-{unique}{DELTA}"
-        elif path.exists() or str(path) in self._replica.dropped:
+        elif vfs.exists(path) or str(path) in self._replica.dropped:
             path = self._folder / f"{target}-{unique}.qcow2"
         return Image(target, str(path), COPIED, self._cycle.sizes[target])
 

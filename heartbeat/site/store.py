@@ -18,7 +18,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import IO, NamedTuple
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import POLL_S, try_lock
@@ -50,7 +50,7 @@ STAGED_FORMAT = Record("staged cycle", Staged)
 
 def require_mounted(paired: Pairing) -> None:
     """Raise Refused if the folder is only the mount point of its storage."""
-    if not (paired.root / replicas.MARK).exists():
+    if not vfs.exists(paired.root / replicas.MARK):
         raise replicas.unmounted(paired)
 
 
@@ -181,7 +181,7 @@ def exclusive(
 
 def waiting(folder: Path) -> set[str]:
     """Return who has asked for ``exclusive`` since the last call."""
-    knocks = list(folder.glob(f"{WANTED}*"))  # NFS would cache a missing name
+    knocks = list(vfs.glob(folder, f"{WANTED}*"))  # NFS would cache a missing name
     for knock in knocks:
         knock.unlink(missing_ok=True)
     return {knock.name.removeprefix(WANTED) for knock in knocks}
@@ -199,7 +199,7 @@ def held(folder: Path) -> Iterator[Replica]:
 
 def is_held(folder: Path) -> bool:
     """Return whether a drill holds the replica; a merge does not count."""
-    if not folder.exists():
+    if not vfs.exists(folder):
         return False
     with refusing(folder), _lock_file(folder, "hold") as file:
         return try_lock(file, fcntl.LOCK_SH | fcntl.LOCK_NB) and not try_lock(file)
@@ -259,7 +259,7 @@ def _sweep(folder: Path) -> None:
     needed.update(replica.files.values() if replica else ())
     patterns = [f"*{DELTA}", f"{RECORD}.*.new", f"{STAGED}.*.new"]
     for pattern in patterns if cycle.moment else [*patterns, f"{FILES}/*"]:
-        for file in folder.glob(pattern):
+        for file in vfs.glob(folder, pattern):
             if file.name not in needed:
                 file.unlink()
 

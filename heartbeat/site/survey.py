@@ -24,6 +24,7 @@ from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.domainxml.needs import INTERFACES
 from vmha.agents.hypervisor.uri import SYSTEM
 from vmha.agents.network import node as network
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Unreachable
 from vmha.agents.protocol.files import write_atomically
@@ -160,11 +161,11 @@ def inventory(paired: Pairing, cib: Configuration | None = None) -> Inventory:
         cache(lambda: identities.noted(cib, paired, Deadline(IDENTITIES_S))),
         cache(partial(identities.used_ids, cib)),
     )
-    notes = (paired.root / lags.FAILURES).glob("*.json")
+    notes = vfs.glob(paired.root / lags.FAILURES, "*.json")
     failures = list(filter(None, map(lags.FAILURE.cached, notes)))
     guests = {r.uuid: r.guest for r in stored}
     unsent = dict[str, list[str]]()
-    for kept in sorted(paired.root.glob(f"*/{replicas.UNSENT}*[0-9]")):
+    for kept in sorted(vfs.glob(paired.root, f"*/{replicas.UNSENT}*[0-9]")):
         unsent.setdefault(guests.get(kept.parent.name, ""), []).append(str(kept))
     return Inventory(
         {

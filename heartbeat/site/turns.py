@@ -16,6 +16,7 @@ from pathlib import Path
 from threading import Thread
 from typing import Callable, TypeVar
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
@@ -124,7 +125,7 @@ def bandwidth(
     if not other.bandwidth_mbit_s:
         yield lambda: 0.0
         return
-    is_mounted = (paired.root / MARK).exists()
+    is_mounted = vfs.exists(paired.root / MARK)
     folder = (paired.root if is_mounted else Path(FOLDER)) / "sending"
     folder.mkdir(mode=0o700, exist_ok=True)
     own = folder / name_for(f"{guest}@{os.uname().nodename}")

@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import snapshot
 from vmha.heartbeat.domain.container import moment, trees
@@ -59,10 +59,10 @@ def _owner(kept: Snapshot) -> str:
 
 def _tags(folder: Folder) -> dict[str, int]:
     shelf = Path(folder.source + SHELF)
-    if not shelf.exists():
+    if not vfs.exists(shelf):
         os.stat(folder.source)  # without its storage nothing is known
         return {}
-    whole = (place for place in shelf.iterdir() if (place / TREE).exists())
+    whole = (place for place in shelf.iterdir() if vfs.exists(place / TREE))
     return {place.name: int(place.stat().st_mtime) for place in whole}
 
 
@@ -83,7 +83,7 @@ def _flush(tree: str, folder: Folder, say: Say) -> None:
 
 def delete(folders: Sequence[Folder], old: Snapshot) -> None:
     """Delete a snapshot."""
-    having = [folder for folder in folders if _place(folder, old).exists()]
+    having = [folder for folder in folders if vfs.exists(_place(folder, old))]
     with _failing("the snapshot cannot be deleted"), moment.staged(having):
         for folder in having:
             durable.rename(_place(folder, old), Path(folder.source + STAGE, TREE))
@@ -130,7 +130,7 @@ class Reverting:
         with _failing("the guest was not changed"), moment.staged(self._folders):
             copies = {own.source: self._copied(own, wanted) for own in self._folders}
             mark = Path(self._folders[0].source + SHELF, KEPT)
-            is_resumed = self._is_held and (mark.exists() or not self._is_whole())
+            is_resumed = self._is_held and (vfs.exists(mark) or not self._is_whole())
             if not is_resumed:
                 mark.unlink(missing_ok=True)
                 durable.sync_name(mark)
@@ -168,7 +168,7 @@ class Reverting:
             before = next(begun, before)
         present = [own for own in self._folders if os.path.lexists(own.source)]
         for folder in present:
-            is_kept = (_place(folder, before) / TREE).exists()
+            is_kept = vfs.exists(_place(folder, before) / TREE)
             _shelve(folder.source, folder, rest if is_kept else before)
         return before
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
 from vmha.agents.vm.presence.record import RecordStore
@@ -99,7 +100,7 @@ def _delete_unclaimed(catalog: Catalog, folder: str) -> None:
     ended = [
         place.path
         for place in catalog.places(folder)
-        if place.ends_s <= now_s and not place.problem and place.path.exists()
+        if place.ends_s <= now_s and not place.problem and vfs.exists(place.path)
     ]
     if not ended:
         return

@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import name_for
@@ -147,7 +147,7 @@ class Shelf(NamedTuple):
 
 def delete(place: Path) -> None:
     """Delete a snapshot's folder, if it exists."""
-    if not place.is_dir():
+    if not vfs.is_dir(place):
         return
     (place / RECORD).unlink(missing_ok=True)
     durable.sync_folder(place)

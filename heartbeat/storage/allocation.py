@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.storage import staging
 from vmha.heartbeat.storage.interface import Storage
@@ -58,7 +59,8 @@ class Allocation:
             volumes.discard()  # it refuses those that were finished meanwhile
         for attempt in self.abandoned(paths):
             definition = attempt.folder / DEFINITION
-            if definition.exists() and attempt.published():  # else nobody has got it
+            # Otherwise nobody has got it.
+            if vfs.exists(definition) and attempt.published():
                 undefine(definition.read_text("utf-8"))
             attempt.take_back()
         for attempt in self._earlier(paths):

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from vmha.agents import copied
 from vmha.agents.cib import GUEST_AGENTS, Configuration
 from vmha.agents.domainxml import devices, document
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import TextFile, name_for, write_atomically
@@ -73,7 +73,7 @@ class PackedFile(NamedTuple):
         except (ValueError, zlib.error) as error:
             raise Refused(f"the copy of {self.path} is damaged") from error
         path = Path(self.path)
-        if not path.exists() or path.read_bytes() != content:
+        if not vfs.exists(path) or path.read_bytes() != content:
             make_folder(path.parent)
             write_atomically(self.path, content, self.mode)
 
@@ -245,7 +245,7 @@ def _fetch(context: Context, config: str, expected: str, deadline: Deadline) -> 
         make_folder(records)
         write_atomically(str(records / copied.RECEIVED), revision, 0o644)
         _staged(config, revision).unlink(missing_ok=True)
-        for staged in records.glob("*.json"):
+        for staged in vfs.glob(records, "*.json"):
             if context.now_s() - staged.stat().st_mtime > ABANDONED_S:
                 staged.unlink()
 
@@ -286,7 +286,7 @@ def _staged(config: str, revision: str) -> Path:
 
 def make_folder(folder: Path) -> None:
     """Make a folder in which QEMU's user reaches a seed, whatever the umask."""
-    if not folder.is_dir():
+    if not vfs.is_dir(folder):
         make_folder(folder.parent)
         folder.mkdir(exist_ok=True)
         folder.chmod(0o755)

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from vmha.agents.mirror import drbd, marks, resource, state
 from vmha.agents.mirror.resource import Host, Mirror, Volume
 from vmha.agents.mirror.state import MirrorState
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.operation.node_call import NodeCall
@@ -302,7 +303,7 @@ def _used() -> tuple[tuple[int, ...], tuple[int, ...]]:
     mirrors = [resource.read(name) for name in resource.names()]
     minors = {*state.minors(), *(v.minor for m in mirrors for v in m.volumes)}
     ports = {mirror.port for mirror in mirrors}
-    for table in Path("/proc/net").glob("tcp*"):
+    for table in vfs.glob(Path("/proc/net"), "tcp*"):
         rows = (line.split() for line in table.read_text("ascii").splitlines()[1:])
         ports.update(int(row[1][-4:], 16) for row in rows if row[3] == LISTENS)
     return tuple(sorted(minors)), tuple(sorted(ports))

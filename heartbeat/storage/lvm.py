@@ -18,6 +18,7 @@ from vmha.agents.cib import Configuration, storages
 from vmha.agents.domainxml.document import Document, parse
 from vmha.agents.lvm import activation, volumes
 from vmha.agents.lvm.volumes import DISK, GROWTH, SharedVolume
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.render import lvm as rules
@@ -86,7 +87,7 @@ class LvmStorage(SharedStorage):
                 f"{others[0]} is no finished volume of {self}: correct the definition, "
                 "or make the guest again"
             )
-        if (path := Path(self.files[0])).exists():
+        if vfs.exists(path := Path(self.files[0])):
             owner = parse(path.read_text("utf-8"), str(path))
             if owner.text_at("uuid") != definition.text_at("uuid"):
                 raise Refused(

@@ -16,6 +16,7 @@ from typing import ClassVar
 
 from vmha.agents.domainxml.document import Document, parse
 from vmha.agents.mirror import coverage, drbd, marks, published, resource, state
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import NotInstalled, Refused
 from vmha.agents.protocol.files import read_text
@@ -330,7 +331,7 @@ def _require_owner(name: str, definition: Document) -> None:
     if foreign := resource.read(name).foreign(devices):
         device = foreign[0]
         raise Refused(f"{device} is not of the mirror {name}: correct the definition")
-    if (path := Path(local_mirror.files(name)[0])).exists():
+    if vfs.exists(path := Path(local_mirror.files(name)[0])):
         owner = parse(path.read_text("utf-8"), str(path))
         if owner.text_at("uuid") != definition.text_at("uuid"):
             raise Refused(

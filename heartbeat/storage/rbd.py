@@ -21,6 +21,7 @@ from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.document import Document, parse
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.parallel import together
@@ -305,7 +306,7 @@ class RbdStorage(SharedStorage):
         self._require_own_cluster()
         if self._is_unfinished():
             raise Refused(f"{self} is unfinished: make the guest again")
-        if (path := Path(self.files[0])).exists():
+        if vfs.exists(path := Path(self.files[0])):
             owner = parse(path.read_text("utf-8"), str(path))
             if declared_uuid(owner) != declared_uuid(definition):
                 raise Refused(

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from vmha.agents.domainxml.firmware import TPM_FOLDER
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage.images import written
 from vmha.heartbeat.text.record import Record
@@ -45,7 +45,7 @@ class Staging(NamedTuple):
 
     def publish(self, paths: Collection[str], tpm_uuid: str = "") -> None:
         """Give the files their final paths; one that was not written stays missing."""
-        has_tpm = bool(tpm_uuid) and (self.folder / TPM_STATE).exists()
+        has_tpm = bool(tpm_uuid) and vfs.exists(self.folder / TPM_STATE)
         tpm = tpm_file(tpm_uuid)
         targets = list(paths)
         if has_tpm:
@@ -87,7 +87,7 @@ class Staging(NamedTuple):
             for name, stamp in record.files.items()
             if os.path.lexists(path := self.folder.parent / Path(name).name)
         }
-        if record.tpm_uuid and (tpm := tpm_file(record.tpm_uuid)).exists():
+        if record.tpm_uuid and vfs.exists(tpm := tpm_file(record.tpm_uuid)):
             staged = (self.folder / TPM_STATE).read_bytes()
             stamps[tpm] = _stamp(tpm) if staged.startswith(tpm.read_bytes()) else []
         return stamps
@@ -95,7 +95,8 @@ class Staging(NamedTuple):
     def take_back(self) -> None:
         """Delete all that this attempt has made."""
         for path in reversed(self.published()):
-            if path.is_dir():  # at once: a half deleted tree would count as changed
+            if vfs.is_dir(path):
+                # At once: a half deleted tree would count as changed.
                 path.rename(self.folder / path.name)
             else:
                 path.unlink()
@@ -149,8 +150,8 @@ def _walk(path: Path) -> Iterator[os.stat_result]:
 
 def earlier(folder: Path, prefix: str) -> list[Staging]:
     """Return the unfinished attempts in a folder; ``prefix`` has the guest's name."""
-    paths = folder.glob(f"{prefix}.{'[0-9a-f]' * 32}")
-    return [Staging(path) for path in paths if not path.is_symlink()]
+    paths = vfs.glob(folder, f"{prefix}.{'[0-9a-f]' * 32}")
+    return [Staging(path) for path in paths if not vfs.is_symlink(path)]
 
 
 def begin(folder: Path, prefix: str) -> Staging:

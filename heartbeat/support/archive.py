@@ -11,6 +11,7 @@ from pathlib import Path
 
 from lxml import etree
 
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.support import secret_files
 from vmha.heartbeat.support.collection import CLUSTER_FILE
@@ -28,9 +29,9 @@ def pack(context: Context, tree: Path, path: str, missing: list[str]) -> list[st
         Path(folder, name)
         for folder, _, names in sorted(os.walk(tree))
         for name in sorted(names)
-        if Path(folder, name).is_file() or Path(folder, name).is_symlink()
+        if vfs.is_file(Path(folder, name)) or vfs.is_symlink(Path(folder, name))
     ]
-    masker = _taught([member for member in members if not member.is_symlink()])
+    masker = _taught([member for member in members if not vfs.is_symlink(member)])
     secret_files.teach(masker, missing.append)
     with tempfile.TemporaryDirectory(prefix=".vmha-", dir=Path(path).parent) as private:
         unfinished = Path(private, "bundle")
@@ -40,7 +41,7 @@ def pack(context: Context, tree: Path, path: str, missing: list[str]) -> list[st
                 entry = archive.gettarinfo(member, f"{tree.name}/{name}")
                 if entry.size > 1024**2:
                     context.progress(f"masking the secrets in {name}")
-                if member.is_symlink():
+                if vfs.is_symlink(member):
                     archive.addfile(entry)
                 elif (text := _masked(masker, member)) is None:
                     missing.append(f"{name}: it cannot be searched for secrets")

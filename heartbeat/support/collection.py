@@ -15,7 +15,7 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.errors import AgentError, NotInstalled, Refused
 from vmha.heartbeat.cluster import remote
 from vmha.heartbeat.operation.context import Context
@@ -92,7 +92,7 @@ def system(context: Context, work: Path) -> Path:
     except NotInstalled as error:
         package = "sos (sosreport on Debian 12 and Ubuntu)"
         raise Refused(f"sos is missing: install the package {package}") from error
-    trees = [path for path in work.glob("sosreport-*") if path.is_dir()]
+    trees = [path for path in vfs.glob(work, "sosreport-*") if vfs.is_dir(path)]
     if result.exit_code or len(trees) != 1:
         reason = (result.stderr or result.stdout).strip().rpartition("\n")[2]
         raise Refused(f"sos has failed: {reason or result.exit_code}")

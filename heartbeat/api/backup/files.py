@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO, NamedTuple, TypeVar
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import hold, verification
 from vmha.heartbeat.backup.files import appliance, destination
@@ -124,7 +125,7 @@ def send(context: Context, source: FileSource, path: str, out: IO[bytes]) -> Non
     with ended_by_hangup(), TemporaryDirectory(prefix="vmha-file-", dir=SCRATCH) as own:
         result = extract(context, source, [path], f"{own}/files", only_files=True)
         file = Path(result.folder + result.written.paths[0])
-        if not result.is_complete or file.is_symlink() or not file.is_file():
+        if not result.is_complete or vfs.is_symlink(file) or not vfs.is_file(file):
             why = "; ".join(deviation.text for deviation in result.written.deviations)
             raise Refused(f"{shown(path)} was not read: {why or 'it is no file'}")
         with file.open("rb") as content:

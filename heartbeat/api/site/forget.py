@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from vmha.agents.cib import Configuration
 from vmha.agents.cib.stopped import why_unproven
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.domain.lookup import disks_of_others
 from vmha.heartbeat.operation import runner
@@ -150,7 +151,7 @@ def _forgotten(
     paired: Pairing, cib: Configuration, guest: str, own: Sequence[Replica]
 ) -> Forgotten:
     """An image stays while a resource of any name has it."""
-    begun = [file.parent for file in paired.root.glob(f"*/{store.STAGED}")]
+    begun = [file.parent for file in vfs.glob(paired.root, f"*/{store.STAGED}")]
     folders = {paired.place(replica.uuid) for replica in own}
     folders.update(folder for folder in begun if store.sender(folder) == guest)
     used = disks_of_others(cib, guest)
@@ -213,7 +214,7 @@ class ForgetSite(Forgetting):
         """Refuse while the sites share a guest."""
         paired = replicas.pairing(self.site)
         refusals = []
-        is_mounted = (paired.root / replicas.MARK).exists()
+        is_mounted = vfs.exists(paired.root / replicas.MARK)
         guests = set()
         if is_mounted:
             guests = {r.guest for r in replicas.read(paired, context.deadline())[0]}

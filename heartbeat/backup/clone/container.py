@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 
 from lxml import etree
 
-from vmha.agents.protocol import durable, process
+from vmha.agents.protocol import durable, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.domain import identity
@@ -114,7 +114,7 @@ def renew(name: str, uuid: str, folders: Sequence[Folder]) -> str:
         _replace(etc / "machine-id", machine, 0o444)
         _renew_keys(_inside("/etc/ssh", folders), name)
         second = _inside("/var/lib/dbus", folders) / "machine-id"
-        if not second.is_symlink() and second.exists():
+        if not vfs.is_symlink(second) and vfs.exists(second):
             _replace(second, machine, 0o444)
     except (AgentError, OSError) as error:
         return str(error)
@@ -145,7 +145,7 @@ def _inside(path: str, folders: Sequence[Folder]) -> Path:
     place = Path(source)
     for name in Path(path).relative_to(target).parts:
         place /= name
-        if place.is_symlink():
+        if vfs.is_symlink(place):
             raise Refused(f"its {path} is behind a symbolic link")
     return place
 

@@ -14,7 +14,7 @@ from typing import Callable, NamedTuple
 
 from vmha.agents.domainxml import document, firmware
 from vmha.agents.hypervisor.uri import SYSTEM
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import verification, volumes
 from vmha.heartbeat.backup.clone import container, sysprep
@@ -113,7 +113,7 @@ def planned(
     files = [_image(copy, place, disk, options) for disk in _found(copy, original, uri)]
     nvram = ""
     home = options.folder if takes_all else ""
-    if (place / NVRAM).exists():
+    if vfs.exists(place / NVRAM):
         former = firmware.nvram_path(original)
         folder = home or os.path.dirname(former) or firmware.NVRAM_FOLDER
         nvram = os.path.join(folder, f"{options.name}_VARS.fd")

@@ -9,6 +9,7 @@ import os
 from contextlib import AbstractContextManager
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.create import node, stopped
 from vmha.heartbeat.backup.create.copying import Site
@@ -64,7 +65,7 @@ def copy_into(context: Context, guest: str, folder: Path) -> Copy:
 def copy_here(context: Context, guest: str, folder: Path) -> Copy:
     """Do that on this node."""
     own = context.nodes.own
-    if not folder.is_dir():
+    if not vfs.is_dir(folder):
         raise Refused(
             f"{own} must copy {guest}, and does not share {folder.parent}: name a "
             f"shared folder with --disks, or run the command on {own}"

@@ -23,6 +23,7 @@ from vmha.agents.hypervisor import domains
 from vmha.agents.hypervisor.backups import Backups
 from vmha.agents.hypervisor.connection import connect
 from vmha.agents.hypervisor.uri import LXC
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.files import name_for
@@ -230,7 +231,7 @@ def _clear(scratch: Path) -> None:
     No other backup runs on this node. A job that a killed one has left still has its
     files open, and is ended next. Replicas have a folder of their own below.
     """
-    for file in scratch.glob("*-*"):
+    for file in vfs.glob(scratch, "*-*"):
         file.unlink(missing_ok=True)
 
 

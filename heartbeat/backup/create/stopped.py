@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.restore.blocks import SUFFIX, BlockChecksums
 from vmha.agents.vm import firmware
@@ -94,7 +95,7 @@ def _copy_disk(
 ) -> tuple[CopiedDisk, bytes]:
     """Return the disk in the copy, and the checksums of its blocks."""
     source = direct.unlocked(disk.source)
-    if Path(disk.source).is_block_device():
+    if vfs.is_block_device(Path(disk.source)):
         # It has no times. Past the cache, the comparison shows a write of another host.
         device = {"filename": disk.source, "locking": "off", "cache": {"direct": True}}
         source = images.named({"file": device})

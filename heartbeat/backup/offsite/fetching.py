@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import renaming, verification
 from vmha.heartbeat.backup.create.node import guest_folder
@@ -161,10 +161,10 @@ def _take_in(staged: Path, place: Path) -> None:
     """
     durable.sync_tree(staged)
     durable.sync_name(place.parent)
-    if not place.exists():
+    if not vfs.exists(place):
         durable.rename(staged, place)
         return
-    files = [one for one in staged.rglob("*") if not one.is_dir()]
+    files = [one for one in vfs.rglob(staged, "*") if not vfs.is_dir(one)]
     for file in sorted(files, key=lambda one: one == staged / RECORD):
         target = place / file.relative_to(staged)
         durable.make_folders(target.parent, 0o700)

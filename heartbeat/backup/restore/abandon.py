@@ -9,7 +9,7 @@ import os
 import time
 from pathlib import Path
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.heartbeat.backup.restore.plan import RestorePlan
 from vmha.heartbeat.backup.restore.version1 import DEVICE
 from vmha.heartbeat.records.copies import name_of
@@ -25,7 +25,7 @@ def give_up(record: RestoreRecord, plan: RestorePlan) -> list[str]:
         for one in plan.sources
         if one.part.kind.is_renamed
     }
-    for one in (*folder.glob(f"*{DEVICE}*"), folder / FILE, record.folder):
+    for one in (*vfs.glob(folder, f"*{DEVICE}*"), folder / FILE, record.folder):
         moves[one] = folder / f"{suffix}-{one.name}"
     moves = {old: new for old, new in moves.items() if os.path.lexists(old)}
     for old, new in moves.items():

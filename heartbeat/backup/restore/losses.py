@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from vmha.agents.domainxml import firmware
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.backup.restore import differences
@@ -92,7 +93,7 @@ def of_restore(nodes: Nodes, node: str, store: Store, copy: Copy) -> Losses:
         unrestored = list(differences.notes(store.guest, copy, now))
         tpm = firmware.tpm_volume(now) or firmware.tpm_path(now)
         states = {NVRAM: firmware.nvram_path(now), TPM: tpm}
-        shared = [path for name, path in states.items() if (place / name).exists()]
+        shared = [path for name, path in states.items() if vfs.exists(place / name)]
     replaced = [path for path in paths.values() if path]
     files = [AffectedFile(str(place), node, READ)]
     files += [AffectedFile(path, node, REPLACED) for path in replaced]

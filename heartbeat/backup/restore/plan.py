@@ -18,6 +18,7 @@ from vmha.agents.domainxml import document, firmware
 from vmha.agents.domainxml.identity import declared_uuid
 from vmha.agents.hypervisor import virsh
 from vmha.agents.hypervisor.uri import SYSTEM
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.record import RecordStore
 from vmha.heartbeat.backup import tpm, verification
@@ -328,7 +329,7 @@ class Planner:
         file = self._place / NVRAM
         has_bytes = self._size_bytes(device)
         is_lost = self._is_lost_volume(device)
-        if file.exists() and (is_lost or file.stat().st_size == has_bytes):
+        if vfs.exists(file) and (is_lost or file.stat().st_size == has_bytes):
             copied = CopiedDisk(NVRAM, NVRAM, device, RAW, has_bytes)
             yield self._device(copied, device)
         else:
@@ -340,7 +341,7 @@ class Planner:
             yield from self._nvram_volume(device)
             return
         path = firmware.nvram_path(now)
-        is_copied = (self._place / NVRAM).exists()
+        is_copied = vfs.exists(self._place / NVRAM)
         origin = self._copy.origins.get(NVRAM)
         # Where libvirt chooses the firmware, it also chooses the file's format.
         is_chosen = not (now.text_at("os/nvram") or now.parts("os/nvram/source"))
@@ -357,7 +358,9 @@ class Planner:
 
     def _tpm(self, then: Document, now: Document) -> Iterator[Source]:
         """Yield the files of the TPM's state: a disk's key may be sealed there."""
-        found = [one for one in (self._place / TPM).rglob("[!.]*") if one.is_file()]
+        found = [
+            one for one in vfs.rglob(self._place / TPM, "[!.]*") if vfs.is_file(one)
+        ]
         why = ""
         if device := firmware.tpm_volume(now):
             why = tpm.why_unfit(self._place, now)

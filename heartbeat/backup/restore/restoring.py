@@ -21,7 +21,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.domainxml.identity import declared_uuid
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.protocol.formats import Newer
@@ -107,7 +107,7 @@ class Restoring:
         found = self._record.read()
         if found:
             version1.check_converted(self._store.folder, found)
-        if found or not (self._store.folder / FILE).exists():
+        if found or not vfs.exists(self._store.folder / FILE):
             return found
         nvram = ""
         with suppress(AgentError):
@@ -229,7 +229,7 @@ class Restoring:
     @contextmanager
     def _alone(self) -> Iterator[None]:
         """Keep other commands out, and leave no unused file, however the work ends."""
-        if not self._store.folder.is_dir():
+        if not vfs.is_dir(self._store.folder):
             raise Refused(f"there is no restore: {self._store.folder} does not exist")
         with exclusive(self._store.folder / LOCK):
             try:
@@ -259,7 +259,7 @@ class Restoring:
         self._now = restore
         with failing("nothing was changed"):  # its writer may have died before this
             durable.sync_name(self._record.folder / FILE)
-        if (self._store.folder / FILE).exists():
+        if vfs.exists(self._store.folder / FILE):
             self._write()
             (self._store.folder / FILE).unlink()
             durable.sync_folder(self._store.folder)

@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup.restore.exchange import FORMER
 from vmha.heartbeat.records.restores import (
@@ -128,5 +129,5 @@ def _phase(disks: Sequence[Part], is_done: bool, is_held: bool) -> Phase:
 
 def remove_links(folder: Path) -> None:
     """Delete what stood for block devices, when the restore has ended."""
-    for link in folder.glob(f"*{DEVICE}*"):
+    for link in vfs.glob(folder, f"*{DEVICE}*"):
         link.unlink()

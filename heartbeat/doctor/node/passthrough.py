@@ -11,6 +11,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.document import Document
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.records.outlook import HostDevice
 
 BUSES = "/sys/bus"
@@ -23,30 +24,30 @@ def of(guest: str, definition: Document) -> Iterator[HostDevice]:
         name = "{:04x}:{:02x}:{:02x}.{:x}".format(*numbers)
         folder = Path(BUSES, "pci/devices", name)
         model = _values(folder, "vendor", "device").replace("0x", "")
-        yield HostDevice(guest, f"PCI device {name}", folder.exists(), model)
+        yield HostDevice(guest, f"PCI device {name}", vfs.exists(folder), model)
     for source in definition.parts("devices/hostdev[@type='usb']/source"):
         if source.attribute("startupPolicy") != "optional":
             yield from _usb(guest, source)
     for address in definition.parts("devices/hostdev[@type='mdev']/source/address"):
         name = address.attribute("uuid").lower()
         folder = Path(BUSES, "mdev/devices", name)
-        yield HostDevice(guest, f"mediated device {name}", folder.exists())
+        yield HostDevice(guest, f"mediated device {name}", vfs.exists(folder))
     for source in definition.parts("devices/hostdev[@type='scsi']/source"):
         adapters = source.attributes("adapter", "name")
         for adapter, address in zip(adapters, source.parts("address")):
             numbers = _numbers(address, "bus", "target", "unit")
             name = "{}:{}:{}:{}".format(adapter.removeprefix("scsi_host"), *numbers)
             folder = Path(BUSES, "scsi/devices", name)
-            yield HostDevice(guest, f"SCSI device {name}", folder.exists())
+            yield HostDevice(guest, f"SCSI device {name}", vfs.exists(folder))
     for source in definition.parts("devices/hostdev[@mode='capabilities']/source"):
         path = source.text_at("block") or source.text_at("char")
         if path.startswith("/dev/"):
-            yield HostDevice(guest, f"device {path}", Path(path).exists())
+            yield HostDevice(guest, f"device {path}", vfs.exists(Path(path)))
 
 
 def _usb(guest: str, source: Document) -> Iterator[HostDevice]:
     """Find a USB device by its product, or else by its address."""
-    folders = list(Path(BUSES, "usb/devices").glob("*"))
+    folders = list(vfs.glob(Path(BUSES, "usb/devices"), "*"))
     ids = source.attributes("vendor", "id") + source.attributes("product", "id")
     if ids:
         name = ":".join(f"{_number(text):04x}" for text in ids)

@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterator
 
 from vmha.agents.cib import Configuration
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError
 from vmha.heartbeat.doctor.node import system
@@ -36,7 +36,7 @@ def _unpaired(site: str) -> Iterator[str]:
         yield str(error)
         return
     for name in (replicas.KEY, replicas.KNOWN_HOSTS):
-        if not (folder / name).exists():
+        if not vfs.exists(folder / name):
             yield f"{folder / name} is missing"
 
 

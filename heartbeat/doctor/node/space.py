@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from functools import partial
 from pathlib import Path
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.agents.vm.firmware import Store
@@ -100,7 +100,7 @@ def _existing(paths: Collection[str], deadline: Deadline) -> list[str]:
 
 def thin_pools(deadline: Deadline) -> Measured:
     """Measure all active thin pools. Unlike lvs, dmsetup needs no lock and no scan."""
-    if not any(Path(MAPPER).glob("*_tdata")):
+    if not any(vfs.glob(Path(MAPPER), "*_tdata")):
         return [], []
     argv = [DMSETUP, "status", "--noflush", "--target", "thin-pool"]
     try:

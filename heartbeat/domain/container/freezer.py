@@ -11,6 +11,7 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.vm.presence.container import LIBVIRTS_RECORDS
 
@@ -49,7 +50,7 @@ class Freezer:
     def mapped(self) -> set[int]:
         """Return the inodes that the processes can change by writing to memory."""
         inodes = set()
-        for members in self.file.parent.rglob("cgroup.procs"):
+        for members in vfs.rglob(self.file.parent, "cgroup.procs"):
             if _is_threaded(members.parent):
                 continue
             for pid in members.read_text("ascii").split():
@@ -62,7 +63,7 @@ class Freezer:
 def _is_threaded(group: Path) -> bool:
     """Return whether a group's processes are listed by a group above it."""
     kind = group / "cgroup.type"
-    return kind.exists() and kind.read_text("ascii").strip() == "threaded"
+    return vfs.exists(kind) and kind.read_text("ascii").strip() == "threaded"
 
 
 def of(name: str) -> Freezer:
@@ -70,7 +71,7 @@ def of(name: str) -> Freezer:
     with suppress(OSError, ValueError):
         pid = int(Path(LIBVIRTS_RECORDS, f"{name}.pid").read_text("ascii"))
         for file in files(Path(f"/proc/{pid}/cgroup").read_text("utf-8")):
-            if file.exists():
+            if vfs.exists(file):
                 return Freezer(file)
     raise Refused(f"container {name} has no control group that can be frozen")
 

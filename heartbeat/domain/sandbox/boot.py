@@ -17,6 +17,7 @@ from typing import Any, Callable, NamedTuple
 
 from vmha.agents.domainxml import firmware
 from vmha.agents.hypervisor import domains
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain import access, identity, renamed
@@ -117,14 +118,14 @@ class Trials:
     def clear(self) -> None:
         """Remove every trace of a drill, also of one that was killed."""
         self._devices.close()  # they go when QEMU has closed them, too
-        if self._root.is_dir():
+        if vfs.is_dir(self._root):
             for place in self._root.iterdir():
                 limit = Deadline(ANSWERS_S)
                 seen = domains.look(self._connection, limit, "", place.name)
                 if seen.domain is not None:
                     domains.destroy(self._connection, limit, seen.domain)
                 shutil.rmtree(Path(firmware.TPM_FOLDER, place.name), ignore_errors=True)
-                for log in LOGS.glob(f"{PREFIX}{place.name}-*"):
+                for log in vfs.glob(LOGS, f"{PREFIX}{place.name}-*"):
                     log.unlink()
                 shutil.rmtree(place)
         self._enclosure.remove()
@@ -164,7 +165,7 @@ class Trials:
         self._enclosure.check()
         if available_mib() < LEAST_MIB:
             return f"the node has less than {of_mib(LEAST_MIB)} of memory left"
-        if self._root.exists() and shutil.disk_usage(self._root).free < SPARE_BYTES:
+        if vfs.exists(self._root) and shutil.disk_usage(self._root).free < SPARE_BYTES:
             return f"{self._root} has hardly any room left"
         return ""
 
@@ -220,12 +221,12 @@ def _firmware(source: Path, place: Path) -> str:
 
     libvirt gives both to the users of QEMU and swtpm.
     """
-    if (source / TPM).is_dir():
+    if vfs.is_dir(source / TPM):
         state = Path(firmware.TPM_FOLDER, place.name)
         access.make_searchable(state.parent)
         shutil.copytree(source / TPM, state)
         access.make_searchable(state)
-    if not (source / NVRAM).exists():
+    if not vfs.exists(source / NVRAM):
         return ""
     (place / NVRAM).touch(0o600)
     return str(shutil.copyfile(source / NVRAM, place / NVRAM))

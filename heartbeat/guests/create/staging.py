@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.cluster.locks import locked
 from vmha.heartbeat.domain import inventory
@@ -30,7 +31,8 @@ def earlier(files: Files) -> list[Staging]:
 def room(files: Files, needed_bytes: int) -> int:
     """Return the free bytes without earlier attempts; raises Refused for too few."""
     folder = Path(files.folder)  # that of a named storage comes with its first guest
-    free = shutil.disk_usage(next(filter(Path.exists, (folder, *folder.parents)))).free
+    nearest = next(filter(vfs.exists, (folder, *folder.parents)))
+    free = shutil.disk_usage(nearest).free
     free += sum(attempt.used_bytes() for attempt in earlier(files))
     if free < needed_bytes + SPARE_BYTES:
         raise Refused(

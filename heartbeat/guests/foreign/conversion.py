@@ -17,6 +17,7 @@ from pathlib import Path
 
 from lxml import etree
 
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.process import PATH
 from vmha.heartbeat.domain.definition import Definition
@@ -67,7 +68,9 @@ def convert(
         (folder / "source.xml").write_bytes(_source(machine, images))
         log = _run(folder, environ, say)
         result = etree.parse(str(folder / "guest.xml")).getroot()
-        disks = sorted(folder.glob("guest-sd*"), key=lambda p: (len(p.name), p.name))
+        disks = sorted(
+            vfs.glob(folder, "guest-sd*"), key=lambda p: (len(p.name), p.name)
+        )
         if len(disks) != len(images):
             raise CannotDo(f"virt-v2v wrote {len(disks)} of {len(images)} disks")
         for number, disk in enumerate(disks):
@@ -168,7 +171,9 @@ def _follow(child: subprocess.Popen[bytes], log: Path, say: Say) -> None:
             r"(?m)^\[ *[\d.]+\] ([^:\n]*)", log.read_text(errors="replace")
         )
         with suppress(FileNotFoundError):  # it deletes its disks when it fails
-            written = sum(disk.stat().st_size for disk in log.parent.glob("guest-sd*"))
+            written = sum(
+                disk.stat().st_size for disk in vfs.glob(log.parent, "guest-sd*")
+            )
             if steps and (steps[-1], written) != last:
                 last, deadline = (steps[-1], written), Deadline(STALLS_S)
                 amount = f", {size(written)}" if written else ""

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.operation.errors import CannotDo
 from vmha.heartbeat.storage.images import has_writer
 from vmha.heartbeat.text.sizes import MIB, size
@@ -63,7 +64,7 @@ class Finder:
         is_plain = name.isprintable() and ":" not in name
         if not is_plain or folder not in (real := _real(path)).parents:
             raise CannotDo(f"{names} outside its folder{remedy}")
-        if not path.is_file():
+        if not vfs.is_file(path):
             raise CannotDo(
                 f"{named_by.name} needs the file {name!r}, which is missing{remedy}"
             )

@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.heartbeat.guests.foreign import files
 from vmha.heartbeat.guests.foreign.files import Finder
@@ -75,7 +75,7 @@ def checked(
     ``stated`` is its format according to the guest's description. That counts if the
     file's name gives none, unless the file has been converted since.
     """
-    if not (path.is_file() or path.is_block_device()):
+    if not (vfs.is_file(path) or vfs.is_block_device(path)):
         raise CannotDo(f"there is no file or block device {path}")
     if path.suffix.lower() in (".avhd", ".avhdx"):
         raise _needs_merge(path)

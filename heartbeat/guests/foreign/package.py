@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.guests.create import compression
 from vmha.heartbeat.guests.foreign import files
 from vmha.heartbeat.operation.errors import CannotDo
@@ -160,7 +161,7 @@ class Package:
     def _has(self, name: str) -> bool:
         if self.is_archive:
             return self._key(name) in self._archived
-        return (self.path.parent / name).exists()
+        return vfs.exists(self.path.parent / name)
 
     def _member(self, name: str) -> Member:
         key = self._key(name)

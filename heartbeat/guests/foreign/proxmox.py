@@ -16,6 +16,7 @@ from urllib.parse import unquote
 from uuid import UUID
 
 from vmha.agents.network.vlan import tag_of
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.guests.create.machine import PC, Q35, SECURE_BOOT, UEFI, Card
 from vmha.heartbeat.guests.foreign import files, images
 from vmha.heartbeat.guests.foreign.guest import (
@@ -202,7 +203,7 @@ class _Volumes:
         base = name.rpartition("/")[2]
         names = {f"images/{own}", own, base, f"{base}.raw", f"{base}.qcow2"}
         names |= {f"disk-drive-{key}.raw", f"disk-drive-{key}-backup.raw"}  # of a VMA
-        existing = [name for name in names if (folder / name).is_file()]
+        existing = [name for name in names if vfs.is_file(folder / name)]
         if len(existing) != 1:
             raise BadValue(
                 f"needs the volume {volume!r}, and {folder} has "

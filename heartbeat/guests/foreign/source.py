@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.guests.create import partitions
 from vmha.heartbeat.guests.create.machine import BIOS, UEFI, Card, Files, Machine
 from vmha.heartbeat.guests.create.media import WINDOWS
@@ -145,7 +146,7 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
     readers.update(dict.fromkeys((".vmdk", ".vhdx", ".vhd"), _of_disk))
     finder = Finder(mapped)
     try:
-        if not path.is_file():
+        if not vfs.is_file(path):
             raise CannotDo(f"there is no file {path}", "--from")
         if ".vma" in path.suffixes[-2:]:
             raise BadValue(
@@ -167,7 +168,7 @@ def read(path: Path, mapped: Mapping[str, str]) -> ForeignGuest:
         raise CannotDo(
             f"{error.filename or path} cannot be read: {error.strerror}"
         ) from None
-    links = [part for part in finder.found if part.is_symlink()]
+    links = [part for part in finder.found if vfs.is_symlink(part)]
     targets = [link.resolve() for link in links]
     guest.parts = list(dict.fromkeys([path, *guest.parts, *finder.found, *targets]))
     guest.unconfirmed = finder.unconfirmed

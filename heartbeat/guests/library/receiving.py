@@ -16,7 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.guests.library import content, names, origins
 from vmha.heartbeat.guests.library.folders import reserve_bytes
@@ -72,7 +72,7 @@ def require_free(path: Path) -> None:
 def require_room(path: Path, needed_bytes: int, freed_bytes: int = 0) -> None:
     """Refuse an image that would take the room that stays free for guests."""
     top = path.parent.parent
-    usage = shutil.disk_usage(path.parent if path.parent.exists() else top)
+    usage = shutil.disk_usage(path.parent if vfs.exists(path.parent) else top)
     reserve = reserve_bytes(usage.total)
     if usage.free + freed_bytes < needed_bytes + reserve:
         raise CannotDo(
@@ -85,7 +85,7 @@ def require_room(path: Path, needed_bytes: int, freed_bytes: int = 0) -> None:
 def receive(context: Context, image: NewImage) -> Received:
     """Write, check and publish the image."""
     library = image.path.parent
-    if not library.exists():
+    if not vfs.exists(library):
         durable.make_folders(library)
         library.chmod(0o755)  # QEMU reads the ISOs, whatever root's umask is
     for earlier in abandoned(library):

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from vmha.agents.domainxml import devices
 from vmha.agents.domainxml.document import Document
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 
@@ -32,7 +32,7 @@ class Profile:
 
     def exists(self) -> bool:
         """Return whether libvirt confines the guest with AppArmor."""
-        return self._rules.exists()
+        return vfs.exists(self._rules)
 
     def allow(self, running: Document, disks: Collection[str], limit: Deadline) -> None:
         """Add the disks' new images if it lacks them; raises AgentError or OSError."""

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from vmha.agents.protocol import vfs
 from vmha.heartbeat.operation.context import Context
 
 OWN_LABEL = Path("/proc/self/attr/current")
@@ -34,10 +35,10 @@ def request(context: Context) -> bool:
     """Ask the service, and return whether it has done the work."""
 
     def is_done() -> bool:
-        return not REQUEST.exists()
+        return not vfs.exists(REQUEST)
 
     def is_accepted() -> bool:
-        return (REQUEST / ACCEPTED).exists() or is_done()
+        return vfs.exists(REQUEST / ACCEPTED) or is_done()
 
     try:
         REQUEST.mkdir(0o700, exist_ok=True)
@@ -54,7 +55,7 @@ def request(context: Context) -> bool:
 
 def answer(work: Callable[[], None]) -> None:
     """Do the work if it is requested. After a failure or a kill the request stays."""
-    if not REQUEST.exists():
+    if not vfs.exists(REQUEST):
         return
     with suppress(OSError):  # a full /run must not keep the guests running
         (REQUEST / ACCEPTED).touch()

@@ -19,7 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused, Unreachable
 from vmha.agents.protocol.files import write_atomically
@@ -89,7 +89,7 @@ class Memory(NamedTuple):
 
 def monitored() -> Monitored:
     """Read upsmon.conf; raises Refused, never with a line, which has a password."""
-    path = next((path for path in PATHS if Path(path).exists()), PATHS[0])
+    path = next((path for path in PATHS if vfs.exists(Path(path))), PATHS[0])
     try:
         text = Path(path).read_text(encoding="utf-8", errors="replace")
     except OSError as error:
