@@ -7,6 +7,7 @@ are how a crashed run's processes are found and ended, and no others.
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import time
 from contextlib import suppress
@@ -102,6 +103,8 @@ def spawn(argv: list[str], log: Path) -> Process:
         try:
             pid = start(argv[0], argv, environment(), setsid=True)
         except NotImplementedError:  # conda-forge's Python; setsid(1) keeps the pid
+            if not shutil.which(argv[0]):
+                raise CannotHost(f"{argv[0]} is not installed") from None
             pid = start("setsid", ["setsid", *argv], environment())
     except OSError as error:
         raise CannotHost(f"{argv[0]} cannot be run: {error.strerror}") from error
