@@ -16,7 +16,7 @@ from lxml import etree
 
 from vmha.agents.domainxml import rbd
 from vmha.agents.domainxml.document import Document
-from vmha.agents.protocol import process
+from vmha.agents.protocol import process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.restore import overlay
@@ -53,10 +53,12 @@ def against(definition: Document, disk: disks.SourceDisk) -> str:
 
 def _is_incomplete(disk: disks.SourceDisk) -> bool:
     """Its header may name no backing file, and what it lacks then reads as zeros."""
-    if disk.kind != images.COPIED or not os.path.isfile(disk.source):
+    if disk.kind != images.COPIED:
         return False
     try:
-        return overlay.unfinished(disk.source) is not None
+        return vfs.is_file(disk.source) and overlay.unfinished(disk.source) is not None
+    except PermissionError:  # root_squash: no restore has made that image
+        return False
     except OSError as error:
         raise Refused(f"{error.filename or disk.source}: {error.strerror}") from error
 

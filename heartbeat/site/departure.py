@@ -165,7 +165,7 @@ def turn_round(context: Context, paired: Pairing, guest: str) -> Path | None:
 def _installed(paired: Pairing, replica: Replica) -> Document | None:
     """Return what a failover has defined for a guest that has no resource here."""
     config = paired.place(replica.uuid) / CONFIG
-    if not all(map(os.path.exists, [str(config), *(i.path for i in replica.images)])):
+    if not all(map(vfs.exists, [str(config), *(i.path for i in replica.images)])):
         return None
     return definition_of(replica.guest, {"config": str(config)})
 

@@ -82,11 +82,11 @@ class Staging(ExitStack):
         if not is_resumed:
             self._renew()
         elif self._staged.moment != self._cycle.moment or not all(
-            os.path.exists(image.path) for image in self._staged.images
+            vfs.exists(image.path) for image in self._staged.images
         ):
             raise Refused(f"another cycle of {self._cycle.guest} has replaced this one")
         for image in self._staged.images:
-            if not os.path.exists(image.path):
+            if not vfs.exists(image.path):
                 self._create(image)
             else:
                 if not is_resumed:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Callable
 
 from vmha.agents.domainxml.document import Document
-from vmha.agents.protocol import durable
+from vmha.agents.protocol import durable, vfs
 from vmha.agents.protocol.errors import AgentError, Refused
 from vmha.heartbeat.cluster.locks import exclusive
 from vmha.heartbeat.domain import removed_disks, snapshot
@@ -89,7 +89,9 @@ class Reverting:
         """Raise Refused if the images cannot be reverted to a snapshot."""
         require_all_disks(wanted)
         for path in self._paths:
-            if os.path.exists(path) and os.path.exists(path + stored.HELD):
+            with vfs.refusing():
+                is_replaced = vfs.exists(path) and vfs.exists(path + stored.HELD)
+            if is_replaced:
                 raise Refused(
                     f"{path} was replaced after a killed revert: delete it, or "
                     f"{path}{stored.HELD}, whichever is not needed"
@@ -125,7 +127,8 @@ class Reverting:
         return before
 
     def _is_whole(self) -> bool:
-        return not any(os.path.exists(path + stored.HELD) for path in self._paths)
+        with vfs.refusing():
+            return not any(vfs.exists(path + stored.HELD) for path in self._paths)
 
     def _check_unused(self) -> None:
         for path in self._paths:
@@ -154,7 +157,7 @@ class Reverting:
     def _change(self, wanted: Snapshot) -> None:
         """Give all images the data of a snapshot; can be repeated after a kill."""
         for path in self._paths:
-            if os.path.exists(path):
+            if vfs.exists(path):
                 durable.rename(path, path + stored.HELD)
         for path in self._paths:
             stored.apply(path, wanted.tag)

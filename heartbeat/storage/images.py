@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 from vmha.agents.domainxml import rbd
-from vmha.agents.protocol import durable, process
+from vmha.agents.protocol import durable, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.storage.rbd_pool import Pool
@@ -440,7 +440,8 @@ def is_truncated(path: str | Path, runs: Sequence[Mapping[str, int]]) -> bool:
     """
     own = (run for run in runs if run["data"] and not (run["zero"] or run["depth"]))
     ends = (run["offset"] + run["length"] for run in own if "offset" in run)
-    return os.path.isfile(path) and max(ends, default=0) > os.path.getsize(path)
+    with vfs.refusing():
+        return vfs.is_file(path) and max(ends, default=0) > os.path.getsize(path)
 
 
 def grow(path: str, least_bytes: int) -> None:

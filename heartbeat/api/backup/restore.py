@@ -6,7 +6,6 @@ command, and undone by ``revert``.
 
 from __future__ import annotations
 
-import os
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
@@ -15,6 +14,7 @@ from functools import partial
 from typing import NamedTuple
 
 from vmha.agents.cib.constraints import locations
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import selection
 from vmha.heartbeat.backup.restore import losses
@@ -224,8 +224,9 @@ class ConfirmRestore(_Ending):
             if part.has_former and part.kind is not restores.Kind.FIRMWARE:
                 paths.append(part.former)
                 # An overlay from before the restore needs the previous content.
-                if os.path.lexists(part.former):
-                    paths.append(part.path)
+                with vfs.refusing():
+                    if vfs.lexists(part.former):
+                        paths.append(part.path)
         return paths, []
 
     def _work(self, context: Context) -> RestoreResult:

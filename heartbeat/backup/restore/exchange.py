@@ -18,7 +18,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
-from vmha.agents.protocol import durable, process
+from vmha.agents.protocol import durable, process, vfs
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.backup import volumes
@@ -54,41 +54,41 @@ class ImageSteps:
 
     def check(self, part: Part) -> None:
         """Raise Refused while an emulator of any node has the image open."""
-        if os.path.exists(part.path):
+        if vfs.exists(part.path):
             _check_unused(part.path)
 
     def keep(self, part: Part) -> bool:
         """Rename the image, unless it is lost."""
-        if not os.path.exists(part.new):
+        if not vfs.exists(part.new):
             raise Refused(f"{part.new} is gone")
-        if os.path.lexists(part.path) and not os.path.lexists(part.former):
+        if vfs.lexists(part.path) and not vfs.lexists(part.former):
             os.rename(part.path, part.former)
         durable.sync_name(part.path)
-        return os.path.lexists(part.former)
+        return vfs.lexists(part.former)
 
     def put(self, part: Part) -> str:
         """Rename the new image; never over another one."""
-        if os.path.lexists(part.new):
+        if vfs.lexists(part.new):
             _check_free(part)
             if part.kind is Kind.IMAGE:
                 _give_access(part)
                 durable.sync_file(part.new)
             os.rename(part.new, part.path)
-        elif not os.path.exists(part.path):
+        elif not vfs.exists(part.path):
             raise Refused(f"{part.new} is gone")
-        elif part.has_former and not os.path.lexists(part.former):
+        elif part.has_former and not vfs.lexists(part.former):
             raise Refused(f"{part.new} and {part.former} are gone")
         durable.sync_name(part.path)
         return ""
 
     def take_back(self, part: Part) -> str:
         """Rename the previous image; one that was lost is missing again."""
-        is_away = os.path.lexists(part.former) or not part.has_former
-        if part.step is Step.KEPT and is_away and os.path.lexists(part.new):
+        is_away = vfs.lexists(part.former) or not part.has_former
+        if part.step is Step.KEPT and is_away and vfs.lexists(part.new):
             _check_free(part)
-        if os.path.lexists(part.former):
+        if vfs.lexists(part.former):
             os.rename(part.former, part.path)
-        elif part.has_former and not os.path.exists(part.path):
+        elif part.has_former and not vfs.exists(part.path):
             raise Refused(f"{part.former} is gone")
         elif not part.has_former and part.step is not Step.OLD:
             Path(part.path).unlink(missing_ok=True)
@@ -105,9 +105,9 @@ class FolderSteps(ImageSteps):
 
     def take_back(self, part: Part) -> str:
         """Move the restored tree away first: no rename replaces a tree."""
-        is_away = os.path.lexists(part.former) or not part.has_former
-        is_put = part.step is not Step.OLD and not os.path.lexists(part.new)
-        if is_away and is_put and os.path.lexists(part.path):
+        is_away = vfs.lexists(part.former) or not part.has_former
+        is_put = part.step is not Step.OLD and not vfs.lexists(part.new)
+        if is_away and is_put and vfs.lexists(part.path):
             durable.rename(part.path, part.new)
         return super().take_back(part)
 
@@ -202,7 +202,7 @@ def _check_unused(path: str) -> None:
 
 def _check_free(part: Part) -> None:
     """Raise Refused if somebody has put a file in the place of the renamed image."""
-    if os.path.lexists(part.path):
+    if vfs.lexists(part.path):
         raise Refused(
             f"{part.path} has appeared since the exchange began: move it away"
         )

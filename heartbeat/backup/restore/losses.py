@@ -139,9 +139,11 @@ def require_unused(
     for part in parts:
         if user := users.get(os.path.realpath(part.former)):
             raise Refused(f"{user} uses {part.former} now: detach it first")
-        if part.kind is Kind.FOLDER and os.path.isdir(part.former):
+        with vfs.refusing():
+            is_folder = part.kind is Kind.FOLDER and vfs.is_dir(part.former)
+            is_image = part.kind is Kind.IMAGE and vfs.exists(part.former)
+        if is_folder:
             folders.check_replaceable(part.former, taken)
-        is_image = part.kind is Kind.IMAGE and os.path.exists(part.former)
         if is_image and (holder := images.lock(part.former)):
             raise Refused(f"{part.former} may still be in use: {holder}")
 

@@ -154,7 +154,7 @@ class Planner:
                 why = "it is no longer the container's own"
                 self._notes.append(f"{copied.target} is not restored: {why}")
                 continue
-            if not path or (path != copied.source and os.path.exists(path)):
+            if not path or (path != copied.source and vfs.exists(path)):
                 raise Refused(
                     f"{copied.target} is no longer the folder {copied.source}: {BESIDE}"
                 )
@@ -237,7 +237,7 @@ class Planner:
             return False
         if was[0] in self._store.former_paths:  # by vmha move, so it is the same disk
             return False
-        return was != (disk.source, disk.kind) and os.path.exists(disk.source)
+        return was != (disk.source, disk.kind) and vfs.exists(disk.source)
 
     def _disk(self, copied: CopiedDisk, disk: SourceDisk, now: Document) -> Source:
         defined = Definition.of(now).disk(disk.target)

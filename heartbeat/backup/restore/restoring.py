@@ -392,8 +392,9 @@ class Restoring:
             )
 
     def _check_parts(self) -> None:
-        for part in self._now.parts:
-            self._steps[part.kind].check(part)
+        with vfs.refusing():
+            for part in self._now.parts:
+                self._steps[part.kind].check(part)
 
     @contextmanager
     def _stopped(self, command: str) -> Iterator[None]:

@@ -99,8 +99,8 @@ def _unreadable(folder: Path) -> Refused:
 def _part(path: str) -> Part:
     new = f"{path}.{NEW}"
     former = f"{path}.{FORMER}"
-    has_former = os.path.lexists(former)
-    step = Step.KEPT if os.path.lexists(new) else Step.NEW
+    has_former = vfs.lexists(former)
+    step = Step.KEPT if vfs.lexists(new) else Step.NEW
     part = Part(Kind.IMAGE, path, new, former)
     if path.endswith(DEVICE):
         part = Part(Kind.DEVICE, os.readlink(path), os.path.realpath(new), former)

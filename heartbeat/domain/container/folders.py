@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 from urllib.parse import quote
 
 from vmha.agents.domainxml.document import Document
 from vmha.agents.hypervisor.uri import LXC
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.container.trees import is_within, mounts_in
 
@@ -137,8 +139,9 @@ def _why_not(
         return "the node's own"
     if mount.has("readonly"):
         return "read-only"
-    if os.path.exists(folder.source) and not os.path.isdir(folder.source):
-        return "no folder"
+    with suppress(OSError):  # an unknown one is not left out: its copy works or fails
+        if not vfs.is_dir(folder.source) and vfs.exists(folder.source):
+            return "no folder"
     other = _sharer(folder.source, taken)
     return f"shared with {other}" if other and folder.target != ROOT else ""
 

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from vmha.agents.domainxml.firmware import set_tpm_volume
+from vmha.agents.protocol import vfs
 from vmha.agents.protocol.errors import Refused
 from vmha.agents.protocol.files import write_atomically
 from vmha.heartbeat.clusterfile.guesses import listed
@@ -121,7 +122,7 @@ class Place:
         machine: Machine,
         platform: Platform,
     ) -> None:
-        variables = staged.nvram if os.path.exists(staged.nvram) else platform.uefi[1]
+        variables = staged.nvram if vfs.exists(staged.nvram) else platform.uefi[1]
         self._use(machine, volumes.make(self._sizes(machine, variables)))
         with volumes.opened():
             for number in range(len(machine.disks)):
@@ -163,6 +164,6 @@ class Place:
 
 def _tpm_state(staged: Files, machine: Machine) -> bytes:
     """Return the state that a foreign guest has brought, else that of a new TPM."""
-    if os.path.exists(staged.tpm_state):
+    if vfs.exists(staged.tpm_state):
         return Path(staged.tpm_state).read_bytes()
     return tpm.manufactured(machine.name, machine.uuid)

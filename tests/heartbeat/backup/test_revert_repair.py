@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from lab.checkout import guide
+from lab.storage.lookups import fail_once
 
 from vmha.agents.protocol.errors import Refused
 from vmha.heartbeat.domain.snapshot import Snapshot
@@ -160,3 +161,21 @@ def test_the_manuals_repair_frees_leaks_and_keeps_the_snapshots(tmp_path, left):
     assert values(path) == {NOW}
     qemu_img("snapshot", "-a", UPDATE.tag, path)
     assert values(path) == {THEN}
+
+
+@pytest.mark.parametrize("number", range(1, 5))
+def test_a_failed_lookup_does_not_make_half_reverted_disks_look_whole(
+    killed, monkeypatch, number
+):
+    paths, reverting = killed
+    os.rename(paths[1] + stored.HELD, paths[1])  # only the first one shows the kill
+    had = [qemu_img("snapshot", "-l", stored.place(path)) for path in paths]
+    with monkeypatch.context() as patch:
+        fail_once(patch.setattr, paths[0] + stored.HELD, number)
+        try:
+            before = reverting.revert(UPDATE)
+        except Refused:
+            before = reverting.revert(UPDATE)
+    assert [qemu_img("snapshot", "-l", path) for path in paths] == had
+    reverting.revert(before)
+    assert [values(path) for path in paths] == [{NOW}, {NOW}]

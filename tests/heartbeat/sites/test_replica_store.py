@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from lab.processes import mount_source
 from lab.receiving import KIB, KILL, MIB, NEW, OLD, UUID, South, commit, noise
+from lab.storage.lookups import fail_once
 
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import AgentError, Refused
@@ -95,6 +96,23 @@ def test_a_failover_finishes_a_merge_that_was_killed_halfway(south):
     assert south.disks() == NEW
     with pytest.raises(Refused, match="was started here"):
         south.send("late", OLD)
+
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_a_failed_lookup_does_not_empty_the_image_of_a_resumed_cycle(
+    tmp_path, monkeypatch, number
+):
+    cycle = Cycle(UUID, "db1", 1, "new", "", {"vda": 64 * KIB}, ("vda",))
+    with staging.Staging(tmp_path, cycle, lambda: None) as first:
+        first.begin(is_resumed=False)
+        first.put("vda", 0, 0, noise(1, 64))
+        first.verify()
+    (image,) = store.staged(tmp_path).images
+    fail_once(monkeypatch.setattr, image.path, number)
+    resumed = staging.Staging(tmp_path, cycle, lambda: None)
+    with resumed, pytest.raises(OSError, match="Input/output error"):
+        resumed.begin(is_resumed=True)
+    assert noise(1, 64) in Path(image.path).read_bytes()
 
 
 def test_no_server_starts_for_a_process_that_has_died_meanwhile(tmp_path, monkeypatch):

@@ -54,6 +54,11 @@ def test_the_answers_are_those_of_pathlib(tree, question):
         assert getattr(vfs, question)(path) == getattr(path, question)(), path
 
 
+def test_a_broken_link_is_there_for_lexists(tree):
+    for path in (tree / name for name in NAMES):
+        assert vfs.lexists(str(path)) == os.path.lexists(path), path
+
+
 @pytest.mark.parametrize("pattern", PATTERNS)
 def test_the_matches_are_those_of_pathlib(tree, pattern):
     assert sorted(vfs.glob(tree, pattern)) == sorted(tree.glob(pattern))
@@ -70,7 +75,7 @@ def test_what_is_no_folder_holds_nothing(tree, name):
 
 
 @pytest.mark.parametrize("number", [errno.EIO, errno.ESTALE, errno.EACCES])
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.parametrize("question", [*QUESTIONS, "lexists"])
 def test_a_failed_lookup_is_not_a_no(tree, monkeypatch, question, number):
     fail(monkeypatch, "stat", tree / "a", number)
     with pytest.raises(OSError, match=os.strerror(number)):
