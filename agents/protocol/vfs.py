@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 # With these the system answers that the name leads to nothing.
-_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
+_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)
 _WILDCARDS = frozenset("*?[")
 
 

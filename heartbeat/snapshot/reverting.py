@@ -84,6 +84,7 @@ class Reverting:
         self._paths = list(paths)
         self._stopped = stopped
         self._say = say
+        self._is_change_done = False
 
     def check(self, wanted: Snapshot) -> None:
         """Raise Refused if the images cannot be reverted to a snapshot."""
@@ -112,7 +113,7 @@ class Reverting:
         self.check(wanted)
         self._say("stopping the guest")
         lock = Path(f"{os.path.realpath(self._paths[0])}.vmha-lock")
-        with exclusive(lock), self._stopped(self._is_whole):
+        with exclusive(lock), self._stopped(self._may_start):
             self._check_unused()
             before = self._kept()
             if self._resuming:
@@ -129,6 +130,13 @@ class Reverting:
     def _is_whole(self) -> bool:
         with vfs.refusing():
             return not any(vfs.exists(path + stored.HELD) for path in self._paths)
+
+    def _may_start(self) -> bool:
+        """A failed lookup does not keep a guest down whose disks all have changed."""
+        try:
+            return self._is_whole()
+        except Refused:
+            return self._is_change_done
 
     def _check_unused(self) -> None:
         for path in self._paths:
@@ -156,6 +164,7 @@ class Reverting:
 
     def _change(self, wanted: Snapshot) -> None:
         """Give all images the data of a snapshot; can be repeated after a kill."""
+        self._is_change_done = False
         for path in self._paths:
             if vfs.exists(path):
                 durable.rename(path, path + stored.HELD)
@@ -165,6 +174,7 @@ class Reverting:
             self._resuming.put(wanted)
         for path in self._paths:
             durable.rename(path + stored.HELD, path)
+        self._is_change_done = True
 
     def _take_back(self, before: Snapshot, reason: Exception) -> None:
         """Give all disks their newest data again; raises Refused in any case."""

@@ -5,7 +5,6 @@ Called by ``restoring`` for ``--force``, after the new restore is planned.
 
 from __future__ import annotations
 
-import os
 import time
 from pathlib import Path
 
@@ -27,9 +26,9 @@ def give_up(record: RestoreRecord, plan: RestorePlan) -> list[str]:
     }
     for one in (*vfs.glob(folder, f"*{DEVICE}*"), folder / FILE, record.folder):
         moves[one] = folder / f"{suffix}-{one.name}"
-    moves = {old: new for old, new in moves.items() if os.path.lexists(old)}
+    moves = {old: new for old, new in moves.items() if vfs.lexists(old)}
     for old, new in moves.items():
-        if os.path.lexists(new):
+        if vfs.lexists(new):
             raise FileExistsError(0, "it exists already", str(new))
         durable.rename(old, new)
     return [f"{new} is left from the interrupted restore" for new in moves.values()]

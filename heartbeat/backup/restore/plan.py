@@ -122,7 +122,7 @@ class Planner:
             sources = self._disks(then, now, other_disks() if lost else {})
         if not is_forced:
             for part, *_ in sources:
-                if part.kind.is_renamed and os.path.lexists(part.former):
+                if part.kind.is_renamed and vfs.lexists(part.former):
                     raise Refused(
                         f"{part.former} is from a restore whose record is lost, and "
                         "may have the guest's newest data: move it away"

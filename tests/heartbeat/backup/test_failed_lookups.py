@@ -41,6 +41,15 @@ def test_the_previous_disks_come_back_whichever_lookup_of_theirs_fails(
     assert number > 3
 
 
+def test_a_stray_previous_disk_is_not_overlooked(nodes):
+    _, now = then_and_now(nodes)
+    stray = nodes.images["vda"].with_name("vda.img.vmha-former")
+    stray.write_bytes(b"stale")
+    answer = nodes.vmha(*RESTORE, prepare=partial(fail_once, setattr, stray.name))
+    assert answer.code == 2, answer.said
+    assert (nodes.node(), nodes.content(), nodes.starts()) == ("n1", now, [])
+
+
 def test_an_image_is_not_called_complete_unseen(tmp_path, monkeypatch):
     disk = SourceDisk("vda", str(tmp_path / "vda.qcow2"), "qcow2")
     fail_once(monkeypatch.setattr, disk.source)

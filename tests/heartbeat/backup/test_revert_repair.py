@@ -3,8 +3,9 @@
 import json
 import os
 import subprocess
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from lab.checkout import guide
@@ -179,3 +180,25 @@ def test_a_failed_lookup_does_not_make_half_reverted_disks_look_whole(
     assert [qemu_img("snapshot", "-l", path) for path in paths] == had
     reverting.revert(before)
     assert [values(path) for path in paths] == [{NOW}, {NOW}]
+
+
+@pytest.mark.parametrize("works", [True, False])
+def test_after_a_failed_last_lookup_only_a_finished_revert_releases_the_guest(
+    killed, monkeypatch, works
+):
+    paths, _ = killed
+    released = []
+
+    @contextmanager
+    def stopped(is_whole):
+        try:
+            yield
+        finally:
+            fail_once(monkeypatch.setattr, stored.HELD)
+            released.append(is_whole())
+
+    if not works:
+        monkeypatch.setattr(stored, "apply", Mock(side_effect=Refused("no room")))
+    with suppress(Refused):
+        Reverting(paths, stopped, print).revert(UPDATE)
+    assert released == [works]

@@ -54,6 +54,10 @@ def test_the_answers_are_those_of_pathlib(tree, question):
         assert getattr(vfs, question)(path) == getattr(path, question)(), path
 
 
+def test_no_file_has_a_name_that_is_too_long(tree):
+    assert not vfs.lexists(tree / ("x" * 256))
+
+
 def test_a_broken_link_is_there_for_lexists(tree):
     for path in (tree / name for name in NAMES):
         assert vfs.lexists(str(path)) == os.path.lexists(path), path
