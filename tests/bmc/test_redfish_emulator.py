@@ -94,6 +94,7 @@ class Rack:
             {"Authorization": f"Basic {pair}", "Content-Type": "application/json"},
         )
         context = ssl.create_default_context(cafile=str(self.emulator.authority))
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as the agent does
         with urllib.request.urlopen(  # noqa: S310 - the address is ours
             request, timeout=10, context=context
         ) as answer:
