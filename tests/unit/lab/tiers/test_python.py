@@ -49,5 +49,5 @@ def test_a_tier_that_starts_the_systems_python_is_refused(name):
 
 
 def test_a_run_without_the_option_ignores_the_callers_variable(monkeypatch):
-    monkeypatch.setenv(ocf_root.OTHER_PYTHON, "/opt/python")
+    monkeypatch.setenv(ocf_root.OTHER_PYTHON, "/usr/local/bin/python3")
     assert ocf_root.OTHER_PYTHON not in machine.environment()
