@@ -12,7 +12,7 @@ import signal
 from typing import Any, Protocol
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings, strategies
 
 settings.register_profile(
     "vmha",
@@ -83,6 +83,9 @@ def _is_wanted(item: pytest.Item, config: pytest.Config) -> bool:
 
 def pytest_collection_finish() -> None:
     """Spare the garbage collector the thousands of tests: they live to the end."""
+    # Hypothesis's first run looks for what refers to its generator, and warns if the
+    # collector does not see that.
+    given(strategies.none())(lambda _: None)()
     gc.freeze()
 
 
