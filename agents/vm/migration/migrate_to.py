@@ -55,6 +55,7 @@ STATISTICS_ANSWER_S = 2.0
 LOG_S = 10.0
 ANSWERS_S = 5.0
 SETTLES_S = 10.0
+RESUMES_S = 20.0  # a failure restarts the guest, so a busy target gets time
 # Of the source alone, after its target is lost.
 LOST_ABORTS_S = 1.0
 LOST_SETTLES_S = 2.0
@@ -134,6 +135,7 @@ class _Migration:
         self.preflight = Preflight(operation, self.target, guest)
         self.attempts = Attempts(self.options, self.deadline, self.reserve_s)
         self.failure = ""
+        self.must_execute = False  # on the target: no administrator has paused it
 
     def carry_out(self) -> Outcome:
         """Check, migrate, verify; repeat while there is time and it has stayed.
@@ -237,6 +239,8 @@ class _Migration:
         )
         connection = self.target.connect()
         self._mark(seen)
+        latest = self.observer.look(self.guest, self.deadline)  # the checks took time
+        self.must_execute = State.PAUSED not in (seen.state, latest.state)
         job = migration.begin(source, seen.sight.domain, connection, transfer)
         self._supervise(job)
         self.operation.watchdog.say(
@@ -368,9 +372,30 @@ class _Migration:
             if there is State.SILENT and here.presence is Presence.NOT_RUNNING:
                 there = self._ask_silent_target()
             verdict = migration_verdict(here.state, there)
+            is_left_paused = there is State.PAUSED and self.must_execute
+            if verdict is Verdict.ARRIVED and is_left_paused:
+                verdict = self._resume_there(here)
             if verdict not in _OPEN or settling.expired():
                 return verdict
             settling.sleep(POLL_S)
+
+    def _resume_there(self, here: Observation) -> Verdict:
+        """Resume a guest that arrived paused, although no administrator wanted that.
+
+        The target's libvirt shows every pause as an administrator's, also one by a disk
+        error (qemuMigrationDstComplete), so nothing else would ever resume the guest.
+        If the error remains, it pauses the guest again, with its true reason. Only
+        after the guest is proven gone here: otherwise two copies could run.
+        """
+        if here.presence is not Presence.NOT_RUNNING:
+            return Verdict.PENDING
+        try:
+            self.target.resume(self.deadline.part(RESUMES_S))
+        except AgentError as error:
+            self.failure = str(error)
+            return Verdict.HALTED_AT_TARGET
+        self._log("it arrived paused, which no administrator had ordered; resumed it")
+        return Verdict.ARRIVED
 
     def _ask_silent_target(self) -> State:
         """Return the state of a guest that has left, perhaps just before an abort.

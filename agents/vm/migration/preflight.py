@@ -136,6 +136,16 @@ class Target:
         except AgentError as error:
             return Sight(State.SILENT, str(error))
 
+    def resume(self, limit: Deadline) -> None:
+        """Resume the guest there if it is still paused; raises AgentError.
+
+        Over a new connection, because the one in use may hang.
+        """
+        connection = connections.connect(self._address(), limit)
+        there = domains.look(connection, limit, self._guest.name, self._guest.uuid)
+        if there.state is State.PAUSED:
+            domains.resume(connection, limit, there.domain)
+
     def untouched(self, why: str) -> Refused:
         """Return the error for an unsuitable target; the guest was not changed."""
         return Refused(

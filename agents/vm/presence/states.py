@@ -140,6 +140,7 @@ class Verdict(enum.Enum):
     ARRIVED = "it runs on the target"
     STAYED = "it still runs on the source"
     HALTED_AT_SOURCE = "it is paused on the source and not on the target"
+    HALTED_AT_TARGET = "it arrived paused, and was not resumed"
     PENDING = "the result is not known yet"
     DOUBLE = "both hosts show it as running"
     LOST = "neither host has the complete guest"

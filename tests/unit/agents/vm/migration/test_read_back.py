@@ -1,4 +1,4 @@
-"""A guest that has left its source is not restarted because its target is slow."""
+"""The result of a migration whose target is slow, or has the guest paused."""
 
 from types import SimpleNamespace
 
@@ -6,6 +6,7 @@ import pytest
 
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol.deadline import Deadline
+from vmha.agents.protocol.errors import Unreachable
 from vmha.agents.vm.migration import migrate_to
 from vmha.agents.vm.presence.states import Presence, Verdict
 
@@ -51,3 +52,74 @@ def test_a_dead_target_delays_its_own_fencing_little(offline_at_s, took_s):
 
 def test_a_lost_target_is_not_asked_about_a_guest_that_has_stayed():
     assert read_back(STAYED, "is offline", NEVER_S) == (Verdict.STAYED, 0)
+
+
+def arrived_paused(looks, must_execute=True, loss="", error=None):
+    """Return the result, and what the source had shown at each resume on the target.
+
+    The source shows ``looks`` in turn, and stays at the last.
+    """
+    slept, shown, resumed = [], [], []
+
+    def look_here(*_):
+        shown.append(looks[min(len(shown), len(looks) - 1)])
+        return shown[-1]
+
+    def resume(_limit):
+        if error:
+            raise error
+        resumed.append(shown[-1])
+
+    paused = SimpleNamespace(state=State.PAUSED)
+    migration = object.__new__(migrate_to._Migration)
+    migration.deadline = Deadline(600, lambda: sum(slept), slept.append)
+    migration.guest, migration.failure = "db", ""
+    migration.must_execute = must_execute
+    migration.operation = SimpleNamespace(log=SimpleNamespace(info=print))
+    migration.preflight = SimpleNamespace(unconfirmed=[])
+    migration.observer = SimpleNamespace(look=look_here)
+    migration.target = SimpleNamespace(
+        node="n2",
+        loss=loss,
+        look=lambda: SimpleNamespace(state=State.SILENT) if loss else paused,
+        look_again=lambda _limit: paused,
+        resume=resume,
+    )
+    return migration._outcome(migration._read_back()), resumed
+
+
+NOT_GONE = [
+    STAYED,
+    SimpleNamespace(state=State.NO_SPACE, presence=Presence.RUNNING),
+    SimpleNamespace(state=State.MIGRATING, presence=Presence.RUNNING),
+    SimpleNamespace(state=State.SILENT, presence=Presence.RUNNING),
+    SimpleNamespace(state=State.SILENT, presence=Presence.UNKNOWN),
+]
+
+
+@pytest.mark.parametrize("loss", ["", "took no data and gave no answer for 13 s"])
+def test_a_pause_that_nobody_ordered_ends_on_the_target(loss):
+    outcome, resumed = arrived_paused([LEFT], loss=loss)
+    assert (outcome.exit_code, resumed) == (0, [LEFT])
+
+
+def test_an_administrators_pause_does_not():
+    outcome, resumed = arrived_paused([LEFT], must_execute=False)
+    assert (outcome.exit_code, resumed) == (0, [])
+
+
+@pytest.mark.parametrize("here", NOT_GONE)
+def test_it_is_never_resumed_there_while_it_may_be_on_the_source(here):
+    outcome, resumed = arrived_paused([here])
+    assert (outcome.exit_code, resumed) == (1, [])
+
+
+def test_a_source_that_ends_late_is_waited_for():
+    outcome, resumed = arrived_paused([NOT_GONE[1], NOT_GONE[1], LEFT])
+    assert (outcome.exit_code, resumed) == (0, [LEFT])
+
+
+def test_a_guest_that_cannot_be_resumed_is_left_to_a_restart():
+    outcome, _ = arrived_paused([LEFT], error=Unreachable("n2 does not answer"))
+    assert outcome.exit_code == 1
+    assert "n2 does not answer; it arrived paused" in outcome.sentence
