@@ -10,6 +10,7 @@ Called by ``main``: ``migrate_to`` on the source, ``migrate_from`` on the target
 - ``optional``       features that are left out if a host would refuse them
 - ``attempts``       whether a failed migration is tried again, and without what
 - ``convergence``    when to allow a longer downtime, post-copy, or an abort
+- ``read_back``      where the guest is afterwards; ends a pause that nobody ordered
 - ``route``          the address that QEMU sends the memory to
 - ``announcement``   tells the target the UUID of the guest that comes
 - ``cold``           a proven stop and a start, for drivers without live migration

@@ -5,12 +5,12 @@ migrate_to, Pacemaker stops the guest on both nodes and starts it once. So the t
 checked before the migration begins (``preflight``), the job is made to converge
 (``convergence``), tried again if it fails (``attempts``), and aborted in time: a
 process that Pacemaker kills cannot report what happened. The result is what both hosts
-show afterwards, not the return value of the job.
+show afterwards (``read_back``), not the return value of the job.
 """
 
 from __future__ import annotations
 
-from vmha.agents.hypervisor import backups, domains, migration
+from vmha.agents.hypervisor import backups, migration
 from vmha.agents.hypervisor import uri as uris
 from vmha.agents.hypervisor.connection import Connection
 from vmha.agents.hypervisor.migration import (
@@ -31,6 +31,7 @@ from vmha.agents.vm.migration.attempts import Attempts
 from vmha.agents.vm.migration.convergence import Convergence, Step
 from vmha.agents.vm.migration.options import MigrationOptions
 from vmha.agents.vm.migration.preflight import Preflight, Target
+from vmha.agents.vm.migration.read_back import ReadBack
 from vmha.agents.vm.migration.standstill import Standstill, mirror_test
 from vmha.agents.vm.presence import claims
 from vmha.agents.vm.presence.identity import Identity
@@ -40,7 +41,14 @@ from vmha.agents.vm.presence.observation import (
     host_name,
     running_one,
 )
-from vmha.agents.vm.presence.record import FROZEN, LEFT, MOVES, RecordStore, hold
+from vmha.agents.vm.presence.record import (
+    FROZEN,
+    LEFT,
+    MOVES,
+    SUSPENDED,
+    RecordStore,
+    hold,
+)
 from vmha.agents.vm.presence.states import (
     MIGRATABLE,
     Presence,
@@ -54,12 +62,7 @@ STATISTICS_S = 0.5
 STATISTICS_ANSWER_S = 2.0
 LOG_S = 10.0
 ANSWERS_S = 5.0
-SETTLES_S = 10.0
-RESUMES_S = 20.0  # a failure restarts the guest, so a busy target gets time
-# Of the source alone, after its target is lost.
-LOST_ABORTS_S = 1.0
-LOST_SETTLES_S = 2.0
-SILENT_TARGET_S = (2.0, 4.0, 8.0, 16.0)
+LOST_ABORTS_S = 1.0  # of the source alone, after its target is lost
 ABORTED = "it did not complete in the time Pacemaker allows, and was aborted"
 # They decide how the target is reached; an invalid value fails before any other step.
 _WAY = (
@@ -71,7 +74,6 @@ _WAY = (
     "migrateuri",
     "remoteuri",
 )
-_OPEN = (Verdict.PENDING, Verdict.UNKNOWN)
 
 
 def migrate_to(operation: Operation, observer: Observer, store: RecordStore) -> Outcome:
@@ -134,8 +136,8 @@ class _Migration:
         self.target = Target(operation, guest)
         self.preflight = Preflight(operation, self.target, guest)
         self.attempts = Attempts(self.options, self.deadline, self.reserve_s)
+        self.read_back = ReadBack(operation, observer, guest, self.target)
         self.failure = ""
-        self.must_execute = False  # on the target: no administrator has paused it
 
     def carry_out(self) -> Outcome:
         """Check, migrate, verify; repeat while there is time and it has stayed.
@@ -145,7 +147,7 @@ class _Migration:
         while True:
             seen = self._after_other_jobs()
             if self.target.loss:
-                return self._outcome(self._read_back())
+                return self._outcome(self.read_back.verdict())
             self.preflight.check(seen, self.deadline.part(self.reserve_s))
             if self._has_arrived_before(seen):
                 return self._outcome(Verdict.ARRIVED)
@@ -238,19 +240,31 @@ class _Migration:
             "ended"
         )
         connection = self.target.connect()
-        self._mark(seen)
         latest = self.observer.look(self.guest, self.deadline)  # the checks took time
-        self.must_execute = State.PAUSED not in (seen.state, latest.state)
+        if latest.state in (State.WATCHDOG, State.CRASHED):  # a resume would hide that
+            self._check_source(latest)
+        self.read_back.must_execute = not self._is_paused_on_purpose(seen, latest)
+        self._mark(seen)
         job = migration.begin(source, seen.sight.domain, connection, transfer)
         self._supervise(job)
         self.operation.watchdog.say(
             f"{self.guest}: its migration to {self.target.node} ended, but the two "
             "hosts did not report in time where it is"
         )
-        verdict = self._read_back()
+        verdict = self.read_back.verdict()
         if verdict is Verdict.HALTED_AT_SOURCE:
-            verdict = self._resume_here(seen)
+            verdict = self.read_back.resume_here()
         return verdict
+
+    def _is_paused_on_purpose(self, *looks: Observation) -> bool:
+        """Return whether an administrator has paused the guest, and not a snapshot.
+
+        Ask before ``_mark``: from then on a snapshot leaves its pause to the migration,
+        and removes its own mark.
+        """
+        if self.store.is_marked(self.operation.instance, SUSPENDED):
+            return False
+        return any(seen.state is State.PAUSED for seen in looks)
 
     def _add_streams(self, source: Connection, transfer: Transfer) -> None:
         if not streams.may_have_several(transfer):
@@ -363,70 +377,6 @@ class _Migration:
         except AgentError as error:
             self.operation.log.warning(f"{self.guest}: {error}")
 
-    def _read_back(self) -> Verdict:
-        """Return the result on both hosts, once it no longer changes."""
-        settling = self.deadline.part(LOST_SETTLES_S if self.target.loss else SETTLES_S)
-        while True:
-            here = self.observer.look(self.guest, self.deadline)
-            there = self.target.look().state
-            if there is State.SILENT and here.presence is Presence.NOT_RUNNING:
-                there = self._ask_silent_target()
-            verdict = migration_verdict(here.state, there)
-            is_left_paused = there is State.PAUSED and self.must_execute
-            if verdict is Verdict.ARRIVED and is_left_paused:
-                verdict = self._resume_there(here)
-            if verdict not in _OPEN or settling.expired():
-                return verdict
-            settling.sleep(POLL_S)
-
-    def _resume_there(self, here: Observation) -> Verdict:
-        """Resume a guest that arrived paused, although no administrator wanted that.
-
-        The target's libvirt shows every pause as an administrator's, also one by a disk
-        error (qemuMigrationDstComplete), so nothing else would ever resume the guest.
-        If the error remains, it pauses the guest again, with its true reason. Only
-        after the guest is proven gone here: otherwise two copies could run.
-        """
-        if here.presence is not Presence.NOT_RUNNING:
-            return Verdict.PENDING
-        try:
-            self.target.resume(self.deadline.part(RESUMES_S))
-        except AgentError as error:
-            self.failure = str(error)
-            return Verdict.HALTED_AT_TARGET
-        self._log("it arrived paused, which no administrator had ordered; resumed it")
-        return Verdict.ARRIVED
-
-    def _ask_silent_target(self) -> State:
-        """Return the state of a guest that has left, perhaps just before an abort.
-
-        A busy target gets time, because a failure would restart a guest that runs well.
-        The first limits are short, because a dead one is fenced only after migrate_to.
-        """
-        patience = self.deadline.part(self.deadline.remaining_s() / 2)
-        for limit_s in SILENT_TARGET_S:
-            state = self.target.look_again(patience.part(limit_s)).state
-            if state is not State.SILENT:
-                return state
-            if patience.expired() or self.target.is_offline():
-                break
-        return State.SILENT
-
-    def _resume_here(self, seen: Observation) -> Verdict:
-        """Resume a guest that a failed job has left paused on the source.
-
-        Only after the target's libvirt has reported that it does not have the guest:
-        otherwise two copies could run.
-        """
-        here = self.observer.look(self.guest, self.deadline)
-        if seen.state is State.PAUSED or here.connection is None:
-            return Verdict.STAYED if seen.state is State.PAUSED else Verdict.UNKNOWN
-        if self.target.look().state not in (State.ABSENT, State.SHUT_OFF):
-            return Verdict.UNKNOWN
-        limit = self.deadline.part(ANSWERS_S)
-        domains.resume(here.connection, limit, here.sight.domain)
-        return self._read_back()
-
     def _look_here(self) -> Observation:
         """Return the guest's state on the source; wait a few seconds for libvirt."""
         patience = self.deadline.part(self.reserve_s)
@@ -452,7 +402,7 @@ class _Migration:
         if verdict is Verdict.ARRIVED:
             why = f" ({self.failure})" if self.failure else ""
             return Outcome(exitcodes.OK, f"{self.guest} runs on {node} now{why}")
-        reasons = [self.failure] if self.failure else []
+        reasons = [why for why in (self.failure, self.read_back.failure) if why]
         reasons += [
             verdict.value,
             "Pacemaker stops it on both nodes and starts it once",

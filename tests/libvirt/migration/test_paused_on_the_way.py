@@ -1,4 +1,4 @@
-"""A guest that is paused while migrate_to checks the target.
+"""A guest that is paused before its transfer begins.
 
 libvirt on the target shows every such pause as an administrator's.
 """
@@ -10,11 +10,14 @@ from lab.hosts import guests
 from lab.hosts.patient import Patient
 from lab.waiting import until
 
+from vmha.agents.vm.presence.record import SUSPENDED, RecordStore
+
 TCP = {"migration_transport": "tcp"}
+FAILS = {"migration_tls": "yes"}  # the hosts have no certificates
 
 
-def migrate_after(event, resource, source, target):
-    """Migrate; the event follows the agent's first look at the guest."""
+def sent_after(event, resource, source, target):
+    """Return the answer of migrate_to; the event follows its first look."""
 
     def is_asked():
         return source.output("ss", "-Htn", "state", "established", "dport = :16509")
@@ -25,7 +28,10 @@ def migrate_after(event, resource, source, target):
     until(30, is_asked, "the agent does not ask the target")
     event()
     target.signal_libvirtd(signal.SIGCONT)
-    answer = migrating.answer()
+    return migrating.answer()
+
+
+def finish(answer, resource, source, target):
     assert answer.code == 0, answer
     assert resource.migrate_from(source, target).code == 0
     assert resource.call(source, "stop").code == 0
@@ -60,7 +66,8 @@ def test_a_disk_error_is_still_one_on_the_target(
         here.order(order)
         here.await_state("paused (I/O error)")
 
-    migrate_after(spoil, resource.but(migration_mode=mode), alpha, beta)
+    answer = sent_after(spoil, resource.but(migration_mode=mode), alpha, beta)
+    finish(answer, resource, alpha, beta)
 
     there.await_state("paused (I/O error)")
     seen = resource.call(beta, "monitor", interval_s=10)
@@ -71,6 +78,60 @@ def test_a_disk_error_is_still_one_on_the_target(
 def test_an_administrators_pause_stays(alpha, beta, running):
     resource, guest = running(**TCP)
 
-    migrate_after(lambda: alpha.virsh("suspend", guest.name), resource, alpha, beta)
+    answer = sent_after(
+        lambda: alpha.virsh("suspend", guest.name), resource, alpha, beta
+    )
+    finish(answer, resource, alpha, beta)
 
     assert beta.virsh("domstate", "--reason", guest.name) == "paused (user)"
+
+
+def test_it_also_stays_if_the_migration_fails(alpha, beta, running):
+    resource, guest = running(**TCP, **FAILS)
+
+    answer = sent_after(
+        lambda: alpha.virsh("suspend", guest.name), resource, alpha, beta
+    )
+
+    assert (answer.code, "was not migrated" in answer.reason) == (1, True), answer
+    assert alpha.virsh("domstate", "--reason", guest.name) == "paused (user)"
+
+
+@pytest.mark.long
+def test_a_guest_that_has_crashed_is_not_sent(alpha, beta, patient):
+    resource, here, _ = patient
+
+    def crash():
+        here.order("panic")
+        here.await_state("crashed (panicked)")
+
+    answer = sent_after(crash, resource, alpha, beta)
+
+    assert (answer.code, "cannot be migrated" in answer.reason) == (1, True), answer
+    assert beta.emulators(here.guest.uuid) == []
+
+
+def pause_as_a_snapshot(host, guest):
+    host.path(RecordStore().beside(guest.name, SUSPENDED)).touch()
+    host.virsh("suspend", guest.name)
+
+
+def test_a_snapshots_pause_ends_on_the_target(alpha, beta, running):
+    resource, guest = running(**TCP)
+    pause_as_a_snapshot(alpha, guest)
+
+    finish(resource.migrate_to(alpha, beta).answer(), resource, alpha, beta)
+
+    assert beta.virsh("domstate", guest.name) == "running"
+    guests.await_tick(beta, guest)
+
+
+def test_or_on_the_source_if_the_migration_fails(alpha, beta, running):
+    resource, guest = running(**TCP, **FAILS)
+    pause_as_a_snapshot(alpha, guest)
+
+    answer = resource.migrate_to(alpha, beta).answer()
+
+    assert (answer.code, "was not migrated" in answer.reason) == (1, True), answer
+    assert alpha.virsh("domstate", guest.name) == "running"
+    assert beta.emulators(guest.uuid) == []

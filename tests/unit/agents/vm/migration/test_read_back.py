@@ -7,12 +7,18 @@ import pytest
 from vmha.agents.hypervisor.state import State
 from vmha.agents.protocol.deadline import Deadline
 from vmha.agents.protocol.errors import Unreachable
-from vmha.agents.vm.migration import migrate_to
+from vmha.agents.vm.migration.read_back import ReadBack
 from vmha.agents.vm.presence.states import Presence, Verdict
 
 LEFT = SimpleNamespace(state=State.ABSENT, presence=Presence.NOT_RUNNING)
 STAYED = SimpleNamespace(state=State.RUNNING, presence=Presence.RUNNING)
 NEVER_S = 1e9
+
+
+def reader(slept, look_here, target):
+    deadline = Deadline(600, lambda: sum(slept), slept.append)
+    operation = SimpleNamespace(deadline=deadline, log=SimpleNamespace(info=print))
+    return ReadBack(operation, SimpleNamespace(look=look_here), "db", target)
 
 
 def read_back(here, loss, answers_s, offline_at_s=NEVER_S):
@@ -24,17 +30,13 @@ def read_back(here, loss, answers_s, offline_at_s=NEVER_S):
         slept.append(min(answers_s, limit.remaining_s()))
         return SimpleNamespace(state=State.RUNNING if is_in_time else State.SILENT)
 
-    migration = object.__new__(migrate_to._Migration)
-    migration.deadline = Deadline(600, lambda: sum(slept), slept.append)
-    migration.guest = "db"
-    migration.observer = SimpleNamespace(look=lambda *_: here)
-    migration.target = SimpleNamespace(
+    target = SimpleNamespace(
         loss=loss,
         look=lambda: SimpleNamespace(state=State.SILENT),
         look_again=look_again,
         is_offline=lambda: sum(slept) >= offline_at_s,
     )
-    return migration._read_back(), sum(slept)
+    return reader(slept, lambda *_: here, target).verdict(), sum(slept)
 
 
 @pytest.mark.parametrize("loss", ["", "took no data and gave no answer for 13 s"])
@@ -55,7 +57,7 @@ def test_a_lost_target_is_not_asked_about_a_guest_that_has_stayed():
 
 
 def arrived_paused(looks, must_execute=True, loss="", error=None):
-    """Return the result, and what the source had shown at each resume on the target.
+    """Return the verdict, what the source showed at each resume, and the failure.
 
     The source shows ``looks`` in turn, and stays at the last.
     """
@@ -71,21 +73,16 @@ def arrived_paused(looks, must_execute=True, loss="", error=None):
         resumed.append(shown[-1])
 
     paused = SimpleNamespace(state=State.PAUSED)
-    migration = object.__new__(migrate_to._Migration)
-    migration.deadline = Deadline(600, lambda: sum(slept), slept.append)
-    migration.guest, migration.failure = "db", ""
-    migration.must_execute = must_execute
-    migration.operation = SimpleNamespace(log=SimpleNamespace(info=print))
-    migration.preflight = SimpleNamespace(unconfirmed=[])
-    migration.observer = SimpleNamespace(look=look_here)
-    migration.target = SimpleNamespace(
+    target = SimpleNamespace(
         node="n2",
         loss=loss,
         look=lambda: SimpleNamespace(state=State.SILENT) if loss else paused,
         look_again=lambda _limit: paused,
         resume=resume,
     )
-    return migration._outcome(migration._read_back()), resumed
+    reading = reader(slept, look_here, target)
+    reading.must_execute = must_execute
+    return reading.verdict(), resumed, reading.failure
 
 
 NOT_GONE = [
@@ -99,27 +96,25 @@ NOT_GONE = [
 
 @pytest.mark.parametrize("loss", ["", "took no data and gave no answer for 13 s"])
 def test_a_pause_that_nobody_ordered_ends_on_the_target(loss):
-    outcome, resumed = arrived_paused([LEFT], loss=loss)
-    assert (outcome.exit_code, resumed) == (0, [LEFT])
+    assert arrived_paused([LEFT], loss=loss) == (Verdict.ARRIVED, [LEFT], "")
 
 
 def test_an_administrators_pause_does_not():
-    outcome, resumed = arrived_paused([LEFT], must_execute=False)
-    assert (outcome.exit_code, resumed) == (0, [])
+    assert arrived_paused([LEFT], must_execute=False) == (Verdict.ARRIVED, [], "")
 
 
 @pytest.mark.parametrize("here", NOT_GONE)
 def test_it_is_never_resumed_there_while_it_may_be_on_the_source(here):
-    outcome, resumed = arrived_paused([here])
-    assert (outcome.exit_code, resumed) == (1, [])
+    verdict, resumed, _ = arrived_paused([here])
+    assert verdict in (Verdict.DOUBLE, Verdict.PENDING)
+    assert resumed == []
 
 
 def test_a_source_that_ends_late_is_waited_for():
-    outcome, resumed = arrived_paused([NOT_GONE[1], NOT_GONE[1], LEFT])
-    assert (outcome.exit_code, resumed) == (0, [LEFT])
+    looks = [NOT_GONE[1], NOT_GONE[1], LEFT]
+    assert arrived_paused(looks) == (Verdict.ARRIVED, [LEFT], "")
 
 
 def test_a_guest_that_cannot_be_resumed_is_left_to_a_restart():
-    outcome, _ = arrived_paused([LEFT], error=Unreachable("n2 does not answer"))
-    assert outcome.exit_code == 1
-    assert "n2 does not answer; it arrived paused" in outcome.sentence
+    result = arrived_paused([LEFT], error=Unreachable("n2 does not answer"))
+    assert result == (Verdict.HALTED_AT_TARGET, [], "n2 does not answer")
