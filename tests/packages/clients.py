@@ -42,7 +42,15 @@ class Dnf:
     def run(self, *words):
         argv = ["dnf", "-y", "--noplugins", "--releasever=9", "--repo=vmha"]
         argv += [f"--installroot={self.root}", *words]
-        return run(argv, LIMIT_S, check=False)
+        try:
+            return run(argv, LIMIT_S, check=False)
+        finally:  # dnf leaves a gpg-agent for each repository's keys
+            for home in self.root.glob("var/cache/dnf/*/pubring"):
+                run(
+                    ["gpgconf", "--homedir", str(home), "--kill", "all"],
+                    60,
+                    check=False,
+                )
 
     def installed(self):
         return run(["rpm", "--root", str(self.root), "-qa", "vmha*"], 60).stdout.split()
