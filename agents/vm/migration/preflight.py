@@ -45,7 +45,7 @@ from vmha.agents.vm.migration import storage, vlans
 from vmha.agents.vm.migration.options import unencrypted
 from vmha.agents.vm.presence.identity import Identity
 from vmha.agents.vm.presence.observation import Observation, host_name
-from vmha.agents.vm.presence.states import Presence
+from vmha.agents.vm.presence.states import ARRIVED, Presence
 
 TARGET_ANSWERS_S = 5.0
 PACEMAKER_ANSWERS_S = 2.0
@@ -137,14 +137,23 @@ class Target:
             return Sight(State.SILENT, str(error))
 
     def resume(self, limit: Deadline) -> None:
-        """Resume the guest there if it is still paused; raises AgentError.
+        """Resume the guest there; raises AgentError if it stays paused or is gone.
 
         Over a new connection, because the one in use may hang.
         """
         connection = connections.connect(self._address(), limit)
-        there = domains.look(connection, limit, self._guest.name, self._guest.uuid)
+        guest = self._guest
+        there = domains.look(connection, limit, guest.name, guest.uuid)
         if there.state is State.PAUSED:
-            domains.resume(connection, limit, there.domain)
+            try:
+                domains.resume(connection, limit, there.domain)
+                return
+            except Refused:  # also if somebody else has just resumed it
+                there = domains.look(connection, limit, guest.name, guest.uuid)
+                if there.state is State.PAUSED:
+                    raise
+        if there.state not in ARRIVED:
+            raise Refused(f"it is {there.state.value} on {self.node} now")
 
     def untouched(self, why: str) -> Refused:
         """Return the error for an unsuitable target; the guest was not changed."""

@@ -134,6 +134,16 @@ class Patient:
         self.host.run("mount", "-o", grow, self._folder)
         self.host.virsh("resume", self._name)
 
+    def written(self) -> bytes:
+        """Return the contents of vdb on this host."""
+        return self.host.path(f"{self._folder}/disk").read_bytes()
+
+    def to_write(self) -> bytes:
+        """Return what spoil-b writes to vdb: as much of busybox as fits."""
+        archive = self.guest.image.initrd.read_bytes()
+        begin = archive.index(b"\x7fELF", archive.index(b"bin/busybox\0"))
+        return archive[begin : begin + len(self.written())]
+
     def discharge(self) -> None:
         """Take it away with all that it had."""
         guests.end(self.host, self.guest)

@@ -75,6 +75,33 @@ def test_a_disk_error_is_still_one_on_the_target(
     assert alpha.emulators(here.guest.uuid) == []
 
 
+@pytest.mark.long
+def test_the_write_that_found_no_space_is_not_lost(alpha, beta, patient):
+    """Each host has its own file for the disk, so each block must be in one of them."""
+    resource, here, there = patient
+
+    def fill():
+        here.order("spoil-b")
+        here.await_state("paused (I/O error)")
+
+    def missing():
+        parts = zip(*map(blocks, (here.written(), there.written(), here.to_write())))
+        return [n for n, (*found, meant) in enumerate(parts) if meant not in found]
+
+    finish(sent_after(fill, resource, alpha, beta), resource, alpha, beta)
+    there.await_state("paused (I/O error)")
+    assert missing()
+
+    there.make_space()
+
+    until(30, lambda: not missing(), "a block is on neither host")
+    assert resource.call(beta, "monitor", interval_s=10).code == 0
+
+
+def blocks(data):
+    return [data[at : at + 512] for at in range(0, len(data), 512)]
+
+
 def test_an_administrators_pause_stays(alpha, beta, running):
     resource, guest = running(**TCP)
 
@@ -109,6 +136,29 @@ def test_a_guest_that_has_crashed_is_not_sent(alpha, beta, patient):
 
     assert (answer.code, "cannot be migrated" in answer.reason) == (1, True), answer
     assert beta.emulators(here.guest.uuid) == []
+
+
+def test_nor_is_one_that_its_watchdog_has_paused(alpha, beta, agent, fresh):
+    guest = fresh()
+    device = "<watchdog model='ib700' action='pause'/></devices>"
+    for host in (alpha, beta):
+        guests.put_config(host, guest, guest.xml().replace("</devices>", device))
+    resource = guests.resource(agent, guest, **TCP)
+    assert resource.call(alpha, "start").code == 0
+
+    def state():
+        return alpha.virsh("domstate", "--reason", guest.name)
+
+    def expire():
+        """Arm it with its shortest timeout, which is 0 s."""
+        alpha.virsh("qemu-monitor-command", "--hmp", guest.name, "o /b 0x443 0x0f")
+        until(10, lambda: state() == "paused (watchdog)", "the watchdog does nothing")
+
+    answer = sent_after(expire, resource, alpha, beta)
+
+    assert (answer.code, "cannot be migrated" in answer.reason) == (1, True), answer
+    assert state() == "paused (watchdog)"
+    assert beta.emulators(guest.uuid) == []
 
 
 def pause_as_a_snapshot(host, guest):
