@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import takewhile
 from typing import Callable, TypeVar
 
-from vmha.heartbeat.history import blackouts, failover, losses, wording
+from vmha.heartbeat.history import blackouts, failover, losses, operations, wording
 from vmha.heartbeat.history.incident import (
     COMMAND,
     DRILL,
@@ -61,8 +61,9 @@ def incidents(
         if event.subject in own:
             own[event.subject].append(event)
     lives = []
+    made_s = operations.made_s(known)
     for guest in sorted(own):
-        suffered = [loss for loss in lost if not loss.has_spared(own[guest])]
+        suffered = _suffered(lost, own[guest], made_s.get(guest, -math.inf))
         lives.append(follow(guest, own[guest], suffered, orders))
     downs = [down for life in lives for down in life.downs]
     of_guests = [event for guest in own for event in own[guest]]
@@ -86,6 +87,17 @@ def incidents(
     blind = [one for one in of_guests if one.kind == kinds.UNCHECKED]
     found += [_of_unchecked(few) for few in _together(blind, _of_start, TOGETHER_S)]
     return sorted(_with_drills(found, known, now_s), key=lambda one: one.at_s)
+
+
+def _suffered(
+    lost: Sequence[losses.Loss], of_guest: Sequence[Event], made_s: float
+) -> list[losses.Loss]:
+    """Return the losses that may have ended a guest; none did before it was made."""
+    if of_guest and of_guest[0].at_s < made_s:  # an earlier guest had its name
+        made_s = -math.inf
+    return [
+        loss for loss in lost if loss.began_s > made_s and not loss.has_spared(of_guest)
+    ]
 
 
 def _together(

@@ -33,3 +33,15 @@ def among(events: Iterable[Event], name: str = "") -> list[RecordedOperation]:
             RecordedOperation(event.at_s, user, event.node, command, names, sentence)
         )
     return operations
+
+
+def made_s(events: Iterable[Event]) -> dict[str, float]:
+    """Return when a command first began to make each new guest."""
+    times: dict[str, float] = {}
+    for operation in among(events):
+        if operation.command not in ("create", "clone"):
+            continue
+        has_original = operation.command == "clone"  # which is named first
+        for name in operation.names[1:] if has_original else operation.names:
+            times.setdefault(name, operation.at_s)
+    return times

@@ -180,6 +180,34 @@ def test_a_new_guest_makes_no_blackout_of_a_restart_of_corosync(ledger):
     assert ledger.play(events, dc="n1") == []
 
 
+def typed(at_s, text):
+    return at(at_s, "operation", "", "n1", "root", text=text)
+
+
+@pytest.mark.parametrize(
+    ("before", "is_down"),
+    [
+        ([typed(250, "create:db1")], False),
+        ([typed(250, "clone:db2 web db1")], False),
+        ([], True),
+        ([typed(250, "create:db2")], True),
+        ([typed(250, "clone:db1 db2")], True),
+        ([typed(250, "start:db1")], True),
+        ([typed(-100, "create:db1")], True),
+        ([*RUNNING, typed(250, "create:db1")], True),
+    ],
+)
+def test_a_guest_that_is_made_after_a_blackout_was_not_down(ledger, before, is_down):
+    events = [*before, *boots(50), at(75, "start", "watch", "n1"), *start(260, "n1")]
+    outages = ledger.play(events, (0, 70))
+    assert outages == ([(LAST_PASS_S, 260, "host")] if is_down else [])
+
+
+def test_nor_is_one_that_is_made_just_after_a_fencing(ledger):
+    events = [*loss(0, "n1"), *fencing(5, 9, "n1"), typed(20, "create:db1")]
+    assert ledger.play([*events, *start(30, "n2")]) == []
+
+
 def test_a_guest_that_had_to_be_ended_has_outlived_a_restart_of_corosync(ledger):
     events = [*RUNNING, at(20, "booted", "n1", "n1"), *stop(46), *start(50, "n1")]
     assert ledger.play(events, dc="n1") == [(46, 50, "admin")]
