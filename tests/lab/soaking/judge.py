@@ -6,6 +6,7 @@ The truth is what the guests have confirmed on their consoles, and what is on th
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from itertools import combinations
 from typing import NamedTuple
 
@@ -20,6 +21,7 @@ STOPS = ("stop", "power-off")
 UNSEEN_BLOCKS = 10  # a host that loses power takes its last console lines with it
 ABANDONED_S = 130.0  # so long a guest may be stopping after that command was killed
 RELAYED_S = 60.0  # a killed backup goes on at the guest's host
+IN_FLIGHT_S = 30.0 + 60.0  # a probe's timeout, and cluster-delay
 
 
 class Violation(NamedTuple):
@@ -194,6 +196,21 @@ def _faults_on(hosts, since_s, until_s, events):
     ]
 
 
+def _unfenced(hosts, events):
+    """Yield faults of these hosts again, lasting until Pacemaker can fence for them.
+
+    If a remote host's daemon dies, Pacemaker does not fail the action that it has just
+    sent there (remote_lrm_op_callback in controld_remote_ra.c). It waits for the
+    result, and fences no host meanwhile. Guests on lost hosts write on unseen.
+    """
+    for kill in events:
+        if kill.kind != "kill-pacemaker" or not kill.is_on_remote or kill.has_missed:
+            continue
+        for fault in _faults_on(hosts, kill.began_s, math.inf, events):
+            if fault.began_s <= kill.began_s:
+                yield replace(fault, ended_s=kill.began_s + IN_FLIGHT_S)
+
+
 def _steady_host(writes, since_s, until_s, gap_s):
     """Return where one boot wrote all that time without a longer gap, else None."""
     near = [write for write in writes if since_s < write.seen_s < until_s]
@@ -299,7 +316,8 @@ def _about_writes(status, guest, writes, events, notice_s):
     elif row["state"] in ("down", "paused"):
         host = _steady_host(here, since_s, until_s, notice_s / 10)
         # A guest that the cluster cannot see has failed, whatever it does.
-        faults = _faults_on({host, status.host}, since_s - notice_s, until_s, events)
+        lasting = [*events, *_unfenced({host}, events)]
+        faults = _faults_on({host, status.host}, since_s - notice_s, until_s, lasting)
         # It also loses sight of a remote host with the member that is connected to it.
         of_members = _faults_on({*nodes}, since_s, until_s, events)
         is_unseen = any(host in fault.connected for fault in of_members)
@@ -318,7 +336,9 @@ def untrue_ledger(guest, writes, events, outages, unknown_s, notice_s):
         return  # its times are those of a wrong clock
     # An outage begins with the last monitor, and a node that is cut off may write on.
     cores = [(begin + MONITOR_S + notice_s, end - notice_s) for begin, end in outages]
-    troubled = [(e.began_s, e.ended_s + notice_s) for e in events if not e.outcome]
+    faults = [event for event in events if not event.outcome]
+    faults += _unfenced({write.host for write in writes}, events)
+    troubled = [(fault.began_s, fault.ended_s + notice_s) for fault in faults]
     for begin_s, end_s in _without(cores, troubled):
         if end_s < math.inf and any(begin_s < w.seen_s < end_s for w in writes):
             text = f"{guest} wrote before {end_s:.1f} s, during an outage of the ledger"

@@ -186,6 +186,7 @@ class Soak:
         connected = faults.connected(self._cluster, host)
         event = self._timeline.begin(step.kind, host, step.guest)
         event.connected = connected
+        event.is_on_remote = not host.is_member
         event.reach = faults.reach(step.kind, self._cluster, host)
         self._timeline.note(f"FAULT {step.kind} on {host.name}")
         with FAULTS[step.kind](self._cluster, host, step.guest) as has_hit:

@@ -34,6 +34,7 @@ class Event:
 
     A fault ``has_missed`` if it found nothing to hit, as on a host without power.
     ``connected`` are the remote hosts whose connections its host had when it began.
+    ``is_on_remote`` says that its host is a remote host.
     """
 
     kind: str
@@ -46,6 +47,7 @@ class Event:
     reach: frozenset = frozenset()
     has_missed: bool = False
     connected: frozenset = frozenset()
+    is_on_remote: bool = False
 
 
 class Timeline:

@@ -227,6 +227,47 @@ def test_the_ledger_counts_no_silence_as_up(outages, unknown_s, is_untrue):
     assert (judge.UNTRUE in rules(found)) == is_untrue
 
 
+def killed(began_s=467, kind="kill-pacemaker", is_on_remote=True, has_missed=False):
+    kill = Event(kind, "r2", "db", began_s, began_s + 24, reach=frozenset(["r2"]))
+    kill.is_on_remote, kill.has_missed = is_on_remote, has_missed
+    return kill
+
+
+@pytest.mark.parametrize(
+    ("kill", "until_s", "is_untrue"),
+    [
+        (killed(), 558, False),
+        (killed(), 640, True),
+        (killed(is_on_remote=False), 558, True),
+        (killed(kind="kill-libvirtd"), 558, True),
+        (killed(has_missed=True), 558, True),
+        (killed(began_s=480), 558, True),
+    ],
+)
+def test_a_dead_remote_daemon_delays_fencing_by_one_probe(kill, until_s, is_untrue):
+    """The guest's host was cut off from 457 to 473 s, and is fenced at ``until_s``."""
+    faults = [
+        Event("loss-outward", "r1", "db", 457, 473, reach=frozenset(["r1"])),
+        kill,
+    ]
+    writes = wrote("r1", "a", 1, until_s) + wrote("n1", "b", until_s + 38, 800)
+    assert bool(said_down(until_s - 3, writes, faults)) == is_untrue
+    found = judge.untrue_ledger("db", writes, faults, [(457, until_s + 38)], 0, 30)
+    assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+def test_it_excuses_nothing_about_a_host_without_a_fault():
+    assert said_down(555, wrote("r1", "a", 1, 800), [killed()])
+
+
+def said_down(at_s, writes, faults):
+    guests = [{"name": "db", "state": "down", "node": None}]
+    nodes = [{"name": name} for name in ("n1", "r1", "r2")]
+    answer = {"guests": guests, "nodes": nodes, "quorum": True, "well": False}
+    status = Status(at_s - 1, at_s, "n1", answer)
+    return list(judge.untrue_status(status, {"db": writes}, faults, 30))
+
+
 def test_a_start_by_hand_is_no_decision():
     def asked(text):
         return operations.decision(
