@@ -196,6 +196,11 @@ def _faults_on(hosts, since_s, until_s, events):
     ]
 
 
+def lost_probes(log, host):
+    """Count how often the DC gave up on one there (action_timer_callback)."""
+    return log.count(f"error: Node {host} did not send monitor result ")
+
+
 def _unfenced(hosts, events):
     """Yield faults of these hosts again, lasting until Pacemaker can fence for them.
 
@@ -204,7 +209,7 @@ def _unfenced(hosts, events):
     result, and fences no host meanwhile. Guests on lost hosts write on unseen.
     """
     for kill in events:
-        if kill.kind != "kill-pacemaker" or not kill.is_on_remote or kill.has_missed:
+        if kill.kind != "kill-pacemaker" or not kill.has_lost_probe or kill.has_missed:
             continue
         for fault in _faults_on(hosts, kill.began_s, math.inf, events):
             if fault.began_s <= kill.began_s:

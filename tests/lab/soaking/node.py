@@ -35,6 +35,9 @@ class Host:
     def console(self, guest):
         return self._node.disk / files.SERIALS[1:] / f"{guest}.serial"
 
+    def log(self):
+        return (self._node.disk / "var/log/messages").read_text(errors="replace")
+
     def power_off(self):
         with suppress(TimedOut):  # a fencing has switched it on again
             self._node.power_off()

@@ -44,6 +44,7 @@ class Soak:
         self._troubled_s = 0.0  # when a guest was last silent, or the faults ended
         self._defects = []
         self._accepting = set()  # the hosts where an acceptance may have left something
+        self._remote_kills = []  # of this round, each with the probes lost before it
 
     @contextmanager
     def observed(self):
@@ -83,6 +84,7 @@ class Soak:
         if not violations:
             self._timeline.note("all guests write")
             violations = self._awaited(self._incomplete, HEALS_S)
+        self._mark_lost_probes()
         if violations:
             violations = [*self._unsafe(), *violations, *self._broken(began_s)]
             return list(dict.fromkeys([*violations, *self._untrue()]))
@@ -186,7 +188,8 @@ class Soak:
         connected = faults.connected(self._cluster, host)
         event = self._timeline.begin(step.kind, host, step.guest)
         event.connected = connected
-        event.is_on_remote = not host.is_member
+        if step.kind == "kill-pacemaker" and not host.is_member:
+            self._remote_kills.append((event, self._lost_probes(host.name)))
         event.reach = faults.reach(step.kind, self._cluster, host)
         self._timeline.note(f"FAULT {step.kind} on {host.name}")
         with FAULTS[step.kind](self._cluster, host, step.guest) as has_hit:
@@ -196,6 +199,17 @@ class Soak:
             self._aborted.wait(step.for_s)
         event.ended_s = self._timeline.now_s()
         self._timeline.note(f"end of {step.kind} on {host.name}")
+
+    def _lost_probes(self, name):
+        return sum(judge.lost_probes(host.log(), name) for host in self._members)
+
+    def _mark_lost_probes(self):
+        """Only Pacemaker's own word excuses a late fencing."""
+        while self._remote_kills:
+            kill, before = self._remote_kills.pop()
+            if self._lost_probes(kill.host) > before:
+                kill.has_lost_probe = True
+                self._timeline.note(f"Pacemaker has waited for a probe on {kill.host}")
 
     def _command(self, step, host):
         """Type it on a member of the guest's site."""

@@ -34,7 +34,8 @@ class Event:
 
     A fault ``has_missed`` if it found nothing to hit, as on a host without power.
     ``connected`` are the remote hosts whose connections its host had when it began.
-    ``is_on_remote`` says that its host is a remote host.
+    ``has_lost_probe`` says that Pacemaker has since waited in vain for a probe on its
+    host, which is a remote host.
     """
 
     kind: str
@@ -47,7 +48,7 @@ class Event:
     reach: frozenset = frozenset()
     has_missed: bool = False
     connected: frozenset = frozenset()
-    is_on_remote: bool = False
+    has_lost_probe: bool = False
 
 
 class Timeline:

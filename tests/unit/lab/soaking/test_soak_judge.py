@@ -227,9 +227,9 @@ def test_the_ledger_counts_no_silence_as_up(outages, unknown_s, is_untrue):
     assert (judge.UNTRUE in rules(found)) == is_untrue
 
 
-def killed(began_s=467, kind="kill-pacemaker", is_on_remote=True, has_missed=False):
+def killed(began_s=467, kind="kill-pacemaker", has_lost_probe=True, has_missed=False):
     kill = Event(kind, "r2", "db", began_s, began_s + 24, reach=frozenset(["r2"]))
-    kill.is_on_remote, kill.has_missed = is_on_remote, has_missed
+    kill.has_lost_probe, kill.has_missed = has_lost_probe, has_missed
     return kill
 
 
@@ -238,7 +238,7 @@ def killed(began_s=467, kind="kill-pacemaker", is_on_remote=True, has_missed=Fal
     [
         (killed(), 558, False),
         (killed(), 640, True),
-        (killed(is_on_remote=False), 558, True),
+        (killed(has_lost_probe=False), 558, True),
         (killed(kind="kill-libvirtd"), 558, True),
         (killed(has_missed=True), 558, True),
         (killed(began_s=480), 558, True),
@@ -254,6 +254,24 @@ def test_a_dead_remote_daemon_delays_fencing_by_one_probe(kill, until_s, is_untr
     assert bool(said_down(until_s - 3, writes, faults)) == is_untrue
     found = judge.untrue_ledger("db", writes, faults, [(457, until_s + 38)], 0, 30)
     assert (judge.UNTRUE in rules(found)) == is_untrue
+
+
+@pytest.mark.parametrize(
+    ("level", "host", "action", "count"),
+    [
+        ("error", "node5", "monitor", 1),
+        ("error", "node4", "monitor", 0),
+        ("error", "node5", "start", 0),
+        ("notice", "node5", "monitor", 0),  # no transition waits for it
+    ],
+)
+def test_the_dc_says_when_it_has_waited_for_a_probe(level, host, action, count):
+    line = (
+        f"2027-01-09 08:47:18.645727 pacemaker-controld[50]:  {level}: Node {host} did "
+        f"not send {action} result (via node1) within 90000ms (action timeout plus "
+        "cluster-delay)\n"
+    )
+    assert judge.lost_probes(line, "node5") == count
 
 
 def test_it_excuses_nothing_about_a_host_without_a_fault():
