@@ -404,7 +404,12 @@ class Life:
             self._node = event.node
 
     def _find(self, event: Event) -> None:
-        """Its starts have failed, perhaps because it may run where it is now found."""
+        """It runs, although a monitor there has failed, or its starts elsewhere.
+
+        Pacemaker probes only where it has no results, so it has forgotten the monitor.
+        """
+        if self._suspicion is not None and self._suspicion.node == event.node:
+            self._suspicion = None
         if self._is_down and self.downs[-1].failed_starts:
             self._execute(event)
 

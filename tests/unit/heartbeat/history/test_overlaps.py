@@ -301,3 +301,23 @@ def test_a_refused_start_is_no_outage_of_a_guest_that_ran_on(ledger):
 
 def test_a_probe_ends_the_outage_that_only_failed_starts_have_shown(ledger):
     assert [ended_s for _, ended_s, _ in ledger.play(unreached_host())] == [141]
+
+
+@pytest.mark.parametrize("is_watched", [True, False], ids=["watched", "unwatched"])
+@pytest.mark.parametrize(
+    ("probes", "outage"),
+    [
+        ([at(20, "found", "db1", "n1")], (230, 240, "admin")),
+        ([], (-60, 240, "hang")),
+        ([at(-1, "found", "db1", "n1")], (-60, 240, "hang")),
+        ([at(20, "found", "db1", "n2")], (-60, 240, "hang")),
+    ],
+    ids=["found", "unprobed", "found before", "found elsewhere"],
+)
+def test_a_probe_takes_back_a_failed_monitor(ledger, probes, outage, is_watched):
+    """Pacemaker fails the monitors that are pending when it loses a remote host."""
+    why = "Action was pending when executor connection was dropped"
+    failed = at(0, "monitor", "db1", "n1", "Internal communication failure", 60.0, why)
+    stopped = stop(230.4)[0 if is_watched else 1 :]
+    events = [*RUNNING, failed, *probes, *stopped, *start(240, "n1")]
+    assert ledger.play(events) == [outage]
