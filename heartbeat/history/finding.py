@@ -96,7 +96,9 @@ def _suffered(
     if of_guest and of_guest[0].at_s < made_s:  # an earlier guest had its name
         made_s = -math.inf
     return [
-        loss for loss in lost if loss.began_s > made_s and not loss.has_spared(of_guest)
+        loss
+        for loss in lost
+        if loss.struck_s > made_s and not loss.has_spared(of_guest)
     ]
 
 

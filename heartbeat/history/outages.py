@@ -8,6 +8,7 @@ site is known to own the guest.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -41,6 +42,8 @@ FOLLOWS_S = 1200.0
 RETRIED_S = 660.0
 """How long after a failed start vmha has tried the next one."""
 REPORTED_S = 60.0
+MONITORED_S = 60.0
+"""How long after a probe the first monitor, which checks more, has its result."""
 
 
 class Down(NamedTuple):
@@ -84,6 +87,7 @@ class Life:
         self._node = ""  # where it runs; "" while that is not known
         self._left = ("", 0.0)  # the node that it has migrated from, and when
         self._suspicion: Event | None = None  # a failed monitor without consequence yet
+        self._acquitted_s = math.inf  # when that is void, unless another one fails
         self._balance: Event | None = None  # vmha is about to move it
         self._command: Event | None = None  # vmha is about to stop it
         self._unmoved: Event | None = None  # a failed migration: Pacemaker stops it
@@ -143,6 +147,8 @@ class Life:
             kinds.COMMAND: self._expect_stop,
             kinds.SERVICE_RESTART: self._expect_stop,
         }
+        if event.at_s > self._acquitted_s:
+            self._suspicion = None
         if event.kind == kinds.AWAY:
             self._away = event
         elif event.kind == kinds.RETURNED:
@@ -389,6 +395,7 @@ class Life:
     def _fail(self, event: Event) -> None:
         if not self._is_up_on(event.node):
             return
+        self._acquitted_s = math.inf
         if event.result == causes.NOT_RUNNING:
             self._down(*self._fault(event), event)
         elif self._suspicion is None:
@@ -409,7 +416,7 @@ class Life:
         Pacemaker probes only where it has no results, so it has forgotten the monitor.
         """
         if self._suspicion is not None and self._suspicion.node == event.node:
-            self._suspicion = None
+            self._acquitted_s = min(self._acquitted_s, event.at_s + MONITORED_S)
         if self._is_down and self.downs[-1].failed_starts:
             self._execute(event)
 

@@ -203,6 +203,14 @@ def test_a_guest_that_is_made_after_a_blackout_was_not_down(ledger, before, is_d
     assert outages == ([(LAST_PASS_S, 260, "host")] if is_down else [])
 
 
+def test_one_that_is_made_while_the_nodes_go_one_by_one_was_down(ledger):
+    left = [event._replace(text="", took_s=0) for event in loss(-54, "n3")]
+    events = [*start(-300, "n2", "db2"), *left, typed(-30, "create:db1")]
+    events += [*start(-20, "n1"), *boots(200), at(225, "start", "watch", "n1")]
+    outages = ledger.play([*events, *start(230, "n1")], (0, 220))
+    assert (LAST_PASS_S, 230, "host") in outages
+
+
 def test_nor_is_one_that_is_made_just_after_a_fencing(ledger):
     events = [*loss(0, "n1"), *fencing(5, 9, "n1"), typed(20, "create:db1")]
     assert ledger.play([*events, *start(30, "n2")]) == []
@@ -303,21 +311,36 @@ def test_a_probe_ends_the_outage_that_only_failed_starts_have_shown(ledger):
     assert [ended_s for _, ended_s, _ in ledger.play(unreached_host())] == [141]
 
 
+def found(at_s, node="n1"):
+    return at(at_s, "found", "db1", node)
+
+
+def failed_script(at_s):
+    return at(at_s, "monitor", "db1", "n1", "1", 60.0, "a monitor script has failed")
+
+
 @pytest.mark.parametrize("is_watched", [True, False], ids=["watched", "unwatched"])
 @pytest.mark.parametrize(
-    ("probes", "outage"),
+    ("later", "outage"),
     [
-        ([at(20, "found", "db1", "n1")], (230, 240, "admin")),
-        ([], (-60, 240, "hang")),
-        ([at(-1, "found", "db1", "n1")], (-60, 240, "hang")),
-        ([at(20, "found", "db1", "n2")], (-60, 240, "hang")),
+        pytest.param([found(20)], (230, 240, "admin"), id="found"),
+        pytest.param([found(20), found(200)], (230, 240, "admin"), id="found twice"),
+        pytest.param([], (-60, 240, "hang"), id="unprobed"),
+        pytest.param([found(-1)], (-60, 240, "hang"), id="found before"),
+        pytest.param([found(20, "n2")], (-60, 240, "hang"), id="found elsewhere"),
+        pytest.param([found(200)], (-60, 240, "hang"), id="stopped at once"),
+        pytest.param(
+            [found(20), failed_script(21)], (-60, 240, "hang"), id="fails at once"
+        ),
+        pytest.param(
+            [found(20), failed_script(220)], (160, 240, "hang"), id="fails later"
+        ),
     ],
-    ids=["found", "unprobed", "found before", "found elsewhere"],
 )
-def test_a_probe_takes_back_a_failed_monitor(ledger, probes, outage, is_watched):
+def test_a_probe_takes_back_a_failed_monitor(ledger, later, outage, is_watched):
     """Pacemaker fails the monitors that are pending when it loses a remote host."""
     why = "Action was pending when executor connection was dropped"
     failed = at(0, "monitor", "db1", "n1", "Internal communication failure", 60.0, why)
     stopped = stop(230.4)[0 if is_watched else 1 :]
-    events = [*RUNNING, failed, *probes, *stopped, *start(240, "n1")]
+    events = [*RUNNING, failed, *later, *stopped, *start(240, "n1")]
     assert ledger.play(events) == [outage]
