@@ -42,9 +42,13 @@ class Backoff:
 
     def is_due(self, key: str, longest_s: float = LONGEST_S) -> bool:
         """Return whether its wait is over; the first call begins that wait."""
+        retries = self._waits.get(key, Wait()).retries
+        return self.has_waited(key, min(FIRST_S * 2 ** min(retries, 16), longest_s))
+
+    def has_waited(self, key: str, wait_s: float) -> bool:
+        """Return the same for a wait that does not grow."""
         wait = self._waits.get(key, Wait())
         if not wait.due_s:
-            wait_s = min(FIRST_S * 2 ** min(wait.retries, 16), longest_s)
             wait = wait._replace(due_s=self._now_s + wait_s)
             self._waits[key] = wait
         return self._now_s >= wait.due_s

@@ -20,6 +20,7 @@ from vmha.heartbeat.forecast import retries
 from vmha.heartbeat.forecast.retries import Retry, RetryForecast
 from vmha.heartbeat.operation.context import Context
 from vmha.heartbeat.operation.view import ClusterView
+from vmha.heartbeat.recovery import postdated
 from vmha.heartbeat.recovery.backoff import LONGEST_S, Backoff
 from vmha.heartbeat.recovery.definitions import where_readable
 from vmha.heartbeat.render.timeouts import DEVICE_RETRY_S
@@ -36,10 +37,14 @@ def clear(context: Context, notes: Notes, monotonic_s: float) -> None:
         return
     down = retries.wanted(view.cib, view.state)
     old = retries.expired(view.cib, view.state, context.now_s())
-    backoff = Backoff(notes, {EXPIRY, *map(str, down)}, monotonic_s)
+    offline = postdated.connections(view.cib, view.state, context.now_s())
+    backoff = Backoff(notes, {EXPIRY, *map(str, [*down, *offline])}, monotonic_s)
+    overdue = [one for one in offline if backoff.has_waited(str(one), offline[one])]
     due = [one for one in down if backoff.is_due(str(one), _longest_s(view.cib, one))]
     try:
-        if due:
+        if overdue:
+            _reconnect(context, view, backoff, overdue[0])
+        elif due:
             _retry(context, view, backoff, due, down)
         elif old and backoff.is_due(EXPIRY):
             _forget(context, view, old)
@@ -50,6 +55,16 @@ def clear(context: Context, notes: Notes, monotonic_s: float) -> None:
 
 def _longest_s(cib: Configuration, retry: Retry) -> float:
     return DEVICE_RETRY_S if cib.agent(retry.resource)[0] == "stonith" else LONGEST_S
+
+
+def _reconnect(
+    context: Context, view: ClusterView, backoff: Backoff, retry: Retry
+) -> None:
+    """One in a round: Pacemaker then connects, which outdates the view."""
+    if _is_current(context, view) and _may_go_on(context, view):
+        backoff.count(str(retry))
+        context.stage(f"the failure of {retry} is dated in the future: it expires now")
+        pacemaker.answer(retry.command(), context.deadline(TOOL_S), {})
 
 
 def _retry(
