@@ -98,8 +98,14 @@ def _suffered(
     return [
         loss
         for loss in lost
-        if loss.struck_s > made_s and not loss.has_spared(of_guest)
+        if _struck_s(loss, of_guest) > made_s and not loss.has_spared(of_guest)
     ]
+
+
+def _struck_s(loss: losses.Loss, of_guest: Sequence[Event]) -> float:
+    """Return when a guest was down at the latest: a remote host may outlive members."""
+    hosts = {event.node for event in of_guest if event.at_s < loss.booted_s}
+    return max(map(loss.struck_on, hosts), default=loss.struck_s)
 
 
 def _together(

@@ -263,9 +263,8 @@ class Life:
         found = None
         for loss in self._losses:
             if loss.blackout:
-                is_soon = (
-                    loss.struck_s < start.at_s < loss.blackout.resumed_s + RESUMES_S
-                )
+                struck_s = loss.struck_on(start.node)
+                is_soon = struck_s < start.at_s < loss.blackout.resumed_s + RESUMES_S
                 found = loss if is_soon and not (self._node or self._is_down) else found
                 continue
             if self._is_down and self.downs[-1].outage.is_planned and loss.has_booted:
@@ -415,10 +414,20 @@ class Life:
 
         Pacemaker probes only where it has no results, so it has forgotten the monitor.
         """
-        if self._suspicion is not None and self._suspicion.node == event.node:
+        is_suspect = self._suspicion is not None and self._suspicion.node == event.node
+        if is_suspect and not self._is_stopped_after(event):
             self._acquitted_s = min(self._acquitted_s, event.at_s + MONITORED_S)
         if self._is_down and self.downs[-1].failed_starts:
             self._execute(event)
+
+    def _is_stopped_after(self, probe: Event) -> bool:
+        """Its beginning counts: the stop of a hung guest takes minutes."""
+        return any(
+            (one.kind, one.node) == (kinds.STOP, probe.node)
+            and one.at_s > probe.at_s
+            and one.began_s <= probe.at_s + MONITORED_S
+            for one in self._events
+        )
 
     def _end(self, event: Event) -> None:
         if event.result == kinds.WITH_ITS_NODE:

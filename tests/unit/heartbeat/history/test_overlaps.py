@@ -211,6 +211,15 @@ def test_one_that_is_made_while_the_nodes_go_one_by_one_was_down(ledger):
     assert (LAST_PASS_S, 230, "host") in outages
 
 
+@pytest.mark.parametrize("host", ["n1", "r4"])
+@pytest.mark.parametrize("made_s", [-30, 10])
+def test_and_so_was_one_that_started_just_before_the_end(ledger, made_s, host):
+    events = [*connection(-400), *start(-300, "n2", "db2"), typed(made_s, "create:db1")]
+    events += [*start(30, host), *boots(200), at(205, "booted", "r4", "r4")]
+    events += [*connection(222), at(225, "start", "watch", "n1"), *start(230, host)]
+    assert ledger.play(events, (0, 220)) == [(30, 230, "host")]
+
+
 def test_nor_is_one_that_is_made_just_after_a_fencing(ledger):
     events = [*loss(0, "n1"), *fencing(5, 9, "n1"), typed(20, "create:db1")]
     assert ledger.play([*events, *start(30, "n2")]) == []
@@ -344,3 +353,10 @@ def test_a_probe_takes_back_a_failed_monitor(ledger, later, outage, is_watched):
     stopped = stop(230.4)[0 if is_watched else 1 :]
     events = [*RUNNING, failed, *later, *stopped, *start(240, "n1")]
     assert ledger.play(events) == [outage]
+
+
+def test_a_probe_takes_nothing_back_if_a_slow_stop_begins_at_once(ledger):
+    ended = at(140.8, "ended", "db1", "n1", "destroyed")
+    stopped = at(141, "stop", "db1", "n1", took_s=120.0)
+    events = [*RUNNING, failed_script(0), found(20), ended, stopped, *start(146, "n1")]
+    assert ledger.play(events) == [(-60, 146, "hang")]
