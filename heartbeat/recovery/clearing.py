@@ -37,18 +37,19 @@ def clear(context: Context, notes: Notes, monotonic_s: float) -> None:
         return
     down = retries.wanted(view.cib, view.state)
     old = retries.expired(view.cib, view.state, context.now_s())
+    old += postdated.bans(view.cib, view.state, context.now_s())
     offline = postdated.connections(view.cib, view.state, context.now_s())
     backoff = Backoff(notes, {EXPIRY, *map(str, [*down, *offline])}, monotonic_s)
     overdue = [one for one in offline if backoff.has_waited(str(one), offline[one])]
     due = [one for one in down if backoff.is_due(str(one), _longest_s(view.cib, one))]
     try:
-        if overdue:
-            _reconnect(context, view, backoff, overdue[0])
-        elif due:
+        if due:
             _retry(context, view, backoff, due, down)
         elif old and backoff.is_due(EXPIRY):
             _forget(context, view, old)
             backoff.postpone(EXPIRY)
+        if overdue:
+            _reconnect(context, view, backoff, overdue[0])
     finally:
         backoff.save()
 
@@ -60,7 +61,7 @@ def _longest_s(cib: Configuration, retry: Retry) -> float:
 def _reconnect(
     context: Context, view: ClusterView, backoff: Backoff, retry: Retry
 ) -> None:
-    """One in a round: Pacemaker then connects, which outdates the view."""
+    """One in a round that has changed nothing else: each change outdates the view."""
     if _is_current(context, view) and _may_go_on(context, view):
         backoff.count(str(retry))
         context.stage(f"the failure of {retry} is dated in the future: it expires now")

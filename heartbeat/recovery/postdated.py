@@ -1,14 +1,16 @@
 """Remote hosts that stay offline, because their failure is dated in the future.
 
-Pure. Pacemaker connects again when ``reconnect_interval`` has passed since two times:
-the one in the history, by the clock of the member that held the connection, and
-last-failure, by that of the DC. If one of these clocks was ahead, so is the wait.
+Pure. Pacemaker clears a connection's failure on a member when ``reconnect_interval``
+has passed since last-failure, by the clock of the DC, and since any entry of the
+history there, by the member's clock. If a clock was ahead, so is the end of the wait.
 
 Source: check_operation_expiry and should_ignore_failure_timeout in
 lib/pengine/unpack.c of Pacemaker 2.1.5 and 3.0.0.
 """
 
 from __future__ import annotations
+
+from collections.abc import Iterator
 
 from lxml import etree
 
@@ -23,30 +25,52 @@ from vmha.heartbeat.render.connections import RECONNECT
 def connections(
     cib: Configuration, state: Observed, now_s: float
 ) -> dict[Retry, float]:
-    """Return each such connection on its member, with its ``reconnect_interval``."""
+    """Return each stopped one on its member, with its ``reconnect_interval``."""
     found = {}
+    for failed in _postdated(cib, state, now_s):
+        host = failed.resource
+        # A lost connection is Pacemaker's reason to fence the host.
+        is_fenced = membership.is_fenced(membership.states(cib).get(host))
+        if Retry(host).is_down(state) and (is_fenced or _are_starts(cib, failed)):
+            found[Retry(host, failed.node)] = _interval_s(cib, host)
+    return found
+
+
+def bans(cib: Configuration, state: Observed, now_s: float) -> list[Failed]:
+    """Return the failed starts of connections that another member holds by now.
+
+    If that member died and no other one could take over, the host would be fenced.
+    """
+    found = []
+    for failed in _postdated(cib, state, now_s):
+        own = state.resources.get(failed.resource)
+        if own is None or own.is_failed or own.pending or not own.is_managed:
+            continue
+        is_elsewhere = bool(own.nodes) and failed.node not in own.nodes
+        if is_elsewhere and failed.attributes and _are_starts(cib, failed):
+            found.append(failed)
+    return found
+
+
+def _postdated(cib: Configuration, state: Observed, now_s: float) -> Iterator[Failed]:
+    """Yield those that are meant to expire, of hosts whose fencing is not due."""
     for failed in failcounts.recorded(cib):
         host = failed.resource
         if host not in cib.remote_hosts or _dated_s(cib, failed) <= now_s:
             continue
-        wait_s = times.seconds((cib.parameters(host) or {}).get(RECONNECT, ""))
-        if wait_s and _is_wanted(cib, state, host) and _may_expire(cib, failed):
-            found[Retry(host, failed.node)] = wait_s
-    return found
+        if membership.is_disabled(cib, host) or failcounts.is_manual(cib, host):
+            continue
+        node = state.nodes.get(host)
+        if node is not None and not node.is_unclean and _interval_s(cib, host):
+            yield failed
 
 
-def _is_wanted(cib: Configuration, state: Observed, host: str) -> bool:
-    """Return whether it is stopped, by nobody's wish, and no fencing is still due."""
-    if membership.is_disabled(cib, host) or failcounts.is_manual(cib, host):
-        return False
-    node = state.nodes.get(host)
-    return node is not None and not node.is_unclean and Retry(host).is_down(state)
+def _interval_s(cib: Configuration, host: str) -> float:
+    return times.seconds((cib.parameters(host) or {}).get(RECONNECT)) or 0.0
 
 
-def _may_expire(cib: Configuration, failed: Failed) -> bool:
-    """Return False while the failure is Pacemaker's reason to fence the host."""
-    if membership.is_fenced(membership.states(cib).get(failed.resource)):
-        return True
+def _are_starts(cib: Configuration, failed: Failed) -> bool:
+    """Return whether only attempts to connect have failed."""
     counted = {name.partition("#")[2].rpartition("_")[0] for name in failed.attributes}
     recorded = {entry.get("operation") for entry in _entries(cib, failed)}
     return counted | recorded == {"start"}

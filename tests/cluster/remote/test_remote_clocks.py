@@ -13,7 +13,7 @@ from vmha.agents.cib import Configuration, membership
 
 pytestmark = pytest.mark.long
 AHEAD_S = 3600
-STEP_S = 420.0
+STEP_S = 300.0
 
 
 @pytest.fixture(scope="module")
@@ -55,11 +55,6 @@ def ahead(member):
         member.set_clock(0)
 
 
-def expiries(cluster):
-    lines = [line for journal in cluster.journals for line in journal]
-    return sum("dated in the future" in line for line in lines)
-
-
 def wait_fenced(cluster, host):
     def is_fenced():
         return membership.is_fenced(membership.states(cib(cluster))[host.name])
@@ -67,17 +62,32 @@ def wait_fenced(cluster, host):
     until(STEP_S, is_fenced, f"{host.name} is not fenced")
 
 
-def wait_back(cluster, host, expired):
+def wait_back(cluster, host):
     host.power_on()
     until(STEP_S, lambda: host.name in connected(cluster), f"{host.name} stays offline")
-    until(STEP_S, lambda: expiries(cluster) > expired, "the timer has cleared nothing")
+
+
+def banned(cluster, host):
+    """Return the members whose attempt to connect has failed."""
+    now = cib(cluster)
+    count = f"fail-count-{host.name}#start_0"
+    return {member for member in now.members if count in now.attributes(member)}
 
 
 @pytest.mark.parametrize("role", ["dc", "holder"])
 def test_the_host_is_connected_again(cluster, role):
     host, members = roles(cluster)
-    expired = expiries(cluster)
     with ahead(members[role]):
         host.power_off()
         wait_fenced(cluster, host)
-    wait_back(cluster, host, expired)
+    wait_back(cluster, host)
+
+
+def test_also_after_each_member_has_tried_in_vain_and_none_stays_banned(cluster):
+    host, members = roles(cluster)
+    with host.cut():
+        wait_fenced(cluster, host)
+        with ahead(members["dc"]):
+            until(STEP_S, lambda: len(banned(cluster, host)) == 3, "too few attempts")
+    wait_back(cluster, host)
+    until(STEP_S, lambda: not banned(cluster, host), "a member stays banned")

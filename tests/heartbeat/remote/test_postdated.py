@@ -1,5 +1,6 @@
 """A remote host's failure is dated in the future; Pacemaker's scheduler judges."""
 
+import copy
 import subprocess
 import time
 
@@ -7,11 +8,12 @@ import pytest
 from lab.clusters.examples import deadline, rendered
 from lxml import etree
 
+from vmha.agents.cib import Configuration
 from vmha.agents.protocol.notes import Notes
 from vmha.heartbeat.forecast import scheduler
 from vmha.heartbeat.forecast.state import with_state
 from vmha.heartbeat.operation.context import Context
-from vmha.heartbeat.recovery import clearing
+from vmha.heartbeat.recovery import clearing, postdated
 
 NODE = """\
   {0}:
@@ -28,6 +30,7 @@ FILE = (
 REFRESH = "crm_resource --refresh --force --resource r1 --node n1"
 MONITOR, START = "monitor_250", "start_0"
 AHEAD_S, PAST_S = 3600, -100
+LOST = {"in_ccm": "false", "crmd": "offline"}
 
 
 class Cluster:
@@ -76,6 +79,11 @@ class Cluster:
     def decision(self):
         return scheduler.decide(self.cib, deadline())
 
+    def after_losing(self, member):
+        lost = copy.deepcopy(self.cib)
+        lost.find(f"status/*[@uname='{member}']").attrib.update(LOST)
+        return scheduler.decide(lost, deadline())
+
     def after(self, wait_s):
         """Return what a round does after this time."""
         self.path.write_bytes(etree.tostring(self.cib))
@@ -119,6 +127,37 @@ def test_a_lost_connection_stays_failed_until_its_host_is_fenced(failed):
     cluster.fence()
     assert cluster.after(10) == []
     assert cluster.after(60) == [REFRESH]
+
+
+def test_also_if_the_host_does_not_count_as_unclean(failed):
+    cluster = failed(MONITOR)
+    assert cluster.after(0) == []
+    state = cluster.context.state(deadline())
+    clean = {"r1": state.nodes["r1"]._replace(is_unclean=False)}
+    seen = (Configuration(cluster.cib), state._replace(nodes=clean), time.time())
+    assert postdated.connections(*seen) == {}
+    cluster.fence()
+    assert list(map(str, postdated.connections(*seen))) == ["r1 on n1"]
+
+
+def test_when_the_host_is_back_the_other_members_can_take_it_over_again(failed):
+    cluster = failed(START)
+    whole = with_state(rendered(FILE), {"db": "r1"})
+    for host in ("n1", "r1"):
+        path = f"status/*[@uname='{host}']"
+        cluster.cib.find("status").replace(cluster.cib.find(path), whole.find(path))
+    assert cluster.after_losing("n1").where("r1") is None
+    assert cluster.after(0) == []
+    commands = [command.split() for command in cluster.after(10)]
+    assert {(words[0], words[-1]) for words in commands} == {
+        ("crm_attribute", "--delete")
+    }
+    for _, _, member, _, name, *_ in commands:
+        pair = cluster.cib.find(f"status/*[@uname='{member}']//*[@name='{name}']")
+        pair.getparent().remove(pair)
+    then = cluster.after_losing("n1")
+    assert then.where("r1") in ("n2", "n3")
+    assert [action for action in then.actions if action.resource == "db"] == []
 
 
 def test_failed_attempts_to_connect_need_no_fencing_as_with_a_true_clock(failed):
