@@ -102,5 +102,6 @@ def server(tmp_path: Path) -> Iterator[Server]:
         yield Server(tmp_path, port)
 
 
+@pytest.mark.long
 def test_the_controller_answers_through_the_kernels_driver(server: Server) -> None:
     assert [one.verdict for one in look(server).findings] == [LEAVE, NO_NEW_GUESTS]

@@ -18,11 +18,12 @@ ROWS = (
     "apply two_nodes lab demo mixed_versions forgotten_host recovery "
     "drill failover bad_input switch capacity health backup balance containers "
     "remedies busy strain reported container_life "
-    "migration timing claims controllers faults maintenance resize history clone "
+    "migration timing claims controllers maintenance resize clone "
     "web web_work",
     "first_day soak site_moves remote_hosts "
     "doctor watch upgrade disasters hands storage_guard copied forgotten topology "
-    "forecast ledger stock no_systemd restore verbs turns create templates alerts",
+    "forecast ledger stock no_systemd restore verbs turns create templates alerts "
+    "faults history",
 )
 
 

@@ -45,6 +45,7 @@ def version_2(lab: Lab) -> None:
     lab.wait_idle()
 
 
+@pytest.mark.long
 def test_running_resources_go_to_the_predecessors_and_come_back(
     lab: Lab, watch: Watch
 ) -> None:

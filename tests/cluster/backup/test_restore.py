@@ -170,6 +170,7 @@ def done(site, *words, **how):
     assert answer.code == 0, answer.said
 
 
+@pytest.mark.long
 def test_a_half_restored_guest_does_not_start_and_a_lost_image_comes_back(site):
     site.write(0, 1)
     done(site, "create", GUEST)

@@ -1,7 +1,7 @@
 """Full processors, migrations all the time, and a link that loses packets.
 
-An hour of it with ``--long``, otherwise two minutes. No healthy node may be fenced, no
-node may lose another one, and GuestWatch may report no guest.
+For an hour, no healthy node may be fenced, no node may lose another one, and GuestWatch
+may report no guest.
 """
 
 from __future__ import annotations
@@ -30,27 +30,22 @@ LOSS = "INPUT -s 10.66.0.0/24 -m statistic --mode random --probability 0.05 -j D
 LOG = "/var/log/corosync/corosync.log"
 ALONE = "within the non-primary component"
 MOVED_S = 240.0
-LIMIT_S = 3 * 3600  # of the long form
-
-
-SHORT_S, LONG_S = 30.0, 3600.0
+LIMIT_S = 3 * 3600
+STRAINED_S = 3600.0
 MIGRATIONS, STOPS = 500, 200
 
 
 @pytest.fixture
-def listened(lab: Lab, is_long: bool) -> Iterator[Sequence[str]]:
+def listened(lab: Lab) -> Iterator[Sequence[str]]:
     """Run a listener on each node; the names of the guests."""
-    guests = (*GUESTS, *(MORE_GUESTS if is_long else ()))
-    with _listeners(lab), _guests(lab, guests[len(GUESTS) :]):
-        yield guests
+    with _listeners(lab), _guests(lab, MORE_GUESTS):
+        yield (*GUESTS, *MORE_GUESTS)
 
 
 @pytest.fixture
-def strained(
-    lab: Lab, listened: Sequence[str], is_long: bool
-) -> Iterator[Sequence[str]]:
+def strained(lab: Lab, listened: Sequence[str]) -> Iterator[Sequence[str]]:
     """Strain the lab, too; the names of its guests."""
-    with _lossy_link(lab), _full_processors(0 if is_long else 19):
+    with _lossy_link(lab), _full_processors():
         yield listened
 
 
@@ -100,9 +95,9 @@ def _lossy_link(lab: Lab) -> Iterator[None]:
 
 
 @contextmanager
-def _full_processors(nice: int) -> Iterator[None]:
-    """Use all time of all processors; in a short run other tests need most of it."""
-    busy = ["nice", "-n", str(nice), sys.executable, "-I", "-c", "while True: pass"]
+def _full_processors() -> Iterator[None]:
+    """Use all time of all processors."""
+    busy = [sys.executable, "-I", "-c", "while True: pass"]
     loads = [subprocess.Popen(busy) for _ in range(os.cpu_count() or 1)]
     try:
         yield
@@ -112,13 +107,13 @@ def _full_processors(nice: int) -> Iterator[None]:
             load.wait()
 
 
+@pytest.mark.long
 @pytest.mark.timeout(LIMIT_S)
 def test_no_node_and_no_guest_is_lost_under_strain(
-    lab: Lab, strained: Sequence[str], watch: Watch, is_long: bool, figures: list[str]
+    lab: Lab, strained: Sequence[str], watch: Watch, figures: list[str]
 ) -> None:
     alone = _lonely(lab)
-    seconds_s = LONG_S if is_long else SHORT_S
-    said = disturb(lab, strained, watch, seconds_s, least_stops=1)
+    said = disturb(lab, strained, watch, STRAINED_S, least_stops=1)
     assert _lonely(lab) == alone, "a node has lost quorum"
     figures.append(f"full processors and 5 % loss: {said}")
 

@@ -40,8 +40,9 @@ def ask(lab: Lab, *words: str) -> dict[str, Any]:
     return answer
 
 
+@pytest.mark.long
 def test_a_new_guest_joins_the_cluster_beside_its_original(
-    connected: Lab, watch: Watch, is_long: bool
+    connected: Lab, watch: Watch
 ) -> None:
     lab = connected
     files = [node.path(lab.guest_file(NEW)) for node in lab.nodes]
@@ -57,10 +58,9 @@ def test_a_new_guest_joins_the_cluster_beside_its_original(
     assert uuid == made["uuid"]
     assert uuid != home(lab).run(["virsh", "domuuid", GUEST]).stdout.strip()
 
-    if is_long:
-        beside = ask(lab, "backup", "restore", GUEST, "--as", CHECK, "--force")
-        assert beside["done"], beside
-        assert lab.cluster.wait_running(CHECK)
-        meta = lab.cluster.run(["crm_resource", "-r", CHECK, "--query-xml"]).stdout
-        assert STORE not in meta, "a guest for a check needs no backup"
+    beside = ask(lab, "backup", "restore", GUEST, "--as", CHECK, "--force")
+    assert beside["done"], beside
+    assert lab.cluster.wait_running(CHECK)
+    meta = lab.cluster.run(["crm_resource", "-r", CHECK, "--query-xml"]).stdout
+    assert STORE not in meta, "a guest for a check needs no backup"
     assert watch.breaks(GUEST) == []

@@ -174,6 +174,7 @@ def fail_over(lab: Lab, watch: Watch) -> Node:
     return lab.node(lab.cluster.wait_running(GUEST))
 
 
+@pytest.mark.long
 def test_a_new_size_is_kept_in_a_failover(roomy: Lab, watch: Watch) -> None:
     own = settled(roomy)
     refused = own.run([*RESIZE, "--cpu", "5"], RESIZE_S, check=False)

@@ -95,6 +95,7 @@ def balance(node: Node, *words: str) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.long
 def test_a_guest_leaves_a_full_host_alive_and_stays_away(
     uneven: Lab, watch: Watch
 ) -> None:

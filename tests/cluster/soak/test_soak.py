@@ -7,7 +7,7 @@ from lab.soaking import schedule
 from lab.soaking.main import Plan, soak
 from lab.soaking.shapes import SHAPES
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 SEED = 1
 ROUNDS = 3  # the same steps on a machine of any speed
 COMMANDS = 8  # the first ones of the table, so that a new one changes no step
@@ -21,7 +21,6 @@ def test_three_nodes_survive_mixed_faults(debs, suite, figures):
     figures.append(report.text)
 
 
-@pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_each_command_succeeds_at_two_sites_without_faults(debs, suite):
     """The guest is away when the closing round begins, and again in its middle."""

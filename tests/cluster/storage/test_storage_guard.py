@@ -76,6 +76,7 @@ def is_paused(node: Node) -> bool:
     return "I/O error" in said.stdout
 
 
+@pytest.mark.long
 def test_guests_of_storage_that_hangs_on_one_node_run_elsewhere(
     guarded: Lab, watch: Watch, figures: list[str]
 ) -> None:

@@ -159,6 +159,7 @@ def go_back(lab: Lab) -> None:
         vmha(node, f"backup confirm {GUEST} --yes")
 
 
+@pytest.mark.long
 @pytest.mark.timeout(1100)
 def test_guests_run_through_an_upgrade_and_keep_their_backup_and_snapshot(
     shop: Lab, debs: list[Path]

@@ -1,8 +1,8 @@
 """An administrator's first week in the web page, without a terminal.
 
-The steps are in ``week``, and each is confirmed outside of the page. CI plays the first
-day and the failover. ``--long`` plays all, and checks and photographs the screens in
-both themes and on a phone.
+The steps are in ``week``, and each is confirmed outside of the page. CI plays only the
+failover. ``--long`` plays all, and checks and photographs the screens in both themes
+and on a phone.
 """
 
 import pytest
@@ -42,6 +42,7 @@ def furnished(week):
     story.clean_up(week)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("furnished")
 def test_a_guest_is_uploaded_typed_into_moved_and_changed(week):
     create.upload_and_create(week)
@@ -52,12 +53,11 @@ def test_a_guest_is_uploaded_typed_into_moved_and_changed(week):
     load.see_graphs(week)
     guest.change_hardware(week)
     words.see_tasks(week)
-    if week.is_long:
-        with timer.running(week.lab.nodes, "vmha-load"):
-            protect_the_guest(week)
-            add_more_guests(week)
-            pictures.label_guests(week)
-            pictures.photograph(week)
+    with timer.running(week.lab.nodes, "vmha-load"):
+        protect_the_guest(week)
+        add_more_guests(week)
+        pictures.label_guests(week)
+        pictures.photograph(week)
 
 
 def protect_the_guest(week):

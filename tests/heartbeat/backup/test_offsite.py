@@ -134,6 +134,7 @@ def test_off_site_only_what_the_settings_keep_stays(site: Site) -> None:
     assert site.off_site() == made[-2:]
 
 
+@pytest.mark.long
 def test_a_stopped_guests_backups_displace_none_from_when_it_ran(site: Site) -> None:
     as_documented(site, "restic init")
     made = []
@@ -183,6 +184,7 @@ def packs(site):
     return set(Path(site.settings["RESTIC_REPOSITORY"]).glob("data/*/*"))
 
 
+@pytest.mark.long
 def test_the_timer_deletes_later_what_a_lock_has_kept(site, untidy):
     _, new = untidy
     unverified = site.copy(0.5)
@@ -197,6 +199,7 @@ def test_the_timer_deletes_later_what_a_lock_has_kept(site, untidy):
     assert "password" not in site.vmha.said, "the repository was asked again"
 
 
+@pytest.mark.long
 def test_no_room_is_freed_later_while_another_guest_is_not_off_site(site, untidy):
     """restic would throw away what its interrupted transfer has stored."""
     _, new = untidy
@@ -266,6 +269,7 @@ def test_each_fault_is_one_sentence_without_a_secret(site: Site) -> None:
     assert not known(site)[0].offsite_s
 
 
+@pytest.mark.long
 def test_a_repository_with_a_comment_in_its_password_opens_with_a_warning(
     site: Site,
 ) -> None:

@@ -117,6 +117,8 @@ class Tier(NamedTuple):
     long_packages: tuple[str, ...] = ()
     # It needs the tools of package.json.
     javascript: bool = False
+    # All its tests are long ones.
+    only_long: bool = False
 
     @property
     def folder(self) -> str:
@@ -192,7 +194,7 @@ TIERS = (
     ),
     Tier(
         "heartbeat",
-        2,
+        9,
         (
             *CONFIGURED,
             *MODEL_CHECKER,
@@ -275,6 +277,7 @@ TIERS = (
         (*BUILD, *LAB, *QEMU, COMPILER, "e2fsprogs", "libc6-dev", "openssh-client"),
         verbose=True,
         long_packages=(*CEPH, *TPM),
+        only_long=True,
     ),
 )
 

@@ -272,6 +272,8 @@ def _chosen(options: argparse.Namespace) -> list[Part]:
     if options.python and not options.names:
         return [tier for tier in tiers if tier.name in ANY_PYTHON]
     if not options.names:
+        if not (options.long or options.list):
+            tiers = [part for part in tiers if not part.tier.only_long]
         return [tier for tier in tiers if tier.name not in left_out]
     chosen = parts.named(options.names, tiers, left_out)
     if options.long and not all(part.is_tier for part in chosen):
@@ -357,7 +359,8 @@ def _pytest(part: Part, plan: Plan, console: Console) -> tuple[Counts, tuple[str
     output = console if plan.verbose else console.only_logged()
     silent_s = None if plan.long else SILENT_S
     ended = run(argv, output, ROOT, plan.environment, silent_s)
-    if ended.exit_code == NOTHING_CHOSEN and not part.is_tier:
+    may_be_empty = not part.is_tier or (tier.only_long and not plan.long)
+    if ended.exit_code == NOTHING_CHOSEN and may_be_empty:
         return Counts(), ("all its tests are left out",)
     counts, remarks = of_pytest(result, ended.exit_code)
     if ended.at_limit:

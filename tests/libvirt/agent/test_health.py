@@ -108,6 +108,7 @@ def test_an_administrators_pause_is_left_alone(alpha: Host, running: Running) ->
     assert resource.call(alpha, "stop").code == 0
 
 
+@pytest.mark.long
 def test_an_idle_guest_whose_agent_is_stuck_is_shown_and_not_restarted(
     alpha: Host, patient: Admitted
 ) -> None:

@@ -147,6 +147,7 @@ def left(host: Host) -> list[str]:
     return found + ["the bridge"] * ("vmha-trial" in links)
 
 
+@pytest.mark.long
 def test_a_copy_boots_and_reaches_nobody_outside(
     alpha: Host, copied: Guest, tmp_path: Path
 ) -> None:

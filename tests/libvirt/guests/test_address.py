@@ -96,6 +96,7 @@ def check_listing(alpha: Host, name: str) -> None:
     alpha.virsh("resume", name)
 
 
+@pytest.mark.long
 def test_a_new_address_goes_by_itself_or_is_confirmed_and_kept(
     alpha: Host, administered: Guest, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -155,6 +155,7 @@ def test_a_guest_takes_a_new_size_and_gives_memory_back(node: Node) -> None:
     assert node.hardware().changeable == before.changeable
 
 
+@pytest.mark.long
 def test_a_guest_that_does_not_follow_its_balloon_is_asked_no_longer(
     node: Node,
 ) -> None:
@@ -165,6 +166,7 @@ def test_a_guest_that_does_not_follow_its_balloon_is_asked_no_longer(
     assert node.hardware() == before
 
 
+@pytest.mark.long
 def test_only_a_new_report_says_how_much_memory_a_guest_can_give_away(reporting):
     virsh, name = reporting.host.virsh, reporting.guest.name
     reporting.inside(
@@ -275,6 +277,7 @@ def lan(alpha: Host) -> Iterator[str]:
     restart(text)
 
 
+@pytest.mark.long
 def test_a_guest_keeps_a_new_card_and_its_limits_after_a_start_and_gives_them_back(
     lan: str, node: Node
 ) -> None:

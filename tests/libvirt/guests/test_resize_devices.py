@@ -72,7 +72,8 @@ def two(alpha, beta, agent, fresh, tmp_path):
             host.run("ip", "link", "delete", name)
 
 
-@pytest.mark.parametrize("by", ["config", pytest.param("domain", marks=long)])
+@long
+@pytest.mark.parametrize("by", ["config", "domain"])
 def test_a_stopped_guest_loses_a_disk_and_gets_it_back_while_it_runs(two, by, request):
     define(two, CARD.format("bridge", MAC, "lan9"))
     if by == "domain":

@@ -102,6 +102,7 @@ def sides(alpha, beta, agent, tmp_path):
         side.host.run("ip", "link", "delete", "br-lockstep")
 
 
+@pytest.mark.long
 def test_the_guest_runs_from_promote_to_demote(sides):
     a, _ = sides
     assert [a("probe"), a("stop"), a("promote"), a("start")] == [7, 0, 1, 0]

@@ -117,6 +117,7 @@ def test_a_panic_during_a_backup_is_reported(alpha, agent, fresh, watch, tmp_pat
     linux.stop_without_shutdown()
 
 
+@pytest.mark.long
 def test_a_dead_kernel_is_hung_also_on_a_node_that_it_never_answered(
     alpha, beta, linux
 ) -> None:

@@ -6,6 +6,7 @@ from lab.machines.cluster import Cluster
 from lab.machines.machine import COMMAND_S
 from lab.waiting import until
 
+pytestmark = pytest.mark.long
 DISK = "/srv/guests/web.qcow2"
 QEMU = "$(pgrep -f '^[^ ]*qemu-system.*guest=web,')"
 # A drill's script: it passes when the copy has booted and written to its disk.
@@ -78,14 +79,12 @@ def test_the_guest_is_backed_up_and_restored(node, web):
     assert node.denials() == []
 
 
-@pytest.mark.long
 def test_a_task_runs_as_a_unit_and_is_followed_to_its_result(node, web):
     task = node.run("vmha snapshot list web --detach").split()[-1]
     assert node.run(f"vmha tasks {task}").endswith("has ended: ok.")
     node.until(f"journalctl -q -u vmha-task-{task.split(':')[1]} | grep .")
 
 
-@pytest.mark.long
 def test_the_timers_services_work_under_systemd(node, web):
     before = node.run("ls /srv/backup/web").split()
     node.run("crm_resource -r web --meta -p vmha-backup-every-h -v 1")
@@ -97,7 +96,6 @@ def test_the_timers_services_work_under_systemd(node, web):
     assert node.denials() == []
 
 
-@pytest.mark.long
 def test_a_drill_boots_the_copy_without_privileges(node, web):
     node.write("/usr/local/sbin/look", LOOK)
     node.run("chmod +x /usr/local/sbin/look")
@@ -109,7 +107,6 @@ def test_a_drill_boots_the_copy_without_privileges(node, web):
     assert node.denials() == []
 
 
-@pytest.mark.long
 def test_a_snapshot_is_made_and_reverted_to(node, web):
     web.goes_back(
         "vmha snapshot create web before", "vmha snapshot revert web before --yes"
@@ -124,7 +121,6 @@ def test_a_stop_shuts_the_guest_down(node, web):
     assert node.denials() == []
 
 
-@pytest.mark.long
 def test_two_disks_are_restored_live_and_then_move_to_devices(node, web):
     web.stop()
     node.run(SAN)
@@ -161,7 +157,6 @@ def test_two_disks_are_restored_live_and_then_move_to_devices(node, web):
     assert node.denials() == []
 
 
-@pytest.mark.long
 def test_the_software_watchdog_resets_a_machine_that_does_not_feed_it(node):
     boot = node.run("cat /proc/sys/kernel/random/boot_id")
     node.run(STARVE)

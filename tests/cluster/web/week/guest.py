@@ -56,8 +56,7 @@ def change_hardware(week):
     sizes = week.shell(f"virsh domblkinfo {GUEST} vda", *week.where(GUEST))
     assert re.search(rf"Capacity: +{16 * 2**20}\n", sizes)
     visit.sees("16 MiB")
-    if week.is_long:
-        _add_and_remove_devices(week)
+    _add_and_remove_devices(week)
 
 
 def _add_and_remove_devices(week):

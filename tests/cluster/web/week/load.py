@@ -17,8 +17,7 @@ def collect(week):
         return week.vmha(f"load {GUEST}")["nodes"][-1] == node
 
     _record(week)
-    if week.is_long:
-        until(300, has_point, f"{node} records no load of {GUEST}")
+    until(300, has_point, f"{node} records no load of {GUEST}")
 
 
 def see_graphs(week):
@@ -32,9 +31,8 @@ def see_graphs(week):
     body = visit.frame.locator(".graph-body")
     expect(body).to_contain_text("a minute")
     expect(body.locator(".message")).to_have_count(0)  # each node has answered
-    if week.is_long:
-        assert week.vmha(f"load {GUEST}")["moves"][-1]["target"] == node
-        expect(body.locator(".graph-move").first).to_be_visible()
+    assert week.vmha(f"load {GUEST}")["moves"][-1]["target"] == node
+    expect(body.locator(".graph-move").first).to_be_visible()
     visit.look("week-graphs")
 
 

@@ -96,6 +96,20 @@ def test_without_long_a_part_may_be_empty_but_not_the_run(run, name, code):
     assert run(name)[0] == code
 
 
+def test_a_tier_of_long_tests_runs_only_with_long(run, monkeypatch, tmp_path):
+    shutil.rmtree(tmp_path / "tests/libvirt/sites")
+    shutil.rmtree(tmp_path / "tests/cluster/sites")
+    tiers = (Tier("libvirt", 1), Tier("cluster", 1, only_long=True))
+    monkeypatch.setattr(main, "TIERS", tiers)
+    for line, code, last in [
+        ("", 0, "1 passed, 0 failed"),
+        ("--long", 0, "2 passed, 0 failed"),
+        ("cluster", 2, "these need --long"),
+    ]:
+        ended, shown = run(line)
+        assert (ended, last in shown.splitlines()[-1]) == (code, True), shown
+
+
 def test_a_changed_checkout_does_not_pass_for_its_commit(tmp_path):
     assert report.commit(tmp_path) == "unknown"
     script = (
