@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import pytest
+from cluster.conftest import GUESTS
 from cluster.counting import definition
 from lab.waiting import never, until
 
@@ -55,6 +56,14 @@ def guarded(lab: Lab) -> Iterator[Lab]:
     for resource in (GUEST, GUARD):
         lab.cluster.pcs("resource", "delete", resource, timeout_s=120)
     lab.wait_idle()
+
+
+@pytest.fixture
+def alone(guarded: Lab, watch: Watch) -> Iterator[None]:
+    """Stop the other guests: on a falsely confirmed node they would run twice."""
+    guarded.cluster.pcs("resource", "disable", *GUESTS, "--wait=180", timeout_s=200)
+    yield
+    guarded.cluster.pcs("resource", "enable", *GUESTS)
 
 
 def home(lab: Lab, watch: Watch) -> Node:
@@ -138,6 +147,7 @@ def test_full_storage_moves_nothing(guarded: Lab, watch: Watch) -> None:
     assert watch.breaks(GUEST, began_s) == []
 
 
+@pytest.mark.usefixtures("alone")
 def test_a_paused_guest_with_a_successor_is_never_resumed(
     guarded: Lab, watch: Watch
 ) -> None:
