@@ -422,12 +422,14 @@ class Life:
 
     def _is_stopped_after(self, probe: Event) -> bool:
         """Its beginning counts: the stop of a hung guest takes minutes."""
-        return any(
-            (one.kind, one.node) == (kinds.STOP, probe.node)
-            and one.at_s > probe.at_s
-            and one.began_s <= probe.at_s + MONITORED_S
-            for one in self._events
-        )
+        for one in self._events:
+            if one.node != probe.node or one.at_s <= probe.at_s:
+                continue
+            if one.kind == kinds.MIGRATE_TO and one.is_ok:
+                return False  # the next stop there only cleans up
+            if one.kind == kinds.STOP:
+                return one.began_s <= probe.at_s + MONITORED_S
+        return False
 
     def _end(self, event: Event) -> None:
         if event.result == kinds.WITH_ITS_NODE:

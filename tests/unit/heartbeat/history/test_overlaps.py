@@ -360,3 +360,10 @@ def test_a_probe_takes_nothing_back_if_a_slow_stop_begins_at_once(ledger):
     stopped = at(141, "stop", "db1", "n1", took_s=120.0)
     events = [*RUNNING, failed_script(0), found(20), ended, stopped, *start(146, "n1")]
     assert ledger.play(events) == [(-60, 146, "hang")]
+
+
+def test_the_stop_after_a_migration_is_not_such_a_stop(ledger):
+    events = [*RUNNING, failed_script(0), found(20), at(50, "migrate_to", "db1", "n1")]
+    events += [at(50.5, "migrate_from", "db1", "n2"), at(51, "stop", "db1", "n1")]
+    events += [at(230.4, "stop", "db1", "n2", took_s=0.4), *start(240, "n2")]
+    assert ledger.play(events)[-1] == (230, 240, "admin")
