@@ -28,6 +28,7 @@ DISK = f"{POINT}/{GUEST}.raw"
 MIB = 1 << 20
 MOVES_S = 180.0  # 20 s on a quiet machine
 CONTINUES_S = 120.0  # 20 s on a quiet machine
+QUIET_S = 2.0
 STAYS_S = 30.0  # longer than the storage must fail before a node gives up its guests
 
 
@@ -83,6 +84,10 @@ def is_paused(node: Node) -> bool:
     """Return whether a disk error has paused the guest there."""
     said = node.run(["virsh", "domstate", "--reason", GUEST], check=False)
     return "I/O error" in said.stdout
+
+
+def is_quiet(watch: Watch) -> bool:
+    return not watch.sightings(GUEST, time.monotonic() - QUIET_S)
 
 
 @pytest.mark.long
@@ -162,6 +167,8 @@ def test_a_paused_guest_with_a_successor_is_never_resumed(
     for one in guarded.nodes:
         one.storage.fail("error")
     until(CONTINUES_S, lambda: is_paused(node), "the guest is not paused")
+    # libvirt says so before the last tick is on the console.
+    until(CONTINUES_S, lambda: is_quiet(watch), "the paused guest ticks on")
     node.bmc.set_fault("deaf")
     node.cut()
     for one in others:
