@@ -38,8 +38,11 @@ def watchdog(evidence: Evidence) -> Iterator[CheckResult]:
             if fencing.resets_itself(cib, node):
                 yield Unknown(f"node {node}", why)
     if _may_lack_witness(evidence):
-        text = f"{NEEDS_VOTES}; only vmha check on a node can see a witness"
-        yield Finding("the cluster", text, Severity.WARNING)
+        if evidence.was_asked:
+            yield Unknown("the cluster", "no node has told whether a witness votes")
+        else:
+            text = f"{NEEDS_VOTES}; only vmha check on a node can see a witness"
+            yield Finding("the cluster", text, Severity.WARNING)
     for node, part in evidence.parts("watchdog"):
         if not fencing.resets_itself(cib, node):
             continue

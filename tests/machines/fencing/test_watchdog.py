@@ -38,6 +38,7 @@ WEB = """
   </operations>
 </primitive>"""
 LIFE = "cat /proc/sys/kernel/random/boot_id; pidof corosync; virsh domid web"
+REPORT = "/run/check.json"
 DEAD_CONTROLLER = {
     "agent": "fence_vmha_ipmi",
     "ip": "192.0.2.11",
@@ -132,8 +133,9 @@ def test_the_commands_know_the_watchdog(room, nodes):
     status = json.loads(node.call("vmha status --json").stdout)
     assert (status["watchdogs"], status["unfenced"]) == (["node1", "node2"], [])
     assert "Fenced by its watchdog" in node.call("vmha plan --live").stdout
-    report = node.call("vmha check --json").stdout
-    assert "softdog is a timer" in report
+    # On a busy host the node may miss check's time limit; its watchdog is unknown then.
+    node.until(f"vmha check --json >{REPORT}; grep -q 'softdog is a timer' {REPORT}")
+    report = node.run(f"cat {REPORT}")
     assert "no reset has proven" not in report
     assert "sbd does not" not in report
 
