@@ -307,7 +307,9 @@ class Wire(pyghmi.Session):  # type: ignore[misc]
         """Take an answer; within a session it is authenticated by now."""
         entry = (payload[1] >> 2, payload[4] >> 2, payload[5])
         if entry not in self.request_entry:
-            if self.logged and self._pace.answered_again():
+            # Nobody waits for the answer to ``send_close``, so it is no sign of a copy.
+            is_copy = payload[5] != CLOSE_SESSION
+            if self.logged and is_copy and self._pace.answered_again():
                 self._schedule_resend()
         elif payload[5] == SEND_MESSAGE and len(payload) >= EMBEDDING_BYTES:
             self.request_entry.remove(entry)

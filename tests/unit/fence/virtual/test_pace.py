@@ -55,6 +55,16 @@ def test_losses_do_not_slow_down_the_repetitions(target: int | None) -> None:
     assert taken_s == pytest.approx([0.75] * 3, abs=0.01)
 
 
+def test_closing_an_abandoned_login_does_not_slow_down_the_repetitions() -> None:
+    room = Room()
+    abandoned, session = room.session(), room.session()
+    asked_during_outage(room, session, 0.5)
+    session._wire.send_close(abandoned.number)  # as a login that began again does
+    session.command(CHASSIS, GET_STATUS, (), room.world.deadline(3))
+    assert len(room.server.sessions) == 1
+    assert asked_during_outage(room, session, 0.1) == pytest.approx(0.3, abs=0.01)
+
+
 def test_an_outage_that_looks_like_a_slow_bmc_does_not_end_the_repetitions() -> None:
     room = Room()
     session = room.session()
