@@ -45,7 +45,9 @@ echo MODULES=list >etc/initramfs-tools/conf.d/lab
 printf '%s\n' virtio_pci virtio_blk virtio_scsi ahci ata_piix sd_mod sr_mod isofs \
     crc32c_generic ext4 >>etc/initramfs-tools/modules
 echo "UUID=$uuid / ext4 defaults 0 0" >etc/fstab
-echo 'datasource_list: [ NoCloud ]' >etc/cloud/cloud.cfg.d/99-lab.cfg
+# Given one source alone, cloud-init runs without a seed too. It would then replace the
+# host key of a first boot that was too slow for systemd's generators.
+echo 'datasource_list: [ NoCloud, ConfigDrive ]' >etc/cloud/cloud.cfg.d/99-lab.cfg
 echo 'ssh_genkeytypes: [ ed25519 ]' >>etc/cloud/cloud.cfg.d/99-lab.cfg
 echo 'cloud_config_modules: [ runcmd ]' >>etc/cloud/cloud.cfg.d/99-lab.cfg
 echo debian >etc/hostname
